@@ -4,9 +4,8 @@
 //! starts a comment; the lines of one name are combined; names are normalised (lower case, no trailing dot). An invalid
 //! line is left out with a finding, as is an invalid name within a line. Addresses from a hosts file have no TTL.
 //!
-//! The file follows the rules for files of a directory: if it is replaced by rename, that takes effect at once; if it
-//! is written in place, when its writer closes it; if it is emptied, after a second of quiet. If it is missing or
-//! cannot be read, the last known state stays, with a finding.
+//! Changes take effect as in a federation directory: at once after a rename, on close after an in-place write, and
+//! after one second if the file is emptied. If it is missing or unreadable, the last known state stays, with a finding.
 
 #[allow(deprecated, reason = "the released paths")]
 pub use crate::compat::files::{Hosts, parse};
@@ -32,10 +31,12 @@ use mcdns_model::{
 };
 use tokio::sync::mpsc::Sender;
 
-use crate::directory::{FileBatch, Follower, Happening, Notice, Pending, Sign, Watches, file, reason, steps};
+use crate::directory::{
+    FileBatch, FileEvent, Follower, PathState, Pending, WatchMessage, Watches, file, reason, steps,
+};
 
 /// How long the file must stay empty before that takes effect.
-const QUIET: Duration = Duration::from_secs(1);
+const EMPTY_DELAY: Duration = Duration::from_secs(1);
 /// How often the file is checked without a notification.
 const RESCAN: Duration = Duration::from_secs(30);
 /// How often it is checked if the system provides no notifications, and while it cannot be read.
@@ -54,12 +55,12 @@ pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Dia
     });
     for (line, number) in text.split(|octet| *octet == b'\n').zip(1_u32..) {
         let line = line.split(|octet| *octet == b'#').next().unwrap_or_default();
-        let mut wrong = |message: String, column: usize, help: &str| {
+        let mut report = |message: String, column: usize, help: &str| {
             let column = u32::try_from(column + 1).unwrap_or(0);
             findings.push(Diagnostic::new(Reason::InvalidHostsEntry, message).at(file, number, column).help(help));
         };
         let Ok(line) = std::str::from_utf8(line) else {
-            wrong("the line is not UTF-8, and is left out".to_owned(), 0, "write names in ASCII");
+            report("the line is not UTF-8, and is left out".to_owned(), 0, "write names in ASCII");
             continue;
         };
         let column_of = |field: &str| field.as_ptr() as usize - line.as_ptr() as usize;
@@ -67,7 +68,7 @@ pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Dia
         let Some(address) = fields.next() else { continue };
         let Ok(ip) = address.parse::<IpAddr>() else {
             let message = format!("`{}` is not an IP address; the line is left out", shorten(address));
-            wrong(message, column_of(address), "write an address, then its names");
+            report(message, column_of(address), "write an address, then its names");
             continue;
         };
         let mut named = false;
@@ -80,12 +81,12 @@ pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Dia
                 }
                 Err(error) => {
                     let message = format!("`{}` is not a valid host name, and is left out: {error}", shorten(field));
-                    wrong(message, column_of(field), "write letters, digits, hyphens and dots");
+                    report(message, column_of(field), "write letters, digits, hyphens and dots");
                 }
             }
         }
         if !named {
-            wrong("an address without a name".to_owned(), column_of(address), "add its names, or remove the line");
+            report("an address without a name".to_owned(), column_of(address), "add its names, or remove the line");
         }
     }
     (names, findings.finish())
@@ -95,10 +96,10 @@ pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Dia
 #[derive(Debug)]
 pub struct HostsFile {
     path: PathBuf,
-    shown: Arc<str>,
+    display_path: Arc<str>,
     objects: BTreeMap<ObjectKey, Arc<Object>>,
     findings: Vec<Diagnostic>,
-    /// Why it cannot be read now.
+    /// The current read error.
     unreadable: Option<Diagnostic>,
     scanned: bool,
 }
@@ -107,19 +108,19 @@ impl HostsFile {
     /// A file that has not been read yet.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
-        let shown = path.to_string_lossy().into();
-        Self { path, shown, objects: BTreeMap::new(), findings: Vec::new(), unreadable: None, scanned: false }
+        let display_path = path.to_string_lossy().into();
+        Self { path, display_path, objects: BTreeMap::new(), findings: Vec::new(), unreadable: None, scanned: false }
     }
 
-    /// Adds what was known before a restart, before the first [`HostsFile::load`]; objects of other kinds are ignored.
+    /// Adds saved objects before the first [`HostsFile::load`]. Objects of other kinds are ignored.
     pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
         self.objects.extend(objects.into_iter().filter(|(key, _)| key.kind == ResourceKind::HostAddresses));
     }
 
-    /// Reads the file. The first batch lists everything, and what is gone since [`HostsFile::recover`].
+    /// Reads the file. The first batch has all names, and the deletions since [`HostsFile::recover`].
     pub fn load(&mut self) -> io::Result<FileBatch> {
         let text = read(&self.path)?;
-        let observations = self.take(&text);
+        let observations = self.apply(&text);
         Ok(self.batch(observations.unwrap_or_default()))
     }
 
@@ -135,19 +136,19 @@ impl HostsFile {
     ) -> io::Result<Follower> {
         let (stop, notices) = mpsc::channel();
         let watches = if Watches::SUPPORTED { Watches::start(stop.clone()).ok() } else { None };
-        let mut engine = Engine { hosts: self, pending: Pending::new(QUIET), watches, steps: Vec::new() };
-        Follower::spawn("hosts", stop, move || engine.run(&notices, &sender, message))
+        let mut watcher = HostsWatcher { hosts: self, pending: Pending::new(EMPTY_DELAY), watches, steps: Vec::new() };
+        Follower::spawn("hosts", stop, move || watcher.run(&notices, &sender, message))
     }
 
-    /// Applies a new text; returns what has changed, or `None` if not even the findings have.
-    fn take(&mut self, text: &[u8]) -> Option<Vec<Observation>> {
-        let (names, findings) = parse_entries(text, &self.shown);
+    /// Applies new file content. Returns the changes, or `None` if both objects and findings are unchanged.
+    fn apply(&mut self, text: &[u8]) -> Option<Vec<Observation>> {
+        let (names, findings) = parse_entries(text, &self.display_path);
         let mut before = std::mem::take(&mut self.objects);
         let mut observations = Vec::new();
         for (name, (addresses, line)) in names {
             let key = ObjectKey::host_addresses(&name);
             let fact = HostAddressesFact { addresses: addresses.into_iter().collect(), ttl: None };
-            let origin = Some(Origin { file: self.shown.clone(), line });
+            let origin = Some(Origin { file: self.display_path.clone(), line });
             let object = Object { origin, ..Object::new(Resource::HostAddresses(fact)) };
             let object = match before.remove(&key) {
                 Some(same) if *same == object => {
@@ -166,17 +167,17 @@ impl HostsFile {
         }
         observations.extend(before.into_keys().map(|key| Observation { key, object: None }));
         observations.sort_by(|one, other| one.key.cmp(&other.key));
-        let mended = self.unreadable.take().is_some();
+        let recovered = self.unreadable.take().is_some();
         let other_findings = std::mem::replace(&mut self.findings, findings) != self.findings;
         let first = !std::mem::replace(&mut self.scanned, true);
-        (first || mended || other_findings || !observations.is_empty()).then_some(observations)
+        (first || recovered || other_findings || !observations.is_empty()).then_some(observations)
     }
 
-    /// Records that the file cannot be read; true if that is news.
-    fn take_unreadable(&mut self, error: &io::Error) -> bool {
+    /// Records a read error. Returns whether it differs from the previous error.
+    fn set_unreadable(&mut self, error: &io::Error) -> bool {
         let finding =
             Diagnostic::new(Reason::HostsFileUnreadable, format!("{}; the last known state stays", reason(error)))
-                .at(&self.shown, 0, 0)
+                .at(&self.display_path, 0, 0)
                 .help("restore the file; an empty one means that no name has addresses");
         self.unreadable.replace(finding.clone()) != Some(finding)
     }
@@ -197,107 +198,107 @@ impl HostsFile {
     }
 }
 
-struct Engine {
+struct HostsWatcher {
     hosts: HostsFile,
     pending: Pending,
     watches: Option<Watches>,
-    /// The steps that the path leads over, including links.
+    /// The directory entries that resolving the path traverses, including symbolic links.
     steps: Vec<(PathBuf, std::ffi::OsString)>,
 }
 
 /// The only path in `pending`.
 const FILE: &str = "file";
 
-impl Engine {
-    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
-        let mut next_look = Instant::now();
+impl HostsWatcher {
+    fn run<T>(&mut self, notices: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
+        let mut next_check = Instant::now();
         loop {
             let now = Instant::now();
-            let told = !self.pending.take_due().is_empty();
+            let is_notified = !self.pending.take_due().is_empty();
             let gone = !self.pending.take_gone(now).is_empty();
-            if told || gone || now >= next_look {
+            if is_notified || gone || now >= next_check {
                 self.rewatch();
-                let batch = self.look(told, gone, now);
+                let batch = self.check(is_notified, gone, now);
                 if let Some(batch) = batch
                     && sender.blocking_send(message(batch)).is_err()
                 {
                     return;
                 }
                 let slow = self.watches.is_some() && self.hosts.unreadable.is_none();
-                next_look = now + if slow { RESCAN } else { POLL };
+                next_check = now + if slow { RESCAN } else { POLL };
             }
             if sender.is_closed() {
                 return;
             }
-            let due = self.pending.next().map_or(next_look, |due| due.min(next_look));
+            let due = self.pending.next().map_or(next_check, |due| due.min(next_check));
             match notices.recv_timeout(due.saturating_duration_since(Instant::now())) {
-                Ok(Notice::Stop) | Err(RecvTimeoutError::Disconnected) => return,
-                Ok(notice) => self.note(notice, &mut next_look),
+                Ok(WatchMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return,
+                Ok(notice) => self.handle(notice, &mut next_check),
                 Err(RecvTimeoutError::Timeout) => {}
             }
             while let Ok(notice) = notices.try_recv() {
-                if matches!(notice, Notice::Stop) {
+                if matches!(notice, WatchMessage::Stop) {
                     return;
                 }
-                self.note(notice, &mut next_look);
+                self.handle(notice, &mut next_check);
             }
         }
     }
 
-    fn note(&mut self, notice: Notice, next_look: &mut Instant) {
+    fn handle(&mut self, notice: WatchMessage, next_check: &mut Instant) {
         let now = Instant::now();
-        let (path, happening) = match notice {
-            Notice::At(path, happening) => (path, happening),
-            Notice::Overflow => {
+        let (path, event) = match notice {
+            WatchMessage::Event(path, event) => (path, event),
+            WatchMessage::Overflow => {
                 self.pending.forget_writers();
-                *next_look = now;
+                *next_check = now;
                 return;
             }
-            Notice::Trouble(reason) => {
-                tracing::warn!(file = &*self.hosts.shown, reason, "no notifications of changed files");
+            WatchMessage::Error(reason) => {
+                tracing::warn!(file = &*self.hosts.display_path, reason, "no notifications of changed files");
                 self.watches = None;
                 return;
             }
-            Notice::Stop => return,
+            WatchMessage::Stop => return,
         };
-        let ours = self.steps.iter().any(|(folder, name)| path == folder.join(name));
-        if !ours {
+        let is_relevant = self.steps.iter().any(|(folder, name)| path == folder.join(name));
+        if !is_relevant {
             return;
         }
-        let sign = match happening {
-            Happening::Closed | Happening::MovedHere | Happening::Permissions => Sign::Written,
-            Happening::Appeared => {
+        let state = match event {
+            FileEvent::Closed | FileEvent::MovedTo | FileEvent::Permissions => PathState::Written,
+            FileEvent::Created => {
                 let linked = fs::symlink_metadata(&path).is_ok_and(|metadata| {
                     metadata.is_symlink() || std::os::unix::fs::MetadataExt::nlink(&metadata) > 1
                 });
-                if linked { Sign::Written } else { Sign::Changing }
+                if linked { PathState::Written } else { PathState::Changing }
             }
-            Happening::Changing => Sign::Changing,
-            Happening::Gone => Sign::Gone,
+            FileEvent::Changing => PathState::Changing,
+            FileEvent::Gone => PathState::Gone,
         };
-        self.pending.sign(FILE, sign, now);
+        self.pending.record(FILE, state, now);
     }
 
     /// Reads the file; returns a batch if anything has changed.
-    fn look(&mut self, told: bool, settled: bool, now: Instant) -> Option<FileBatch> {
-        if !told && (self.pending.is_being_written(FILE) || self.pending.is_gone(FILE)) {
+    fn check(&mut self, is_notified: bool, settled: bool, now: Instant) -> Option<FileBatch> {
+        if !is_notified && (self.pending.is_being_written(FILE) || self.pending.is_gone(FILE)) {
             return None;
         }
         match read(&self.hosts.path) {
             Ok(text) if text.is_empty() && !settled && self.hosts.scanned && !self.hosts.objects.is_empty() => {
-                self.pending.sign(FILE, Sign::Gone, now);
+                self.pending.record(FILE, PathState::Gone, now);
                 None
             }
-            Ok(text) => self.hosts.take(&text).map(|observations| self.hosts.batch(observations)),
+            Ok(text) => self.hosts.apply(&text).map(|observations| self.hosts.batch(observations)),
             Err(error) if error.kind() == io::ErrorKind::NotFound && !settled && self.hosts.unreadable.is_none() => {
-                self.pending.sign(FILE, Sign::Gone, now);
+                self.pending.record(FILE, PathState::Gone, now);
                 None
             }
-            Err(error) => self.hosts.take_unreadable(&error).then(|| self.hosts.batch(Vec::new())),
+            Err(error) => self.hosts.set_unreadable(&error).then(|| self.hosts.batch(Vec::new())),
         }
     }
 
-    /// Watches the steps that the path currently leads over.
+    /// Watches the directories that resolving the path currently traverses.
     fn rewatch(&mut self) {
         let path = std::path::absolute(&self.hosts.path).unwrap_or_else(|_| self.hosts.path.clone());
         let folder = path.parent().and_then(|parent| fs::canonicalize(parent).ok());
@@ -308,13 +309,13 @@ impl Engine {
             watches.remove(&folder);
         }
         if let Err(reason) = results {
-            tracing::warn!(file = &*self.hosts.shown, reason, "no notifications of changed files");
+            tracing::warn!(file = &*self.hosts.display_path, reason, "no notifications of changed files");
             self.watches = None;
         }
     }
 }
 
-/// Reads the file. One that cannot be decoded counts as unreadable, so that it does not pass for empty.
+/// Reads the file. A decoding failure is an error, so that the file is not mistaken for empty.
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let octets = file::read_argument(path)?;
     Ok(transcode(&octets).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?.into_owned())
@@ -337,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_of_one_name_are_united_and_names_are_lower_cased() {
+    fn lines_are_merged_by_lower_case_name() {
         let text = b"# load balancers\n\
             192.0.2.2\ta.elb.example   A.ELB.example. b.elb.example # both\n\
             \r\n\
@@ -357,13 +358,13 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_in_front_is_no_part_of_the_first_line() {
+    fn a_byte_order_mark_is_ignored() {
         let text = "\u{feff}192.0.2.1 a.example\n";
         assert_eq!(parsed(text.as_bytes()), (vec!["1 a.example {192.0.2.1}".to_owned()], Vec::new()));
     }
 
     #[test]
-    fn utf_16_is_read_and_a_pipe_or_a_cut_file_is_unreadable() {
+    fn utf_16_is_read_and_a_pipe_or_truncated_file_is_unreadable() {
         let wide: Vec<u8> = "\u{feff}192.0.2.1 bücher.example\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parsed(&wide), (vec!["1 xn--bcher-kva.example {192.0.2.1}".to_owned()], Vec::new()));
         let folder = tempfile::tempdir().expect("a folder");
@@ -376,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_left_out_alone_with_its_place() {
+    fn invalid_entries_are_skipped_and_reported_with_their_position() {
         let (names, findings) =
             parsed(b"192.0.2.300 a.example\n192.0.2.1\n  192.0.2.1 ok.example under_score.example\n192.0.2.1 \xff\n");
         assert_eq!(names, ["3 ok.example {192.0.2.1}"]);
@@ -394,27 +395,27 @@ mod tests {
         );
     }
 
-    fn told(batch: &Batch) -> Vec<String> {
-        let sign = |observation: &Observation| if observation.object.is_some() { '+' } else { '-' };
-        batch.observations.iter().map(|observation| format!("{}{}", sign(observation), observation.key.name)).collect()
+    fn changes(batch: &Batch) -> Vec<String> {
+        let state = |observation: &Observation| if observation.object.is_some() { '+' } else { '-' };
+        batch.observations.iter().map(|observation| format!("{}{}", state(observation), observation.key.name)).collect()
     }
 
     #[test]
-    fn what_is_gone_since_a_restart_is_told() {
+    fn names_deleted_during_a_restart_are_reported() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example b.example\n").expect("a file");
         let (mut hosts, batch) = HostsFile::open(&path).expect("a file");
-        assert_eq!(told(&batch), ["+a.example", "+b.example"]);
-        assert_eq!(told(&hosts.scan().expect("a scan")), Vec::<String>::new());
+        assert_eq!(changes(&batch), ["+a.example", "+b.example"]);
+        assert_eq!(changes(&hosts.scan().expect("a scan")), Vec::<String>::new());
         fs::write(&path, "192.0.2.1 a.example\n192.0.2.3 c.example\n").expect("a file");
         let mut again = HostsFile::new(&path);
         again.adopt(batch.observations.into_iter().filter_map(|seen| Some((seen.key, seen.object?))));
-        assert_eq!(told(&again.scan().expect("a scan")), ["+a.example", "-b.example", "+c.example"]);
+        assert_eq!(changes(&again.scan().expect("a scan")), ["+a.example", "-b.example", "+c.example"]);
     }
 
     #[test]
-    fn a_file_is_followed_and_its_loss_takes_nothing_away() {
+    fn changes_are_detected_and_a_missing_file_removes_no_name() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example\n").expect("a file");
@@ -433,18 +434,18 @@ mod tests {
         };
         // The follower may not be ready yet; then its first check sees this, otherwise a notification does.
         fs::write(&path, "192.0.2.1 a.example b.example\n").expect("a file");
-        assert_eq!(told(&next()), ["+b.example"]);
+        assert_eq!(changes(&next()), ["+b.example"]);
         let new = folder.path().join("new");
         fs::write(&new, "192.0.2.9 a.example b.example\n").expect("a file");
         fs::rename(&new, &path).expect("a rename");
-        assert_eq!(told(&next()), ["+a.example", "+b.example"]);
+        assert_eq!(changes(&next()), ["+a.example", "+b.example"]);
         fs::remove_file(&path).expect("a file");
         let batch = next();
-        assert_eq!((told(&batch), batch.lost, batch.findings.len()), (Vec::new(), true, 1));
+        assert_eq!((changes(&batch), batch.lost, batch.findings.len()), (Vec::new(), true, 1));
         fs::write(&path, "192.0.2.9 a.example b.example\n").expect("a file");
         let batch = next();
-        assert_eq!((told(&batch), batch.lost, batch.findings.len()), (Vec::new(), false, 0));
+        assert_eq!((changes(&batch), batch.lost, batch.findings.len()), (Vec::new(), false, 0));
         fs::write(&path, "").expect("a file");
-        assert_eq!(told(&next()), ["-a.example", "-b.example"]);
+        assert_eq!(changes(&next()), ["-a.example", "-b.example"]);
     }
 }

@@ -4,12 +4,12 @@
 //!   directory ── files of Kubernetes objects ──┐
 //!   hosts ────── a hosts(5) file ──────────────┼──► Observation, Diagnostic ──► runtime
 //!   resolver ─── the system's resolvers ───────┤
-//!   webhook ──── what external-dns sends ──────┘    (stored first)
+//!   webhook ──── records of external-dns ──────┘    (stored first)
 //!   skydns ───── keys in etcd ─────────────────► zones that are answered from them
 //! ```
 //!
-//! A source parses its input at the edge and reports typed resources; it makes no decisions and writes nothing. "Cannot be
-//! read" is never "empty": the last known state stays until there is definite news. Kubernetes types are confined to
+//! A source parses its input at the edge and reports typed resources; it makes no decisions and writes nothing.
+//! Unreadable never means empty: the last known state stays until a read succeeds. Kubernetes types are confined to
 //! this crate, and so are topology labels (`topology.rs`).
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
@@ -32,7 +32,7 @@ mod lookup;
 mod nacos;
 mod topology;
 
-/// The successors of released items, for the crates of mcdns. They are no interface.
+/// The successors of released items, for use by other mcdns crates. Not a stable interface.
 #[doc(hidden)]
 pub mod internal {
     use std::sync::Arc;
@@ -45,17 +45,17 @@ pub mod internal {
         kubernetes::{
             batch::KubernetesBatch,
             host_status::member_objects,
-            listing::add_inventories,
+            inventory_list::add_inventories,
             site_report::read_report,
-            sites::{SiteReader, once::read_sites},
+            sites::{SiteReader, one_shot::read_sites},
         },
         lookup::{MemberObjects, get_object},
         objects::{
-            one::{read_listed, read_objects},
+            api_object::{read_listed, read_objects},
             traffic::validate_drain,
         },
     };
 
-    /// Objects from the state directory. A source keeps them until it has read that they are gone.
+    /// Objects from the state directory. A source keeps them until it observes their deletion.
     pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;
 }

@@ -13,8 +13,8 @@ use crate::{
     directory::{file, walk},
     kubernetes::{
         Handle,
-        ask::{self, Form},
-        fault::Fault,
+        error::ApiError,
+        request::{self, ResponseFormat},
         resource::escape,
     },
     objects::{self, ResourceType, discovery_resources},
@@ -49,7 +49,8 @@ impl MemberObjects {
             .ok_or("the cluster is not read directly")?;
         let search = move || {
             let found = walk::walk(&root, &folder);
-            let mut result = found.opaque.keys().next().map_or(Ok(None), |path| Err(format!("{path} cannot be read")));
+            let mut result =
+                found.inaccessible.keys().next().map_or(Ok(None), |path| Err(format!("{path} cannot be read")));
             let versions: Vec<_> = resource_type(&workload).iter().flat_map(|one| one.api_versions).collect();
             for path in found.files.keys() {
                 let name = &workload.name;
@@ -81,12 +82,12 @@ pub async fn get_object(client: Client, workload: WorkloadRef) -> Found {
     let paths: Vec<_> = resource.paths(Some(&escape(&workload.name.namespace))).collect();
     for (index, collection) in paths.into_iter().enumerate() {
         let path = format!("{collection}/{}", escape(&workload.name.name));
-        match ask::whole(&client, &path, Form::Objects, TIME_LIMIT, SIZE_LIMIT).await {
+        match request::get_body(&client, &path, ResponseFormat::Objects, TIME_LIMIT, SIZE_LIMIT).await {
             Ok(text) => return serde_json::from_slice(&text).map_err(|error| error.to_string()),
-            Err(Fault::NotFound) => {}
+            Err(ApiError::NotFound) => {}
             // Older versions may be in a group that no role mentions.
-            Err(Fault::Forbidden(_)) if index > 0 => {}
-            Err(fault) => return Err(fault.message()),
+            Err(ApiError::Forbidden(_)) if index > 0 => {}
+            Err(failure) => return Err(failure.message()),
         }
     }
     Ok(None)

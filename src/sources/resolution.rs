@@ -15,7 +15,7 @@
 //!
 //! ```text
 //!              wanted              an answer
-//!   (nothing) ────────► asked for ───────────────────────► known ◄─┐ answers, misses, failures
+//!   (nothing) ────────► pending ─────────────────────────► known ◄─┐ answers, misses, failures
 //!                        │    ▲                              │     │
 //!                        └────┘ back-off                     └─────┘ TTL
 //! ```
@@ -85,16 +85,16 @@ struct Host {
     due: Option<Instant>,
     /// The families that have been answered, IPv4 first.
     answered: [bool; 2],
-    /// What was last reported; `None` before the first answer.
-    told: Option<HostAddressesFact>,
+    /// The last reported addresses; `None` before the first answer.
+    reported: Option<HostAddressesFact>,
 }
 
 impl Resolution {
-    /// Adds what was known of `host` before a restart: it counts as the last good answer, so a resolver that does not
-    /// answer now removes nothing. The name is not looked up before it is wanted.
+    /// Adds the saved addresses of `host` as its last good answer, so that a failing resolver removes nothing after a
+    /// restart. The name is not looked up until it is wanted.
     pub fn adopt(&mut self, host: &str, fact: &HostAddressesFact) {
         let addresses = fact.addresses.iter().map(|address| (*address, 0)).collect();
-        let known = Host { addresses, ttl: fact.ttl, told: Some(fact.clone()), ..Host::default() };
+        let known = Host { addresses, ttl: fact.ttl, reported: Some(fact.clone()), ..Host::default() };
         self.hosts.entry(host.to_owned()).or_insert(known);
     }
 
@@ -134,9 +134,9 @@ impl Resolution {
         Some(name)
     }
 
-    /// Applies the answers for a name, and returns its new state if that has changed. `chance` is a random number from
+    /// Applies the answers for a name, and returns its new state if that has changed. `jitter` is a random number from
     /// 0 to 1.
-    pub fn finish(&mut self, name: &str, answers: &Answers, now: Instant, chance: f64) -> Option<HostAddressesFact> {
+    pub fn finish(&mut self, name: &str, answers: &Answers, now: Instant, jitter: f64) -> Option<HostAddressesFact> {
         let host = self.hosts.get_mut(name)?;
         if host.due.is_some() {
             // It was dropped and wanted again in the meantime; the look-up that is due will provide the answer.
@@ -146,7 +146,7 @@ impl Resolution {
         let families = [(&answers.ipv4, IpAddr::is_ipv4 as fn(&IpAddr) -> bool), (&answers.ipv6, IpAddr::is_ipv6)];
         for ((answer, is_family), answered) in families.into_iter().zip(&mut host.answered) {
             *answered |= *answer != Answer::Failed;
-            take(&mut host.addresses, answer, is_family);
+            apply_answer(&mut host.addresses, answer, is_family);
             if let Answer::Addresses(_, ttl) = answer {
                 ttl_now = Some(ttl_now.map_or(*ttl, |other| other.min(*ttl)));
                 host.ttl = Some(host.ttl.map_or(*ttl, |largest| largest.max(*ttl)));
@@ -155,18 +155,18 @@ impl Resolution {
         if !host.addresses.is_empty() {
             host.attempts = 1;
         }
-        let due = now + host.wait(ttl_now, chance);
+        let due = now + host.wait(ttl_now, jitter);
         host.due = Some(due);
         self.due.insert((due, name.to_owned()));
-        let known = host.told.is_some() || !host.addresses.is_empty() || host.answered == [true, true];
+        let known = host.reported.is_some() || !host.addresses.is_empty() || host.answered == [true, true];
         if !known {
             return None;
         }
         let fact = host.fact();
-        if host.told.as_ref() == Some(&fact) {
+        if host.reported.as_ref() == Some(&fact) {
             return None;
         }
-        host.told = Some(fact.clone());
+        host.reported = Some(fact.clone());
         Some(fact)
     }
 }
@@ -177,18 +177,18 @@ impl Host {
     }
 
     /// How long to wait before the name is looked up again.
-    fn wait(&self, ttl: Option<u32>, chance: f64) -> Duration {
-        let chance = chance.clamp(0.0, 1.0);
+    fn wait(&self, ttl: Option<u32>, jitter: f64) -> Duration {
+        let jitter = jitter.clamp(0.0, 1.0);
         if self.addresses.is_empty() {
             let back_off = Backoff { first: FIRST_BACK_OFF, max: MAX_BACK_OFF }.delay(self.attempts.saturating_sub(1));
-            return back_off.mul_f64(1.0 + chance / 10.0);
+            return back_off.mul_f64(1.0 + jitter / 10.0);
         }
         // Between 80 % and 90 % of the TTL, so that the new answer arrives before the old one expires.
-        let before_the_end = Duration::from_secs(u64::from(ttl.unwrap_or(0))).mul_f64(0.8 + chance / 10.0);
-        if before_the_end < MIN_INTERVAL {
-            return MIN_INTERVAL.mul_f64(1.0 + chance / 10.0);
+        let before_expiry = Duration::from_secs(u64::from(ttl.unwrap_or(0))).mul_f64(0.8 + jitter / 10.0);
+        if before_expiry < MIN_INTERVAL {
+            return MIN_INTERVAL.mul_f64(1.0 + jitter / 10.0);
         }
-        before_the_end.min(MAX_INTERVAL)
+        before_expiry.min(MAX_INTERVAL)
     }
 
     fn fact(&self) -> HostAddressesFact {
@@ -198,7 +198,7 @@ impl Host {
 }
 
 /// Applies the answer for one family to the known addresses.
-fn take(addresses: &mut BTreeMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) {
+fn apply_answer(addresses: &mut BTreeMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) {
     let seen = match answer {
         Answer::Failed => return,
         Answer::None => &BTreeSet::new(),
@@ -247,7 +247,7 @@ mod tests {
             Self { resolution, now: seconds(0) }
         }
 
-        /// Waits until the name is due, and answers; returns what was reported.
+        /// Advances to the next look-up, applies the answers, and returns the reported change.
         fn answer(&mut self, answers: &Answers) -> Option<HostAddressesFact> {
             self.now = self.resolution.next_due().expect("a name that is due");
             assert_eq!(self.resolution.start(self.now).as_deref(), Some(HOST));
@@ -259,7 +259,7 @@ mod tests {
         }
     }
 
-    #[allow(clippy::unnecessary_wraps, reason = "it stands beside what `answer` returns")]
+    #[allow(clippy::unnecessary_wraps, reason = "it is compared with the result of `answer`")]
     fn fact(texts: &[&str], ttl: Option<u32>) -> Option<HostAddressesFact> {
         Some(HostAddressesFact { addresses: addresses(texts).into_iter().collect(), ttl })
     }
@@ -278,14 +278,14 @@ mod tests {
     }
 
     #[test]
-    fn a_new_address_counts_at_once() {
+    fn a_new_address_is_added_at_once() {
         let mut case = Case::new();
         case.answer(&v4(&["192.0.2.1"], 60));
         assert_eq!(case.answer(&v4(&["192.0.2.9"], 60)), fact(&["192.0.2.1", "192.0.2.9"], Some(60)));
     }
 
     #[test]
-    fn failures_take_nothing_away_however_many() {
+    fn failures_never_remove_addresses() {
         let mut case = Case::new();
         case.answer(&v4(&["192.0.2.1"], 60));
         for _ in 0..20 {
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_there_three_times_in_a_row_empties_the_name() {
+    fn three_negative_answers_remove_all_addresses() {
         let mut case = Case::new();
         case.answer(&v4(&["192.0.2.1"], 60));
         assert_eq!(case.answer(&NONE), None);
@@ -305,14 +305,14 @@ mod tests {
     }
 
     #[test]
-    fn families_are_judged_apart() {
+    fn address_families_are_independent() {
         let mut case = Case::new();
         let both = Answers {
             ipv4: Answer::Addresses(addresses(&["192.0.2.1"]), 60),
             ipv6: Answer::Addresses(addresses(&["2001:db8::1"]), 300),
         };
         assert_eq!(case.answer(&both), fact(&["192.0.2.1", "2001:db8::1"], Some(300)));
-        assert_eq!(case.wait(), seconds(48), "the shorter TTL decides when to ask again");
+        assert_eq!(case.wait(), seconds(48), "the shorter TTL decides the next look-up");
         let half = Answers { ipv4: Answer::None, ipv6: Answer::Failed };
         assert_eq!(case.answer(&half), None);
         assert_eq!(case.answer(&half), None);
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_without_addresses_is_told_once_and_retried_with_back_off() {
+    fn a_name_without_addresses_is_reported_once_and_retried_with_backoff() {
         let mut case = Case::new();
         assert_eq!(case.answer(&NONE), fact(&[], None));
         let mut waits = Vec::new();
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_nobody_has_answered_for_is_not_told_as_one_without_addresses() {
+    fn an_unanswered_name_is_not_reported_as_empty() {
         let half = Answers { ipv4: Answer::Failed, ipv6: Answer::None };
         let mut case = Case::new();
         for _ in 0..20 {
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_ttl_seen_is_handed_on() {
+    fn the_largest_ttl_seen_is_reported() {
         let mut case = Case::new();
         assert_eq!(case.answer(&v4(&["192.0.2.1"], 17)), fact(&["192.0.2.1"], Some(17)));
         assert_eq!(case.answer(&v4(&["192.0.2.1"], 60)), fact(&["192.0.2.1"], Some(60)));
@@ -357,8 +357,8 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_asked_for_before_its_ttl_ends_and_not_more_often_than_every_30_seconds() {
-        for (ttl, chance, wait) in [
+    fn a_name_is_refreshed_before_expiry_but_at_most_every_30_seconds() {
+        for (ttl, jitter, wait) in [
             (0, 0.0, 30.0),
             (20, 1.0, 33.0),
             (60, 0.0, 48.0),
@@ -369,19 +369,19 @@ mod tests {
             let mut resolution = Resolution::default();
             resolution.want(&[HOST.to_owned()].into(), seconds(0));
             resolution.start(seconds(0));
-            resolution.finish(HOST, &v4(&["192.0.2.1"], ttl), seconds(0), chance);
+            resolution.finish(HOST, &v4(&["192.0.2.1"], ttl), seconds(0), jitter);
             let due = resolution.next_due().expect("a name that is due").as_secs_f64();
-            assert!((due - wait).abs() < 0.001, "TTL {ttl}, chance {chance}: {due}");
+            assert!((due - wait).abs() < 0.001, "TTL {ttl}, jitter {jitter}: {due}");
         }
     }
 
     #[test]
-    fn names_that_are_wanted_no_more_are_forgotten() {
+    fn unwanted_names_are_forgotten() {
         let mut case = Case::new();
         case.answer(&v4(&["192.0.2.1"], 60));
         assert_eq!(case.resolution.want(&BTreeSet::new(), seconds(1)), [HOST]);
         assert_eq!(case.resolution.next_due(), None);
-        assert_eq!(case.resolution.finish(HOST, &NONE, seconds(1), 0.0), None, "a late answer is for nobody");
+        assert_eq!(case.resolution.finish(HOST, &NONE, seconds(1), 0.0), None, "a late answer is ignored");
     }
 
     #[test]
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_known_before_a_restart_stays_while_the_resolver_fails() {
+    fn recovered_addresses_stay_while_the_resolver_fails() {
         let mut resolution = Resolution::default();
         let known = HostAddressesFact { addresses: vec!["192.0.2.1".parse().expect("an address")], ttl: Some(60) };
         resolution.adopt(HOST, &known);

@@ -1,4 +1,4 @@
-//! Looks host names up with the system's resolvers, again and again.
+//! Resolves host names periodically with the system's resolvers.
 //!
 //! ```text
 //!   wanted names ──► Resolution (what is due, what an answer changes) ──► Observation
@@ -35,7 +35,7 @@ use tokio::{
 
 use crate::resolution::{Answer, Answers, Resolution};
 
-/// Most names that are looked up at the same time.
+/// Maximum number of names that are looked up concurrently.
 pub const CONCURRENCY: usize = 32;
 /// Time limit of a look-up.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ impl Resolver {
     pub fn system() -> Result<Self, ResolverError> {
         let failed = |error| ResolverError(Box::new(error));
         let mut builder = TokioResolver::builder_tokio().map_err(failed)?;
-        settle(builder.options_mut());
+        configure(builder.options_mut());
         Ok(Self { resolver: builder.build().map_err(failed)?, resolution: Resolution::default() })
     }
 
@@ -80,12 +80,12 @@ impl Resolver {
         };
         let config = ResolverConfig::from_parts(None, Vec::new(), servers.iter().map(server).collect());
         let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
-        settle(builder.options_mut());
+        configure(builder.options_mut());
         let resolver = builder.build().map_err(|error| ResolverError(Box::new(error)))?;
         Ok(Self { resolver, resolution: Resolution::default() })
     }
 
-    /// Adds what was known before a restart; objects of other kinds are ignored.
+    /// Adds addresses from the state directory. Objects of other kinds are ignored.
     pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
         for (key, object) in objects {
             if let (ResourceKind::HostAddresses, Resource::HostAddresses(fact)) = (key.kind, &object.resource) {
@@ -101,10 +101,10 @@ impl Resolver {
         tokio::spawn(self.run(wanted, sender, std::convert::identity))
     }
 
-    /// Looks each name up once, and reports the results; names for which nobody answers are omitted.
+    /// Looks each name up once and returns the results. Names whose look-up fails are omitted.
     pub async fn resolve(self, names: &BTreeSet<String>) -> Vec<Observation> {
         let Self { resolver, mut resolution } = self;
-        // Time stands still, so that each name is due only once: retries are due later.
+        // The time is fixed at zero, so retries never become due.
         resolution.want(names, Duration::ZERO);
         let mut look_ups: JoinSet<(String, Answers)> = JoinSet::new();
         let mut observations = Vec::new();
@@ -132,13 +132,13 @@ impl Resolver {
         message: fn(Vec<Observation>) -> T,
     ) {
         let Self { resolver, mut resolution } = self;
-        let chance = RandomState::new();
+        let jitter = RandomState::new();
         let beginning = Instant::now();
         let mut look_ups: JoinSet<Answers> = JoinSet::new();
         let mut names: HashMap<task::Id, String> = HashMap::new();
-        // What is not sent yet: while the receiver is busy, the answers for many names become one report.
-        let mut news: Vec<Observation> = Vec::new();
-        // An empty set at the start means that nothing has been sent yet; it must not remove what was adopted.
+        // While the receiver is busy, results accumulate into one batch.
+        let mut pending: Vec<Observation> = Vec::new();
+        // The initial empty set is only a default, and must not remove recovered addresses.
         if !wanted.borrow().is_empty() {
             wanted.mark_changed();
         }
@@ -160,21 +160,23 @@ impl Resolver {
                     }
                     let set = wanted.borrow_and_update().clone();
                     let gone = resolution.want(&set, beginning.elapsed());
-                    news.extend(gone.iter().map(|name| Observation { key: ObjectKey::host_addresses(name), object: None }));
+                    pending.extend(gone.iter().map(|name| Observation { key: ObjectKey::host_addresses(name), object: None }));
                 }
                 Some(done) = look_ups.join_next_with_id() => {
                     let (id, answers) = match done {
                         Ok(done) => done,
-                        // A look-up that panicked has reported nothing; the name must not be lost with it.
+                        // A panicked look-up counts as a failure, so that the name is retried.
                         Err(error) => (error.id(), Answers { ipv4: Answer::Failed, ipv6: Answer::Failed }),
                     };
                     let Some(name) = names.remove(&id) else { continue };
                     let now = beginning.elapsed();
-                    let chance = fraction(chance.hash_one((&name, now)));
-                    let fact = resolution.finish(&name, &answers, now, chance);
-                    news.extend(fact.map(|fact| observation(&name, fact)));
+                    let jitter = fraction(jitter.hash_one((&name, now)));
+                    let fact = resolution.finish(&name, &answers, now, jitter);
+                    pending.extend(fact.map(|fact| observation(&name, fact)));
                 }
-                Ok(permit) = sender.reserve(), if !news.is_empty() => permit.send(message(std::mem::take(&mut news))),
+                Ok(permit) = sender.reserve(), if !pending.is_empty() => {
+                    permit.send(message(std::mem::take(&mut pending)));
+                }
                 () = tokio::time::sleep_until(due) => {}
                 () = sender.closed() => return,
             }
@@ -182,7 +184,7 @@ impl Resolver {
     }
 }
 
-fn settle(options: &mut ResolverOpts) {
+fn configure(options: &mut ResolverOpts) {
     options.cache_size = 0;
     options.timeout = Duration::from_secs(2);
     options.attempts = 2;
@@ -205,7 +207,7 @@ async fn look_up_family(resolver: &TokioResolver, host: &str, family: RecordType
     name.set_fqdn(true);
     let lookup = match tokio::time::timeout(TIMEOUT, resolver.lookup(name, family)).await {
         Ok(Ok(lookup)) => lookup,
-        Ok(Err(error)) if says_none(&error) => return Answer::None,
+        Ok(Err(error)) if is_negative_answer(&error) => return Answer::None,
         Ok(Err(error)) => {
             tracing::debug!(host, %family, %error, "a look-up failed");
             return Answer::Failed;
@@ -230,7 +232,7 @@ async fn look_up_family(resolver: &TokioResolver, host: &str, family: RecordType
 }
 
 /// True for negative answers; false if nothing was learned.
-fn says_none(error: &NetError) -> bool {
+fn is_negative_answer(error: &NetError) -> bool {
     use hickory_proto::op::ResponseCode;
     use hickory_resolver::net::{DnsError, NoRecords};
     matches!(
@@ -262,7 +264,7 @@ mod tests {
 
     use super::*;
 
-    /// What the responder answers: an RCODE, and records in presentation form `TYPE TTL DATA`.
+    /// The response for each name: an RCODE, and records in the form `TYPE TTL DATA`.
     type Script = Arc<Mutex<BTreeMap<&'static str, (ResponseCode, Vec<&'static str>)>>>;
 
     /// A DNS server that follows the script; names that are not in it get no answer at all.
@@ -337,13 +339,13 @@ mod tests {
         }
 
         /// The next `count` observations, sorted, as text.
-        async fn told(&mut self, count: usize) -> Vec<String> {
-            let mut told = Vec::new();
-            while told.len() < count {
+        async fn reported(&mut self, count: usize) -> Vec<String> {
+            let mut reported = Vec::new();
+            while reported.len() < count {
                 let next = tokio::time::timeout(Duration::from_secs(30), self.observations.recv()).await;
                 for observation in next.expect("in time").expect("a running resolver") {
                     let fact = observation.object.map(|object| object.resource.clone());
-                    told.push(match fact {
+                    reported.push(match fact {
                         Some(Resource::HostAddresses(fact)) => {
                             format!("{} {:?} {:?}", observation.key.name, fact.addresses, fact.ttl)
                         }
@@ -351,8 +353,8 @@ mod tests {
                     });
                 }
             }
-            told.sort();
-            told
+            reported.sort();
+            reported
         }
     }
 
@@ -372,7 +374,7 @@ mod tests {
         let mut running = Running::start(&script, None).await;
         running.want(&["both.example", "chain.example", "none.example", "broken.example"]);
         assert_eq!(
-            running.told(3).await,
+            running.reported(3).await,
             [
                 "both.example [192.0.2.1, 192.0.2.2, 2001:db8::1] Some(300)",
                 "chain.example [192.0.2.3] Some(20)",
@@ -380,11 +382,11 @@ mod tests {
             ]
         );
         running.want(&["both.example"]);
-        assert_eq!(running.told(3).await, ["broken.example gone", "chain.example gone", "none.example gone"]);
+        assert_eq!(running.reported(3).await, ["broken.example gone", "chain.example gone", "none.example gone"]);
     }
 
     #[tokio::test]
-    async fn names_that_are_resolved_once_are_told_unless_nobody_answers() {
+    async fn one_shot_resolution_omits_failed_names() {
         let script = script(&[
             ("a.example", ResponseCode::NoError, &["A 60 192.0.2.1"]),
             ("none.example", ResponseCode::NXDomain, &[]),
@@ -392,7 +394,7 @@ mod tests {
         ]);
         let resolver = Resolver::with_servers(&[responder(script).await]).expect("a resolver");
         let names = ["a.example", "none.example", "broken.example"].map(str::to_owned).into();
-        let mut told: Vec<String> = resolver
+        let mut reported: Vec<String> = resolver
             .resolve(&names)
             .await
             .into_iter()
@@ -401,23 +403,23 @@ mod tests {
                 _ => format!("{} gone", observation.key.name),
             })
             .collect();
-        told.sort();
-        assert_eq!(told, ["a.example [192.0.2.1]", "none.example []"]);
+        reported.sort();
+        assert_eq!(reported, ["a.example [192.0.2.1]", "none.example []"]);
     }
 
     #[tokio::test]
-    async fn a_name_that_comes_up_later_is_found_by_back_off() {
+    async fn a_name_created_later_is_found_by_a_retry() {
         let script = script(&[("late.example", ResponseCode::NXDomain, &[])]);
         let mut running = Running::start(&script, None).await;
         running.want(&["late.example"]);
-        assert_eq!(running.told(1).await, ["late.example [] None"]);
+        assert_eq!(running.reported(1).await, ["late.example [] None"]);
         let row = (ResponseCode::NoError, vec!["A 60 192.0.2.1"]);
         script.lock().expect("a lock").insert("late.example", row);
-        assert_eq!(running.told(1).await, ["late.example [192.0.2.1] Some(60)"]);
+        assert_eq!(running.reported(1).await, ["late.example [192.0.2.1] Some(60)"]);
     }
 
     #[tokio::test]
-    async fn what_was_known_before_a_restart_stays_while_the_resolver_fails() {
+    async fn recovered_addresses_stay_while_the_resolver_fails() {
         let script = script(&[
             ("known.example", ResponseCode::ServFail, &[]),
             ("other.example", ResponseCode::NoError, &["A 60 192.0.2.1"]),
@@ -429,19 +431,19 @@ mod tests {
         // Long enough for the failure to have arrived, so that the second name comes after it.
         tokio::time::sleep(Duration::from_millis(300)).await;
         running.want(&["known.example", "other.example"]);
-        assert_eq!(running.told(1).await, ["other.example [192.0.2.1] Some(60)"]);
+        assert_eq!(running.reported(1).await, ["other.example [192.0.2.1] Some(60)"]);
         running.want(&[]);
-        assert_eq!(running.told(2).await, ["known.example gone", "other.example gone"]);
+        assert_eq!(running.reported(2).await, ["known.example gone", "other.example gone"]);
     }
 
     #[tokio::test]
-    async fn more_names_than_are_looked_up_at_a_time_are_all_resolved() {
+    async fn names_beyond_the_concurrency_limit_are_resolved() {
         let names: Vec<&'static str> =
             (0..200).map(|n| &*Box::leak(format!("n{n}.example").into_boxed_str())).collect();
         let rows = names.iter().map(|name| (*name, (ResponseCode::NoError, vec!["A 60 192.0.2.1"])));
         let script: Script = Arc::new(Mutex::new(rows.collect()));
         let mut running = Running::start(&script, None).await;
         running.want(&names);
-        assert_eq!(running.told(200).await.len(), 200);
+        assert_eq!(running.reported(200).await.len(), 200);
     }
 }

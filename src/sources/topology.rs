@@ -1,5 +1,4 @@
-//! The only place where topology labels of Kubernetes are read; everywhere else there are only [`NodeFact`] and
-//! `Locality`.
+//! Converts Kubernetes topology labels to a [`NodeFact`]. No other module reads these labels.
 //!
 //! `topology.kubernetes.io/*` has been written since Kubernetes 1.17; `failure-domain.beta.kubernetes.io/*` is what
 //! KubeFed read, and what older kubelets and cloud providers still write. The newer label takes precedence, separately
@@ -12,7 +11,7 @@ const REGION: [&str; 2] = ["topology.kubernetes.io/region", "failure-domain.beta
 /// Labels for the availability zone, newest first.
 const AVAILABILITY_ZONE: [&str; 2] = ["topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"];
 
-/// What the labels of a node say about its location.
+/// Returns the location of a node from its labels.
 pub(crate) fn node_fact<'a>(label: impl Fn(&str) -> Option<&'a str>) -> NodeFact {
     let newest = |keys: [&str; 2]| keys.into_iter().filter_map(&label).find(|value| !value.is_empty()).map(Into::into);
     NodeFact { region: newest(REGION), availability_zone: newest(AVAILABILITY_ZONE) }
@@ -28,7 +27,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newer_label_wins_each_on_its_own() {
+    fn the_newer_label_takes_precedence_per_field() {
         let both = fact(&[
             ("failure-domain.beta.kubernetes.io/region", "old"),
             ("topology.kubernetes.io/region", "new"),

@@ -25,18 +25,18 @@ use crate::{
     resolver::{Resolver, Wanted},
 };
 
-/// What has changed, and the current findings.
+/// The changed objects and the current findings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
-    /// What changed, sorted by key; the first batch contains everything, and what is gone since [`Directory::adopt`].
+    /// The changes, sorted by key. The first batch has all objects, and the deletions since [`Directory::adopt`].
     pub observations: Vec<Observation>,
     /// All current problems, sorted; not only new ones.
     pub findings: Vec<Finding>,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
     pub ignored: BTreeMap<String, u64>,
-    /// True if everything could be read and parsed; otherwise some of what is known may be out of date.
+    /// Whether all files could be read and parsed. If not, some objects may be stale.
     pub complete: bool,
-    /// True while the directory itself cannot be read, and everything known is from before.
+    /// True while the directory itself is unreadable, so that all objects are stale.
     pub lost: bool,
 }
 
@@ -92,7 +92,7 @@ impl Directory {
 }
 
 impl HostsFile {
-    /// Reads a file for the first time. The error is the system's; retrying helps once the file is there.
+    /// Reads a file for the first time.
     pub fn open(path: impl Into<PathBuf>) -> io::Result<(Self, Batch)> {
         let mut hosts = Self::new(path);
         let batch = hosts.scan()?;

@@ -24,7 +24,7 @@ use crate::{
     master_file::{LastGood, Signing},
 };
 
-/// Objects from the state directory. A source keeps them until it has read that they are gone.
+/// Objects from the state directory. A source keeps them until it observes their deletion.
 pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;
 
 fn released<S>((source, first): (S, mcdns_runtime::internal::SourceEvent)) -> (S, SourceEvent) {

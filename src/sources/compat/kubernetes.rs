@@ -18,22 +18,22 @@ use crate::{
     kubernetes::{Handle, Kubernetes, Progress},
 };
 
-/// What has changed since the last batch.
+/// The changes since the last batch.
 #[derive(Debug, Clone, Default)]
 pub struct Batch {
-    /// What changed, sorted by key; the first batch contains everything, and what is gone since [`Kubernetes::adopt`].
+    /// The changes, sorted by key. The first batch has all objects, and the deletions since [`Kubernetes::adopt`].
     pub observations: Vec<Observation>,
     /// Changes to the objects in the host that mcdns writes, sorted by key.
     pub standings: Vec<StandingChange>,
-    /// The status to be written about members, by name. Empty if another program maintains it; `None` for a member
-    /// once, when another program takes over.
+    /// The health status to write for each member. Empty if another controller maintains it. A member has `None` once,
+    /// when another controller takes over.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// What the host itself says about clusters. Needed because an observation of a KubeFedCluster may stem from our
-    /// own probes, and because nothing is observed of the objects of clusters that left.
+    /// The host's inventory report. Observations cannot replace it: a local probe also causes an observation of a
+    /// KubeFedCluster, and the objects of a removed cluster are not reported as deleted.
     pub word: HostWord,
-    /// How much had been read when this batch was made.
+    /// The progress of the initial sync as of this batch.
     pub progress: Progress,
-    /// When the first of it arrived; `None` for the first batch.
+    /// When the oldest change arrived; `None` for the first batch.
     pub since: Option<Instant>,
     /// True only for the first batch.
     pub first: bool,
@@ -85,7 +85,7 @@ pub async fn add_inventories(
     convert(&diagnostics)
 }
 
-/// Returns the objects in members that the status of a record follows from. `text` is the record as JSON.
+/// Derives member objects from the status of a record object. `text` is that object as JSON.
 pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
     convert(&internal::member_objects(text, &record.into()))
 }

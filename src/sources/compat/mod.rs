@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Released types and functions, kept for compatibility as wrappers of their internal successors.
 
 #![allow(deprecated, reason = "it converts the released types of other crates")]
 

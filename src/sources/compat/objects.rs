@@ -17,7 +17,7 @@ use crate::{
     objects::{Context, FileContent, FileObjects, Format, ResourceType, SyntaxError, read_file},
 };
 
-/// The content of a text.
+/// The parsed content of a manifest file.
 #[derive(Debug, Default)]
 pub struct Content {
     /// The objects, sorted by key, each once.
@@ -27,7 +27,7 @@ pub struct Content {
     /// Objects whose previous version, if any, should stay: invalid ones, which are left out, and those that lack
     /// records because a field is misspelt.
     pub wrong: BTreeSet<ObjectKey>,
-    /// True if something is so wrong that nobody knows which object it is.
+    /// Whether some invalid object could not be identified.
     pub has_nameless: bool,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
     pub ignored: BTreeMap<String, u64>,
@@ -46,13 +46,13 @@ pub fn read_with_diagnostics(
     context: &Context<'_>,
 ) -> Result<(Content, Vec<Diagnostic>), SyntaxError> {
     let file = read_file(text, format, context, &[], None).map_err(|refusal| refusal.error)?;
-    let FileContent::Objects(FileObjects { objects, wrong, has_nameless, ignored }, diagnostics) = file else {
+    let FileContent::Objects(FileObjects { objects, invalid, has_nameless, ignored }, diagnostics) = file else {
         return Ok(Default::default());
     };
     let mut objects: Vec<_> = objects.iter().map(released_object).collect();
     objects.sort_by(|one, other| one.0.cmp(&other.0));
     Ok((
-        Content { objects, findings: Vec::new(), wrong: convert(&wrong), has_nameless, ignored },
+        Content { objects, findings: Vec::new(), wrong: convert(&invalid), has_nameless, ignored },
         convert(&diagnostics),
     ))
 }

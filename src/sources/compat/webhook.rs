@@ -12,14 +12,14 @@ use tokio::net::TcpListener;
 
 use crate::webhook::{KeepError, Options, RecordStore, Report, StoredNames, owner_of, run};
 
-/// Distinguishes objects that are stored without Kubernetes.
+/// The name suffix, after `@`, of objects that are stored without Kubernetes.
 pub const FAMILY: &str = "webhook";
 
 /// The stored RRsets by owner name, [packed](pack_endpoints) with their routing properties; an empty list means that
 /// there are none.
 pub type Names = BTreeMap<OwnerName, Vec<ForeignRrset>>;
 
-/// Stores the records.
+/// The storage backend of the webhook.
 pub trait Keeper: Send + Sync + 'static {
     /// All stored names; [`KeepError::NotHere`] while they have not been read.
     fn names(&self) -> Result<Names, KeepError>;

@@ -78,7 +78,7 @@ pub struct HostNames(watch::Sender<Wanted>);
 impl ResolverSource {
     /// Starts to resolve. If the system has no resolver, host names get no addresses.
     pub fn launch(recovered: RecoveredObjects) -> (Self, HostNames) {
-        // The resolver merges what it learns while a batch waits.
+        // While the channel is full, the resolver merges its results into one batch.
         let ((sender, batches), (names, wanted)) = (mpsc::channel(1), watch::channel(Wanted::default()));
         match Resolver::system() {
             Ok(mut resolver) => {

@@ -1,4 +1,4 @@
-//! A federation directory.
+//! The runtime source that reads a federation directory.
 
 use std::{collections::BTreeMap, path::Path};
 

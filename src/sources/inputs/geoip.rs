@@ -189,7 +189,7 @@ mod tests {
         ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), table.clone()).describe(address.parse().unwrap())
     }
 
-    /// The text of the only finding of an event that leaves the table alone.
+    /// Asserts that an event has one finding and no new table, and returns the finding's message.
     fn refusal(event: SourceEvent) -> String {
         assert!(!event.changes.iter().any(|change| matches!(change, Change::Geoip(_))));
         let [finding] = event.status.unwrap().findings.try_into().unwrap();

@@ -1,4 +1,4 @@
-//! A host cluster and its members.
+//! The runtime source that watches a host cluster and its members.
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
@@ -36,15 +36,17 @@ pub struct KubernetesSource {
     reports: watch::Receiver<Arc<Report>>,
     listener: Arc<Listener>,
     system_namespace: String,
-    /// What is read from a Karmada API server that is not the host.
+    /// The resources that are read from a separate Karmada API server.
     in_karmada: Vec<&'static ResourceType>,
     has_first_batch: bool,
     knows_names: bool,
-    /// Members whose discovered names are unknown. `None` without discovery, if the runtime decides that from
-    /// the lists and the report, and once all have been read: a member that joins later has no published names.
+    /// Members whose discovered names are unknown. `None` if discovery is off, if the runtime derives this from the
+    /// list states and the site report, or once all members have been read: a member that joins later has no published
+    /// names.
     unread: Option<BTreeSet<ClusterName>>,
     sites: Option<SiteReader>,
-    /// A batch that waits for the other sites. Without them, it would make a server with old state ready and publish.
+    /// A batch that is delayed until the other sites have been read. Otherwise a server with stale state would become
+    /// ready and publish.
     delayed: Option<(KubernetesBatch, CatchUp)>,
     has_read_host: bool,
 }
@@ -56,7 +58,8 @@ impl KubernetesSource {
     /// Starts the watches. `karmada` is the Karmada API server, unless that is the host. The site's report is read only
     /// with a `saved_report`, which may be empty.
     ///
-    /// Once an event is served, `listener` gets the rest of its batch, if any, and the report.
+    /// After an event has been applied, `listener` gets the remaining fields of its batch, if any, and the watch
+    /// report.
     pub fn launch(
         client: kube::Client,
         karmada: Option<kube::Client>,
@@ -166,7 +169,7 @@ impl KubernetesSource {
         SourceEvent { on_applied: Some(Box::new(move |_| listener(batch, &report))), ..event }
     }
 
-    /// Puts the news of the other sites before the changes of an event.
+    /// Prepends pending site events to the changes of an event.
     fn with_site_events(&mut self, mut event: SourceEvent) -> SourceEvent {
         let Some(sites) = self.sites.as_mut().filter(|_| self.has_first_batch) else { return event };
         let (events, is_status_changed) = sites.poll();
@@ -178,7 +181,7 @@ impl KubernetesSource {
     }
 
     /// Waits for the next change. Returns `None` if it gives no event.
-    async fn turn(&mut self) -> Option<SourceEvent> {
+    async fn next_event(&mut self) -> Option<SourceEvent> {
         if let Some((sites, wait)) = self.sites.as_mut().zip(self.delayed.as_ref().map(|(_, wait)| *wait)) {
             sites.catch_up(wait).await;
             let (batch, _) = self.delayed.take()?;
@@ -229,8 +232,8 @@ impl KubernetesSource {
             let failing = cluster.kinds.iter().filter(|kind| kind.error.is_some());
             let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max().unwrap_or(true);
             let effect = if has_state { "using its last known state" } else { "not read since the start" };
-            let Some(trouble) = cluster.trouble() else { continue };
-            let finding = Diagnostic::new(Reason::SourceStale, format!("{trouble}; {effect}")).about(name);
+            let Some(problem) = cluster.trouble() else { continue };
+            let finding = Diagnostic::new(Reason::SourceStale, format!("{problem}; {effect}")).about(name);
             stale.push(finding.headline());
             let has_failed = cluster.misconfigured.is_some()
                 || cluster.kinds.iter().any(|kind| kind.error.is_some() && !kind.missing);
@@ -258,7 +261,7 @@ impl Source for KubernetesSource {
     fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
         Box::pin(async {
             loop {
-                if let Some(event) = self.turn().await {
+                if let Some(event) = self.next_event().await {
                     return event;
                 }
             }

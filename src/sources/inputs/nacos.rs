@@ -1,4 +1,4 @@
-//! Services in Nacos.
+//! The runtime source that reads services from Nacos.
 
 use std::time::Duration;
 
@@ -27,14 +27,14 @@ use crate::{
 
 /// Follows each entry of `sources.nacos`.
 pub struct NacosSource {
-    entries: Vec<Entry>,
+    entries: Vec<RegistryState>,
     reports: mpsc::Receiver<Report>,
     grace: watch::Sender<Duration>,
     _followers: JoinSet<()>,
 }
 
 #[derive(Default)]
-struct Entry {
+struct RegistryState {
     name: String,
     /// `None` until the first attempt to read it has ended.
     is_current: Option<bool>,
@@ -43,7 +43,7 @@ struct Entry {
     findings: Vec<Diagnostic>,
 }
 
-impl Entry {
+impl RegistryState {
     fn list_state(&self) -> ListState {
         match (self.is_known, self.is_current) {
             (false, _) => ListState::Unread,
@@ -69,7 +69,11 @@ impl NacosSource {
             let (mut follower, before) =
                 (Follower::new(entry.clone(), index, grace.subscribe(), sender.clone()), recovered.len());
             recovered.retain(|(key, object)| !follower.recover(key, object));
-            entries.push(Entry { name: entry.to_string(), is_known: recovered.len() < before, ..Entry::default() });
+            entries.push(RegistryState {
+                name: entry.to_string(),
+                is_known: recovered.len() < before,
+                ..RegistryState::default()
+            });
             followers.spawn(follower.run());
         }
         if entries.is_empty() && recovered.is_empty() {
@@ -93,7 +97,7 @@ impl NacosSource {
             ..SourceStatus::with_findings(entries().flat_map(|entry| entry.findings.iter().cloned()))
         };
         let list = ListId { scope: Scope::Host, kind: ResourceKind::NacosService };
-        let states = entries().map(Entry::list_state).max().map(|state| (list, state)).into_iter().collect();
+        let states = entries().map(RegistryState::list_state).max().map(|state| (list, state)).into_iter().collect();
         let mut changes = vec![Change::Lists(Lists { states, is_host_only: false })];
         changes.extend((!observations.is_empty()).then_some(Change::Objects(observations, None)));
         SourceEvent::new(SourceId("nacos"), changes, Some(status))

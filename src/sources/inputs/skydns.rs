@@ -1,4 +1,4 @@
-//! SkyDNS keys in etcd.
+//! The runtime source that watches SkyDNS keys in etcd.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Source for SkyDnsSource {
     }
 }
 
-/// Adds the reason to a finding. Of the codes that keys can have, only `held` has several.
+/// Adds the reason to a finding. Among the SkyDNS finding codes, only `held` has more than one reason.
 fn diagnose(finding: &Finding) -> Diagnostic {
     let reason = if finding.code == FindingCode::Held { Reason::KeysHeld } else { finding.code.into() };
     Diagnostic { reason, ..finding.clone().into() }
@@ -109,17 +109,17 @@ mod tests {
     }
 
     #[test]
-    fn a_network_stands_for_the_zones_of_its_addresses() {
+    fn a_cidr_expands_to_its_reverse_zones() {
         let zones = options("zones: [example.org, 10.1.2.0/23]").zones;
         let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
         assert_eq!(zones, ["example.org", "2.1.10.in-addr.arpa", "3.1.10.in-addr.arpa"]);
-        let told =
+        let message =
             refused("version: 1\nsources: {skydns: {endpoints: [http://127.0.0.1:2379], zones: [10.0.0.0/33]}}\n");
-        assert!(told.contains("0 to 32 bits"), "{told}");
+        assert!(message.contains("0 to 32 bits"), "{message}");
     }
 
     #[test]
-    fn ttls_of_leases_have_limits_as_in_a_corefile() {
+    fn lease_ttl_limits_match_coredns() {
         for (text, least, greatest) in [
             ("zones: [example.org]", 30, 86_400),
             ("zones: [example.org], minLeaseTtl: 60, maxLeaseTtl: 1h", 60, 3600),
@@ -127,9 +127,9 @@ mod tests {
         ] {
             assert_eq!(options(text).leases, LeaseLimits { least, greatest }, "{text}");
         }
-        let told = refused(
+        let message = refused(
             "version: 1\nsources: {skydns: {endpoints: [http://127.0.0.1:2379], zones: [a.example], minLeaseTtl: 2d}}\n",
         );
-        assert!(told.contains("is above maxLeaseTtl"), "{told}");
+        assert!(message.contains("is above maxLeaseTtl"), "{message}");
     }
 }

@@ -1,4 +1,4 @@
-//! The engine's options, with the master files that `serve.zones` adds to computed zones.
+//! The runtime source for the engine's options, including the static records from the master files in `serve.zones`.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ use mcdns_runtime::{
 
 use super::{OpenError, hosts_file};
 use crate::master_file::{
-    Errors, FileWatch, LastGood, Reading, Served, Signing, Versions, ensure_signable, read_with, warn_of_refusal,
+    Errors, FileWatch, LastGood, Reading, ServedVersion, Signing, Versions, ensure_signable, read_with, warn_of_refusal,
 };
 
 /// Follows the master files of the settings.
@@ -99,7 +99,7 @@ impl StaticRecords {
         SourceEvent::new(SourceId("static records"), backups, Some(self.status()))
     }
 
-    /// A Domain or the webhook can make a zone exist although its master file has never been read.
+    /// Reports each unread master file as a gap, because a Domain or the webhook can still create its zone.
     fn status(&self) -> SourceStatus {
         let mut status = SourceStatus::with_findings(self.diagnostics());
         for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
@@ -131,7 +131,7 @@ impl Source for StaticRecords {
     }
 }
 
-/// Master files of the zones of settings, each as it was last read without a new error.
+/// The last good version of each configured master file.
 #[derive(Debug, Default)]
 struct ZoneFiles {
     zones: BTreeMap<OwnerName, ZoneFile>,
@@ -143,9 +143,9 @@ struct ZoneFiles {
 struct ZoneFile {
     path: PathBuf,
     zone: Option<Arc<StaticZone>>,
-    /// Of the zone.
+    /// The errors in the version that is served.
     errors: Errors,
-    /// Of the file as it is now.
+    /// The findings about the version on disk.
     findings: Vec<Diagnostic>,
     versions: Versions,
     expiry: Option<SystemTime>,
@@ -172,7 +172,7 @@ impl ZoneFiles {
         backups
     }
 
-    /// The zone in its master file.
+    /// Returns the last good content of a zone's master file.
     fn zone(&self, apex: &OwnerName) -> Option<&Arc<StaticZone>> {
         self.zones.get(apex)?.zone.as_ref()
     }
@@ -192,21 +192,21 @@ impl ZoneFile {
         (self.versions, self.expiry) = (versions, expiry);
         if self.zone.is_none()
             && let Some(before) = last_good.served(&key)
-            && (zone.is_none() || !errors.are_among(&before.errors))
+            && (zone.is_none() || !errors.is_subset_of(&before.errors))
             && let Some(copy) = last_good.copy(apex, signing)
         {
             let names = copy.entries().map(|(owner, entry)| (owner, entry.rrsets)).collect();
             self.zone = Some(Arc::new(StaticZone { names, soa: copy.soa().clone() }));
             self.errors = before.errors;
         }
-        let Some(contents) = zone.filter(|_| self.zone.is_none() || errors.are_among(&self.errors)) else {
+        let Some(contents) = zone.filter(|_| self.zone.is_none() || errors.is_subset_of(&self.errors)) else {
             if self.zone.is_some() {
                 warn_of_refusal(&self.path, apex);
             }
             return None;
         };
         (self.zone, self.errors) = (Some(Arc::new(static_zone(&contents))), errors.clone());
-        let note = last_good.note(key, &Served { apex: apex.clone(), errors });
+        let note = last_good.note(key, &ServedVersion { apex: apex.clone(), errors });
         last_good.state.is_some().then(|| Change::Backup(Box::new(contents), note))
     }
 }
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_in_a_file_leaves_its_zone_as_it_was_and_others_go_on() {
+    fn a_broken_file_keeps_its_zone_and_does_not_block_others() {
         let folder = tempfile::tempdir().expect("a folder");
         let zones = ["a.example", "b.example"].map(|apex| OwnerName::parse(apex).expect("a name"));
         let files = ["a", "b"].map(|name| folder.path().join(name));
@@ -240,7 +240,7 @@ mod tests {
         write(0, "www 60 A 192.0.2.\n");
         write(1, "new 60 A 192.0.2.3\n");
         known.read(both(), Some(&files[..1]));
-        assert_eq!((names(&known, 0), names(&known, 1)), (3, 2), "the second was not asked for");
+        assert_eq!((names(&known, 0), names(&known, 1)), (3, 2), "the second file was not reread");
         assert!(known.findings().count() > 0);
         known.read(both(), None);
         assert_eq!((names(&known, 0), names(&known, 1)), (3, 3));

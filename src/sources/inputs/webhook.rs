@@ -1,7 +1,7 @@
 //! Records that external-dns publishes to mcdns.
 //!
-//! With Kubernetes they are stored as DNSEndpoints and also come back through the watch. Without it, the state directory
-//! holds them like any other observation, but they are written before they are served.
+//! With Kubernetes they are stored as DNSEndpoints and also come back through the watch. Without it, the state
+//! directory holds them like any other observation, but they are written before they are served.
 
 use std::{
     collections::HashSet,
@@ -36,22 +36,23 @@ use crate::webhook::{
 
 const ID: SourceId = SourceId("webhook");
 
-/// How long to wait until the main loop serves what was stored. The loop pauses while a successor has the state
-/// directory.
+/// How long to wait for the main loop to serve stored records. The loop pauses during a handover, while the new process
+/// holds the state directory.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause between attempts to bind an address that a predecessor still uses.
-const TAKE_OVER: Duration = Duration::from_millis(100);
+/// Pause between attempts to bind an address that the previous process still uses.
+const BIND_RETRY: Duration = Duration::from_millis(100);
 
 /// Pause between log lines while the address stays in use.
-const REMINDER: Duration = Duration::from_secs(30);
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Stores records as DNSEndpoints.
 pub trait EndpointStore: Send + Sync {
     /// Why this replica cannot write now.
     fn unavailable(&self) -> Option<String>;
 
-    /// Writes `spec.endpoints` of objects by name, and deletes empty ones. Returns the names that succeeded, and the first error.
+    /// Writes `spec.endpoints` of objects by name, and deletes empty ones. Returns the names that succeeded, and the
+    /// first error.
     fn write(&self, objects: Vec<(String, Vec<Value>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)>;
 }
 
@@ -71,7 +72,7 @@ pub struct WebhookSource {
     pub report: Report,
     findings: watch::Receiver<Vec<Finding>>,
     events: mpsc::Receiver<SourceEvent>,
-    /// The server, until the runtime runs and can answer its views.
+    /// The server task. It starts only once the runtime is running, because it reads the runtime's state.
     unstarted: Option<BoxFuture<'static, ()>>,
     task: JoinSet<()>,
 }
@@ -121,10 +122,11 @@ impl WebhookSource {
         let server = Box::pin(async move {
             let listener = match listener {
                 Some(listener) => listener,
-                None => bound(address).await,
+                None => bind_when_free(address).await,
             };
-            let place = listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
-            tracing::info!(address = place, "listening for external-dns (webhook provider)");
+            let local_address =
+                listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
+            tracing::info!(address = local_address, "listening for external-dns (webhook provider)");
             webhook::run(listener, options, Arc::new(records), reporter).await;
         });
         Ok(Self { findings: report.findings(), report, events, unstarted: Some(server), task: JoinSet::new() })
@@ -146,19 +148,19 @@ impl Source for WebhookSource {
 }
 
 /// Binds the address once it is free. A predecessor frees it soon; another program may never do so, which is logged.
-async fn bound(address: SocketAddr) -> TcpListener {
+async fn bind_when_free(address: SocketAddr) -> TcpListener {
     let mut last_logged = Instant::now();
     loop {
         match TcpListener::bind(address).await {
             Ok(listener) => return listener,
-            Err(error) if last_logged.elapsed() >= REMINDER => {
+            Err(error) if last_logged.elapsed() >= LOG_INTERVAL => {
                 let error = error.to_string();
                 tracing::warn!(%address, error, "the webhook for external-dns still cannot listen");
                 last_logged = Instant::now();
             }
             Err(_) => {}
         }
-        tokio::time::sleep(TAKE_OVER).await;
+        tokio::time::sleep(BIND_RETRY).await;
     }
 }
 
@@ -167,16 +169,16 @@ impl RecordStore for Records {
         let (zones, system_namespace) = (self.zones.clone(), self.system_namespace.clone());
         let names = self.runtime.blocking_view(move |state| {
             if state.is_incomplete() {
-                // What looks missing would be created again, over the records of other owners.
+                // external-dns would recreate records that appear to be missing, overwriting those of other owners.
                 return Err(KeepError::NotHere("initial sync of the host cluster is incomplete".to_owned()));
             }
             let objects = state.engine().facts().dns_endpoints();
             let named = objects.filter_map(|(key, entries)| {
                 let owner = owner_of(key, entries, &system_namespace)?;
                 // Outside these zones, only ownership records are stored.
-                let is_mark = entries.iter().all(|entry| entry.rrset.record_type == "TXT");
-                let is_here = is_mark || zones.iter().any(|apex| owner.is_at_or_below(apex));
-                is_here.then(|| (owner, entries.to_vec()))
+                let is_ownership_record = entries.iter().all(|entry| entry.rrset.record_type == "TXT");
+                let is_managed = is_ownership_record || zones.iter().any(|apex| owner.is_at_or_below(apex));
+                is_managed.then(|| (owner, entries.to_vec()))
             });
             Ok(named.collect())
         });

@@ -1,4 +1,4 @@
-//! Master files that are served as they are, one zone each.
+//! The runtime source for `mcdns serve`: master files that are served unchanged, one zone each.
 
 use std::{
     collections::BTreeMap,
@@ -18,21 +18,22 @@ use mcdns_runtime::{
 
 use super::{OpenError, context};
 use crate::master_file::{
-    Errors, FileWatch, LastGood, Reading, Served, Signing, ensure_readable, ensure_signable, read_with, warn_of_refusal,
+    Errors, FileWatch, LastGood, Reading, ServedVersion, Signing, ensure_readable, ensure_signable, read_with,
+    warn_of_refusal,
 };
 
 /// Follows the files of `mcdns serve`.
 pub struct ZoneSource {
     watch: FileWatch,
     last_good: LastGood,
-    served: BTreeMap<PathBuf, Served>,
+    served: BTreeMap<PathBuf, ServedVersion>,
     by_apex: BTreeMap<OwnerName, PathBuf>,
     findings: BTreeMap<PathBuf, Vec<Diagnostic>>,
     signing: Signing,
 }
 
 impl ZoneSource {
-    /// Reads all files. One may be missing only if it was served before the restart.
+    /// Reads all files. A file may be missing only if it was served before the restart.
     pub fn launch(
         paths: &[PathBuf],
         settings: &Settings,
@@ -107,8 +108,8 @@ impl ZoneSource {
             return Ok(None);
         }
         let before = self.served.get(path).cloned().or_else(|| self.last_good.served(&note_key(path)));
-        let is_worse = |before: &Served| match &contents {
-            Some(contents) => contents.apex == before.apex && !errors.are_among(&before.errors),
+        let is_worse = |before: &ServedVersion| match &contents {
+            Some(contents) => contents.apex == before.apex && !errors.is_subset_of(&before.errors),
             None => true,
         };
         let last_good = match before.filter(is_worse) {
@@ -125,7 +126,7 @@ impl ZoneSource {
                 (copy, before)
             }
             (None, Some(contents)) => {
-                let served = Served { apex: contents.apex.clone(), errors };
+                let served = ServedVersion { apex: contents.apex.clone(), errors };
                 (Arc::new(AuthoritativeZone::load(&contents)?), served)
             }
             (None, None) => return Ok(None),

@@ -34,15 +34,15 @@ use tokio::{
 use super::{
     Clients, HealthMode, Kubernetes, KubernetesBatch, Options, Report,
     cache::SecretSink,
-    fault::Server,
+    error::Server,
     host_status::{ClusterLocation, StatusObject},
-    member::{Cluster, Common, Member, Start},
+    member::{Cluster, Member, MemberContext, WatchContext},
     member_spec::{MemberSpec, Route},
     now,
-    report::Meter,
+    report::WatchStats,
     resource,
     site_report::{self, ReportSink},
-    watch::{Link, Streaming, Watch},
+    watch::{Session, Streaming, Watch},
 };
 use crate::objects::{ResourceType, discovery_resources};
 
@@ -106,7 +106,7 @@ struct RetainedObjects {
 /// Turns messages into batches and reports, and manages the members.
 pub(super) struct Aggregator {
     options: Options,
-    common: Arc<Common>,
+    common: Arc<MemberContext>,
     clients: Clients,
     report: watch::Sender<Arc<Report>>,
     pub(super) diagnostics: watch::Sender<Vec<Diagnostic>>,
@@ -124,10 +124,10 @@ pub(super) struct Aggregator {
     locations: BTreeMap<ClusterName, ClusterLocation>,
     /// The objects of members that are not started yet or were removed. A starting member takes them over.
     retained: BTreeMap<ClusterName, RetainedObjects>,
-    has_adopted: bool,
+    has_recovered: bool,
     /// Progress of the initial lists of discovery.
-    discovery: discovery::Stage,
-    /// `None` if the report is not read.
+    discovery: discovery::Phase,
+    /// `None` if the site report is not watched.
     site_report: Option<lists::ReportWatch>,
     /// Whether [`Progress`](super::Progress) may have changed since the last batch.
     has_progress: bool,
@@ -144,11 +144,12 @@ pub(super) struct Aggregator {
     /// When the required kinds of the host had been listed.
     host_ready_at: Option<Instant>,
     first_sent: bool,
-    /// [`Aggregator::host_ready_at`] as of the last batch. With saved objects, the first batch may come before that time.
+    /// [`Aggregator::host_ready_at`] as of the last batch. With saved objects, the first batch may come before that
+    /// time.
     host_ready_as_sent: Option<Instant>,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
-    _links: [watch::Sender<Link>; 2],
+    _sessions: [watch::Sender<Session>; 2],
     _tasks: JoinSet<()>,
 }
 
@@ -160,25 +161,25 @@ impl Aggregator {
             discovery,
             annotation_prefix,
             karmada,
-            adopted,
+            recovered,
             connect,
             report_reader,
             is_site,
         } = setup;
         let discovered = discovery_resources(&discovery);
         let mut inventories = Inventories::new(&options.system_namespace);
-        let mut adopted =
-            adopted.into_iter().map(|(key, object)| (inventories.recover(key, &object), object)).collect();
-        let disabled = discovery::take_disabled(&mut adopted, &discovered);
+        let mut recovered =
+            recovered.into_iter().map(|(key, object)| (inventories.recover(key, &object), object)).collect();
+        let disabled = discovery::take_disabled(&mut recovered, &discovered);
         let is_karmada_separate = karmada.is_some();
         let karmada = karmada.unwrap_or_else(|| client.clone());
-        let (karmada_link, karmada_links) = watch::channel(Link { client: Some(karmada.clone()), ..Link::default() });
+        let (karmada_tx, karmada_rx) = watch::channel(Session { client: Some(karmada.clone()), ..Session::default() });
         let (inbox, messages) = mpsc::channel(INBOX_CAPACITY);
-        let (link, links) = watch::channel(Link { client: Some(client.clone()), ..Link::default() });
-        let (has_adopted, started) = (!adopted.is_empty(), Instant::now());
+        let (session, sessions) = watch::channel(Session { client: Some(client.clone()), ..Session::default() });
+        let (has_recovered, started) = (!recovered.is_empty(), Instant::now());
         let mut of_host = BTreeMap::new();
         let mut of_members: BTreeMap<ClusterName, BTreeMap<ObjectKey, Arc<Object>>> = BTreeMap::new();
-        for (key, object) in adopted {
+        for (key, object) in recovered {
             match &key.scope {
                 Scope::Host => of_host.insert(key, object),
                 Scope::Member(cluster) => of_members.entry(Arc::clone(cluster)).or_default().insert(key, object),
@@ -192,10 +193,10 @@ impl Aggregator {
         resource::limit_argocd(&mut resources, discovery.inventories.argocd_namespace.as_deref());
         let sender = Sender::new(SenderId::default(), inbox.clone());
         let (mut host, interner) = (Cluster::default(), Arc::default());
-        let start = Start {
+        let start = WatchContext {
             scope: &Scope::Host,
-            link: &links,
-            karmada: is_karmada_separate.then_some(&karmada_links),
+            session: &sessions,
+            karmada: is_karmada_separate.then_some(&karmada_rx),
             sender: &sender,
             host_only,
             annotation_prefix: annotation_prefix.as_ref(),
@@ -205,22 +206,23 @@ impl Aggregator {
         host.spawn(resources, of_host, &start, &mut tasks);
         let site_report = report_reader.map(|reader| {
             let (resource, latest) = (site_report::resource(&options.system_namespace), reader.latest().cloned());
-            let (meter, sender) = (Arc::new(Meter::new(&resource.name)), sender.at(WatchId::Report));
-            let (link, streaming, sink) =
-                (links.clone(), Arc::clone(&host.streaming), ReportSink::new(reader, sender.clone()));
+            let (stats, sender) = (Arc::new(WatchStats::new(&resource.name)), sender.at(WatchId::Report));
+            let (session, streaming, sink) =
+                (sessions.clone(), Arc::clone(&host.streaming), ReportSink::new(reader, sender.clone()));
             tasks.spawn(
-                Watch { cluster: "".into(), resource, link, streaming, meter: Arc::clone(&meter), sender, sink }.run(),
+                Watch { cluster: "".into(), resource, session, streaming, stats: Arc::clone(&stats), sender, sink }
+                    .run(),
             );
-            lists::ReportWatch::new(meter, latest)
+            lists::ReportWatch::new(stats, latest)
         });
-        let secrets = Arc::new(Meter::new("Secret"));
+        let secrets = Arc::new(WatchStats::new("Secret"));
         if !host_only {
             let watch = Watch {
                 cluster: "".into(),
                 resource: resource::secrets(&options.system_namespace),
-                link: links,
+                session: sessions,
                 streaming: Arc::<Streaming>::default(),
-                meter: Arc::clone(&secrets),
+                stats: Arc::clone(&secrets),
                 sender: sender.at(WatchId::Secrets),
                 sink: SecretSink::new(inbox.clone()),
             };
@@ -228,7 +230,7 @@ impl Aggregator {
         }
         let mut resources = resource::of_member(&options.selector);
         resources.extend(resource::of_discovery(&discovered, &options.system_namespace, |row| !row.is_in_host()));
-        let common = Common {
+        let common = MemberContext {
             host: client,
             karmada,
             inventories: discovery.inventories,
@@ -260,8 +262,8 @@ impl Aggregator {
                 .into_iter()
                 .map(|(name, objects)| (name, RetainedObjects { objects, since: started }))
                 .collect(),
-            has_adopted,
-            discovery: if discovered.is_empty() { discovery::Stage::Done } else { discovery::Stage::Listing },
+            has_recovered,
+            discovery: if discovered.is_empty() { discovery::Phase::Done } else { discovery::Phase::Listing },
             site_report,
             has_progress: false,
             writers: BTreeMap::new(),
@@ -276,7 +278,7 @@ impl Aggregator {
             host_ready_as_sent: None,
             inbox,
             messages,
-            _links: [link, karmada_link],
+            _sessions: [session, karmada_tx],
             _tasks: tasks,
         };
         let observations = disabled.into_iter().map(|(key, object)| Observation { key, object }).collect();
@@ -284,7 +286,7 @@ impl Aggregator {
         aggregator
     }
 
-    /// Returns a sender of messages that are about no watch.
+    /// Returns a sender for messages that do not come from a watch.
     pub(super) fn sender(&self) -> Sender {
         Sender::new(SenderId::default(), self.inbox.clone())
     }
@@ -294,7 +296,7 @@ impl Aggregator {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            self.update_discovery_stage();
+            self.update_discovery_phase();
             let ready = self.is_ready();
             tokio::select! {
                 message = self.messages.recv() => {
@@ -337,8 +339,8 @@ impl Aggregator {
         }
         let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
         // An earlier batch would cause NXDOMAIN for names that have not been read.
-        let Some(since) = self.host_ready_at else { return waited && self.has_adopted };
-        if self.discovery == discovery::Stage::Listing && !self.has_adopted {
+        let Some(since) = self.host_ready_at else { return waited && self.has_recovered };
+        if self.discovery == discovery::Phase::Listing && !self.has_recovered {
             return false;
         }
         let has_report = self.site_report.as_ref().is_none_or(|watch| watch.is_settled);
@@ -496,7 +498,7 @@ impl Aggregator {
             status_objects,
             without_crd,
         } = changes;
-        // The engine knows the entry of another inventory by the key of its cluster.
+        // The engine identifies an entry of a non-KubeFed inventory by its cluster key.
         let in_engine = |key| self.inventories.name_of(&key).map_or(key, |name| self.inventories.cluster_key(&name));
         self.pending.inventory.without_crd.extend(without_crd.into_iter().map(in_engine));
         if self.site_report.is_some() {
@@ -527,7 +529,7 @@ impl Aggregator {
             self.update_verdict(&cluster);
         }
         let mut conditions = standings.iter().flat_map(|one| &one.standing).flat_map(|one| &one.kept.conditions);
-        self.host.awaits_traffic |= !self.has_adopted && conditions.any(|one| one.kind == TRAFFIC_CONDITION);
+        self.host.awaits_traffic |= !self.has_recovered && conditions.any(|one| one.kind == TRAFFIC_CONDITION);
         self.site_report.iter_mut().for_each(|watch| watch.note_standings(&standings));
         self.pending.standings.extend(standings.into_iter().map(|change| (change.key, change.standing)));
         for (cluster, writer) in status_writers {
@@ -537,9 +539,9 @@ impl Aggregator {
             };
         }
         self.sync_members(clusters);
-        for (cluster, place) in localities {
-            if self.locations.get(&cluster) != Some(&place) {
-                self.locations.insert(Arc::clone(&cluster), place);
+        for (cluster, location) in localities {
+            if self.locations.get(&cluster) != Some(&location) {
+                self.locations.insert(Arc::clone(&cluster), location);
                 self.update_cluster(&cluster);
             }
         }
@@ -551,20 +553,20 @@ impl Aggregator {
             self.update_cluster(name);
             return;
         }
-        if self.members.get(name).is_some_and(|member| !member.reach().is_like(&spec.reach)) {
+        if self.members.get(name).is_some_and(|member| !member.settings().is_compatible_with(&spec.settings)) {
             self.remove(name);
         }
         self.pending.inventory.unwatched.remove(name);
-        let mut adopted = self.retained.remove(name).map(|retained| retained.objects).unwrap_or_default();
-        let out_of_reach = adopted.extract_if(.., |key, _| !spec.reach.covers(key));
-        self.pending.observations.extend(out_of_reach.map(|(key, _)| (key, None)));
+        let mut recovered = self.retained.remove(name).map(|retained| retained.objects).unwrap_or_default();
+        let out_of_scope = recovered.extract_if(.., |key, _| !spec.settings.covers(key));
+        self.pending.observations.extend(out_of_scope.map(|(key, _)| (key, None)));
         if let Some(member) = self.members.get(name) {
-            member.set_reach(&spec.reach);
-        } else if spec.reach.route != Route::None {
+            member.update_settings(&spec.settings);
+        } else if spec.settings.route != Route::None {
             self.epoch += 1;
             let from = SenderId { member: Some((Arc::clone(name), self.epoch)), watch: None };
             let sender = Sender::new(from, self.inbox.clone());
-            let mut member = Member::spawn(&self.common, name, self.epoch, spec, adopted, &sender);
+            let mut member = Member::spawn(&self.common, name, self.epoch, spec, recovered, &sender);
             if let Some(ClusterEntry { object, .. }) = self.entries.get(name)
                 && let Resource::Cluster(fact) = &object.resource
             {
@@ -577,8 +579,8 @@ impl Aggregator {
         self.update_cluster(name);
     }
 
-    /// Records when the health of a cluster was last written, and by whom. The writer's clock may differ from ours, so
-    /// a change is dated by when it was observed.
+    /// Records when the health of a cluster was last written, and by whom. Clocks may be skewed, so a change is dated
+    /// by when it was observed.
     fn record_probe_time(&mut self, name: &ClusterName, probed: Option<Timestamp>) {
         let fresh = self.health_lifetime();
         let Some(member) = self.members.get_mut(name) else { return };
@@ -654,7 +656,7 @@ impl Aggregator {
             let mut fact = fact.clone();
             if let Some(member) = self.members.get_mut(name) {
                 fact.identity.clone_from(&member.identity);
-                fact.is_partly_read = !member.reach().namespaces.is_empty();
+                fact.is_partly_read = !member.settings().namespaces.is_empty();
                 let own = member.monitor.conditions();
                 let is_fresh = member.has_fresh_health(fresh);
                 member.written_counts = is_fresh || own.is_none();

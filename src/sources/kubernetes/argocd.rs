@@ -11,7 +11,8 @@ use serde_json::value::RawValue;
 
 use super::{eks, member_client, proxy};
 
-/// A struct as Go reads it: keys match in any case, and the last of equal ones counts. `T` names them in lower case.
+/// Deserializes a struct as Go does: keys are case-insensitive, and the last duplicate wins. `T` must use lower-case
+/// keys.
 #[derive(Default)]
 struct AnyCase<T>(T);
 
@@ -86,7 +87,7 @@ struct Exec {
     env: Option<BTreeMap<String, String>>,
 }
 
-/// Reads `server` and `config`. The error completes a sentence about the Secret, and quotes nothing of it.
+/// Parses the Secret's `server` and `config`. Errors never quote its content.
 pub(super) fn connection(server: &str, config: &[u8]) -> Result<(Config, Option<eks::Request>), String> {
     let AnyCase::<Settings>(written) =
         serde_json::from_slice(config).map_err(|_| "`config` is missing or is not the JSON that Argo CD expects")?;
@@ -104,7 +105,7 @@ pub(super) fn connection(server: &str, config: &[u8]) -> Result<(Config, Option<
             Some(eks::Request { cluster, region: String::new(), role: aws.role_arn })
         }
         (None, Some(AnyCase(Exec { command, args, env }))) => Some(
-            eks::of_command(&command.unwrap_or_default(), &args.unwrap_or_default(), &env.unwrap_or_default())
+            eks::parse_command(&command.unwrap_or_default(), &args.unwrap_or_default(), &env.unwrap_or_default())
                 .ok_or("execProviderConfig is refused because it would run here; use a token or awsAuthConfig")?,
         ),
         (None, None) => None,

@@ -23,24 +23,24 @@ use tokio::sync::mpsc;
 
 use super::{
     aggregator::{Changes, Message, Sender},
+    cordon_evidence::CordonTracker,
     crd::Crd,
-    fault::Fault,
+    error::ApiError,
     host_status, member_spec,
-    report::Meter,
-    sightings::Witness,
-    standing,
+    report::WatchStats,
+    written_state,
 };
-use crate::objects::{One, ResourceType, read_one};
+use crate::objects::{ParsedObject, ResourceType, parse_object};
 
-/// Receives what a watch reads.
+/// Receives the objects and events of a watch.
 pub(super) trait Sink: Send {
-    /// A list begins.
+    /// Starts a new list.
     fn begin(&mut self);
-    /// An object in its current state; returns its version.
-    fn apply(&mut self, text: &str) -> Result<String, Fault>;
-    /// An object that was deleted, in its last state; returns the version of that.
-    fn delete(&mut self, text: &str) -> Result<String, Fault>;
-    /// The list is complete: what was not in it is gone.
+    /// Adds or updates an object. Returns its resource version.
+    fn apply(&mut self, text: &str) -> Result<String, ApiError>;
+    /// Removes an object, given its last state. Returns its resource version.
+    fn delete(&mut self, text: &str) -> Result<String, ApiError>;
+    /// Ends the list, and removes the objects that it did not contain.
     fn complete(&mut self);
     /// The server does not serve the resource. If it does again, a list follows.
     fn missing(&mut self) -> impl Future<Output = ()> + Send {
@@ -55,10 +55,10 @@ pub(super) trait Sink: Send {
 #[derive(Debug, Default)]
 pub(super) struct ObjectCache {
     slots: BTreeMap<ObjectKey, Slot>,
-    /// Kept apart, because they do not count as objects.
-    companions: BTreeMap<ObjectKey, Slot>,
+    /// Stored separately, so that they are not included in the object count.
+    auxiliaries: BTreeMap<ObjectKey, Slot>,
     findings: BTreeMap<ObjectKey, Vec<Diagnostic>>,
-    round: u32,
+    list_epoch: u32,
     /// True once a list was complete.
     listed: bool,
     /// The CRD was found deleted since the last list, so the objects have vanished with it.
@@ -71,10 +71,10 @@ struct Slot {
     object: Option<Arc<Object>>,
     /// True once the object was reported to the aggregator in this run.
     emitted: bool,
-    /// Digest of the version that was reported to the writer.
+    /// Digest of the resource version that was last reported to the status writer.
     standing: Option<NonZeroU64>,
     /// The last list that contained it.
-    round: u32,
+    list_epoch: u32,
 }
 
 /// A cache that a watch shares with the aggregator.
@@ -89,12 +89,12 @@ pub(super) fn lock(cache: &SharedCache) -> MutexGuard<'_, ObjectCache> {
 }
 
 impl ObjectCache {
-    /// Objects that were known before a restart.
-    pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedCache {
+    /// Creates a cache with the objects from the state directory.
+    pub(super) fn recovered(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedCache {
         let slot = |object| Slot { object: Some(object), ..Slot::default() };
         let slots = objects.into_iter().map(|(key, object)| (key, slot(object)));
-        let (companions, slots) = slots.partition(|(key, _)| key.kind.is_companion());
-        Arc::new(Mutex::new(Self { slots, companions, ..Self::default() }))
+        let (auxiliaries, slots) = slots.partition(|(key, _)| key.kind.is_companion());
+        Arc::new(Mutex::new(Self { slots, auxiliaries, ..Self::default() }))
     }
 
     /// Adds an object derived from a record status, unless it is cached or a list has completed. Returns whether it was
@@ -104,16 +104,16 @@ impl ObjectCache {
             return false;
         }
         // It does not belong to the list that may be in progress.
-        let round = self.round.wrapping_sub(1);
-        let slot = Slot { object: Some(Arc::clone(object)), emitted: true, round, ..Slot::default() };
+        let list_epoch = self.list_epoch.wrapping_sub(1);
+        let slot = Slot { object: Some(Arc::clone(object)), emitted: true, list_epoch, ..Slot::default() };
         self.slots_for(key).insert(key.clone(), slot);
         true
     }
 
-    /// Removes and returns everything that is known.
+    /// Removes and returns all objects.
     pub(super) fn drain(&mut self) -> Vec<(ObjectKey, Arc<Object>)> {
         self.findings.clear();
-        let slots = std::mem::take(&mut self.slots).into_iter().chain(std::mem::take(&mut self.companions));
+        let slots = std::mem::take(&mut self.slots).into_iter().chain(std::mem::take(&mut self.auxiliaries));
         slots.filter_map(|(key, slot)| Some((key, slot.object?))).collect()
     }
 
@@ -123,10 +123,10 @@ impl ObjectCache {
     }
 
     fn slots_for(&mut self, key: &ObjectKey) -> &mut BTreeMap<ObjectKey, Slot> {
-        if key.kind.is_companion() { &mut self.companions } else { &mut self.slots }
+        if key.kind.is_companion() { &mut self.auxiliaries } else { &mut self.slots }
     }
 
-    fn note(&mut self, key: &ObjectKey, findings: Vec<Diagnostic>) {
+    fn set_findings(&mut self, key: &ObjectKey, findings: Vec<Diagnostic>) {
         if findings.is_empty() {
             self.findings.remove(key);
         } else {
@@ -139,7 +139,7 @@ impl ObjectCache {
 pub(super) struct ObjectSink {
     pub(super) scope: Scope,
     pub(super) cache: SharedCache,
-    pub(super) meter: Arc<Meter>,
+    pub(super) stats: Arc<WatchStats>,
     pub(super) sender: Sender,
     /// If true, statuses of records are read as facts.
     pub(super) host_only: bool,
@@ -149,7 +149,7 @@ pub(super) struct ObjectSink {
     pub(super) interner: SharedInterner,
     resource: &'static ResourceType,
     changes: Changes,
-    witness: Witness,
+    cordons: CordonTracker,
 }
 
 impl ObjectSink {
@@ -157,14 +157,14 @@ impl ObjectSink {
         resource: &'static ResourceType,
         scope: Scope,
         cache: SharedCache,
-        meter: Arc<Meter>,
+        stats: Arc<WatchStats>,
         sender: Sender,
         host_only: bool,
     ) -> Self {
         Self {
             scope,
             cache,
-            meter,
+            stats,
             sender,
             host_only,
             annotation_prefix: None,
@@ -172,28 +172,28 @@ impl ObjectSink {
             interner: SharedInterner::default(),
             resource,
             changes: Changes::default(),
-            witness: Witness::default(),
+            cordons: CordonTracker::default(),
         }
     }
 
-    fn read(&self, text: &str) -> Result<One, Fault> {
-        let one = read_one(text, self.resource, &self.scope, self.host_only, self.annotation_prefix.as_deref());
-        let mut one = one.map_err(Fault::Garbage)?;
+    fn read(&self, text: &str) -> Result<ParsedObject, ApiError> {
+        let parsed = parse_object(text, self.resource, &self.scope, self.host_only, self.annotation_prefix.as_deref());
+        let mut parsed = parsed.map_err(ApiError::Malformed)?;
         let mut interner = self.interner.lock().unwrap_or_else(PoisonError::into_inner);
-        match &mut one.object {
-            Some(object) => interner.compact(&mut one.key, object),
-            None => interner.share(&mut one.key.namespace),
+        match &mut parsed.object {
+            Some(object) => interner.compact(&mut parsed.key, object),
+            None => interner.share(&mut parsed.key.namespace),
         }
-        Ok(one)
+        Ok(parsed)
     }
 
     /// Records the current state of an object.
     fn put(&mut self, key: ObjectKey, object: Option<Arc<Object>>) {
         let mut cache = lock(&self.cache);
-        let round = cache.round;
+        let list_epoch = cache.list_epoch;
         let slot = cache.slots_for(&key).entry(key.clone()).or_default();
-        slot.round = round;
-        // An equal object keeps its allocation, which the engine has too after a restart.
+        slot.list_epoch = list_epoch;
+        // An unchanged object keeps its allocation, which is shared with the engine after a restart.
         if slot.object != object {
             slot.object = object;
         } else if slot.emitted || object.is_none() {
@@ -203,29 +203,29 @@ impl ObjectSink {
         self.changes.observations.push(Observation { key, object: slot.object.clone() });
     }
 
-    /// Records the current state of an object's companion. An empty one is not cached.
-    fn put_companion(&mut self, one: &One) {
-        let Some(companion) = &self.resource.companion else { return };
-        if one.companion.is_some() {
-            self.put(companion.key(&one.key), one.companion.clone());
-        } else if !lock(&self.cache).companions.is_empty() {
-            let key = companion.key(&one.key);
-            if !(one.has_wrong_companion && self.keep(&key, one.uid.as_ref())) {
+    /// Records the current state of an object's auxiliary object. An empty one is not cached.
+    fn put_auxiliary(&mut self, parsed: &ParsedObject) {
+        let Some(auxiliary) = &self.resource.auxiliary else { return };
+        if parsed.auxiliary.is_some() {
+            self.put(auxiliary.key(&parsed.key), parsed.auxiliary.clone());
+        } else if !lock(&self.cache).auxiliaries.is_empty() {
+            let key = auxiliary.key(&parsed.key);
+            if !(parsed.has_invalid_auxiliary && self.keep(&key, parsed.uid.as_ref())) {
                 self.remove(key);
             }
         }
     }
 
-    /// Keeps an object as it was last understood; false if it never was. A policy, a Drain, a companion or a
-    /// discovered object is kept only while its UID is the same.
+    /// Keeps the last valid version of an object; false if there is none. Policies, Drains, auxiliary objects and
+    /// discovered objects are kept only while their UID is unchanged.
     fn keep(&self, key: &ObjectKey, uid: Option<&Arc<str>>) -> bool {
         let mut cache = lock(&self.cache);
-        let round = cache.round;
+        let list_epoch = cache.list_epoch;
         let needs_same_uid = key.kind.is_attached() || key.kind.is_discovered();
         let stays = |object: &Arc<Object>| !needs_same_uid || object.uid.as_ref() == uid;
         let slot = cache.slots_for(key).get_mut(key).filter(|slot| slot.object.as_ref().is_some_and(stays));
         let Some(slot) = slot else { return false };
-        slot.round = round;
+        slot.list_epoch = list_epoch;
         true
     }
 
@@ -233,59 +233,62 @@ impl ObjectSink {
         let mut cache = lock(&self.cache);
         cache.findings.remove(&key);
         let Some(slot) = cache.slots_for(&key).remove(&key) else { return };
-        self.changes.gone(key, &slot, self.resource.written);
+        self.changes.push_deletion(key, &slot, self.resource.written);
     }
 
     /// Reports the current state of an object that mcdns writes. Returns true for a DNSEndpoint made for a record.
-    fn report_standing(&mut self, key: &ObjectKey, version: &str, text: &str) -> bool {
-        let Some(kind) = self.resource.written.filter(|kind| !standing::is_foreign(*kind, &key.name)) else {
+    fn report_written_state(&mut self, key: &ObjectKey, version: &str, text: &str) -> bool {
+        let Some(kind) = self.resource.written.filter(|kind| !written_state::is_foreign(*kind, &key.name)) else {
             return false;
         };
-        let Some((standing, made)) = standing::read(text, kind) else { return false };
+        let Some((standing, is_generated)) = written_state::read(text, kind) else { return false };
         let mut cache = lock(&self.cache);
-        let round = cache.round;
+        let list_epoch = cache.list_epoch;
         let slot = cache.slots.entry(key.clone()).or_default();
-        slot.round = round;
+        slot.list_epoch = list_epoch;
         let digest = Some(digest(version));
         if slot.standing != digest {
             slot.standing = digest;
             if kind == StandingKind::ClusterStatus {
                 self.changes.status_writers.push((key.name.clone(), standing.manager.as_deref().map(str::to_owned)));
             }
-            self.changes.standings.push(StandingChange { key: standing::key_of(kind, key), standing: Some(standing) });
-            // A Domain has two parts that are written.
+            self.changes
+                .standings
+                .push(StandingChange { key: written_state::key_of(kind, key), standing: Some(standing) });
+            // mcdns writes both the annotations and the status of a Domain.
             if kind == StandingKind::DomainAnnotations {
                 let status = StandingKind::DomainStatus;
-                let standing = standing::read(text, status).map(|(standing, _)| standing);
-                self.changes.standings.push(StandingChange { key: standing::key_of(status, key), standing });
+                let standing = written_state::read(text, status).map(|(standing, _)| standing);
+                self.changes.standings.push(StandingChange { key: written_state::key_of(status, key), standing });
             }
         }
-        made
+        is_generated
     }
 }
 
 impl Sink for ObjectSink {
     fn begin(&mut self) {
-        self.witness.begin_list();
+        self.cordons.begin_list();
         let mut cache = lock(&self.cache);
-        cache.round = cache.round.wrapping_add(1);
+        cache.list_epoch = cache.list_epoch.wrapping_add(1);
     }
 
-    fn apply(&mut self, text: &str) -> Result<String, Fault> {
-        let one = self.read(text)?;
-        self.put_companion(&one);
-        let One { key, mut object, restored, uid, resource_version, wrong, mut findings, .. } = one;
-        if self.report_standing(&key, &resource_version, text) && matches!(key.kind, ResourceKind::DnsEndpoint(_)) {
+    fn apply(&mut self, text: &str) -> Result<String, ApiError> {
+        let parsed = self.read(text)?;
+        self.put_auxiliary(&parsed);
+        let ParsedObject { key, mut object, restored, uid, resource_version, is_invalid, mut findings, .. } = parsed;
+        if self.report_written_state(&key, &resource_version, text) && matches!(key.kind, ResourceKind::DnsEndpoint(_))
+        {
             object = None;
         }
-        // Names must not disappear because an object cannot be understood.
-        let is_kept = wrong && self.keep(&key, uid.as_ref());
+        // Names must not disappear because an object is invalid.
+        let is_kept = is_invalid && self.keep(&key, uid.as_ref());
         if is_kept && (self.resource.is_traffic() || self.resource.is_discovery()) {
             for refusal in findings.iter_mut().filter(|finding| finding.severity == Severity::Error) {
                 refusal.note_retained(Retained::LastValidVersion);
             }
         }
-        lock(&self.cache).note(&key, findings);
+        lock(&self.cache).set_findings(&key, findings);
         if is_kept {
             return Ok(resource_version);
         }
@@ -293,7 +296,9 @@ impl Sink for ObjectSink {
         if key.kind == ResourceKind::Cluster || inventory.is_some() {
             let member = object.is_some().then(|| member_spec::read(text, inventory)).flatten();
             self.changes.clusters.push((key.clone(), member));
-            if let Some(seen) = object.as_ref().and_then(|one| self.witness.see(&key, one, &resource_version, text)) {
+            if let Some(seen) =
+                object.as_ref().and_then(|entry| self.cordons.observe(&key, entry, &resource_version, text))
+            {
                 self.changes.sightings.insert(key.clone(), Some(seen));
             }
         }
@@ -303,7 +308,7 @@ impl Sink for ObjectSink {
                 self.put(status_key, object.is_some().then_some(status));
             }
         } else if object.is_some() && !lock(&self.cache).listed {
-            self.changes.status_objects.extend(host_status::held(text, &key));
+            self.changes.status_objects.extend(host_status::derive_objects(text, &key));
         }
         let before = self.changes.observations.len();
         self.put(key, object);
@@ -313,15 +318,15 @@ impl Sink for ObjectSink {
         Ok(resource_version)
     }
 
-    fn delete(&mut self, text: &str) -> Result<String, Fault> {
-        let One { key, resource_version, .. } = self.read(text)?;
+    fn delete(&mut self, text: &str) -> Result<String, ApiError> {
+        let ParsedObject { key, resource_version, .. } = self.read(text)?;
         if let Some(status_key) = self.host_only.then(|| host_status::key_of(&key)).flatten() {
             self.remove(status_key);
         }
-        if let Some(companion) = &self.resource.companion {
-            self.remove(companion.key(&key));
+        if let Some(auxiliary) = &self.resource.auxiliary {
+            self.remove(auxiliary.key(&key));
         }
-        self.witness.forget(&key);
+        self.cordons.forget(&key);
         self.remove(key);
         Ok(resource_version)
     }
@@ -329,24 +334,24 @@ impl Sink for ObjectSink {
     fn complete(&mut self) {
         let mut cache = lock(&self.cache);
         cache.listed = true;
-        let round = cache.round;
+        let list_epoch = cache.list_epoch;
         let standing = self.resource.written;
         let gone: Vec<ObjectKey> = cache
             .slots
             .iter()
-            .filter(|(key, slot)| slot.round != round && is_answered_by(self.resource, key.kind))
+            .filter(|(key, slot)| slot.list_epoch != list_epoch && is_covered_by(self.resource, key.kind))
             .map(|(key, _)| key.clone())
             .collect();
         for key in gone {
             cache.findings.remove(&key);
             if let Some(slot) = cache.slots.remove(&key) {
-                self.changes.gone(key, &slot, standing);
+                self.changes.push_deletion(key, &slot, standing);
             }
         }
         // Lists are sorted, and inserting in order leaves the nodes of a B-tree half empty.
         cache.slots = std::mem::take(&mut cache.slots).into_iter().collect();
-        for (key, slot) in cache.companions.extract_if(.., |_, slot| slot.round != round) {
-            self.changes.gone(key, &slot, None);
+        for (key, slot) in cache.auxiliaries.extract_if(.., |_, slot| slot.list_epoch != list_epoch) {
+            self.changes.push_deletion(key, &slot, None);
         }
         if std::mem::take(&mut cache.has_lost_crd) {
             self.changes.without_crd = self.changes.deleted().cloned().collect();
@@ -363,7 +368,7 @@ impl Sink for ObjectSink {
 
     async fn flush(&mut self) -> bool {
         let objects = lock(&self.cache).slots.len();
-        self.meter.objects(objects);
+        self.stats.objects(objects);
         if self.changes.is_empty() {
             return !self.sender.is_closed();
         }
@@ -379,10 +384,10 @@ impl Sink for ObjectSink {
     }
 }
 
-/// Whether a complete list of `row` shows that an object of `kind` is gone. The status of a record goes with the record.
-/// A watch of DNSEndpoints also holds the recovered ones of API groups that are no longer watched.
-fn is_answered_by(row: &ResourceType, kind: ResourceKind) -> bool {
-    row.gives(kind)
+/// Whether a complete list of `row` proves the deletion of an object of `kind`. A record's status is deleted with the
+/// record. A DNSEndpoint watch also owns the recovered objects of API groups that are no longer watched.
+fn is_covered_by(row: &ResourceType, kind: ResourceKind) -> bool {
+    row.produces(kind)
         || matches!(
             (row.resource_kind, kind),
             (ResourceKind::ServiceRecord, ResourceKind::ServiceStatus)
@@ -393,14 +398,17 @@ fn is_answered_by(row: &ResourceType, kind: ResourceKind) -> bool {
 
 impl Changes {
     fn deleted(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.observations.iter().filter(|one| one.object.is_none() && !one.key.kind.is_companion()).map(|one| &one.key)
+        self.observations
+            .iter()
+            .filter(|change| change.object.is_none() && !change.key.kind.is_companion())
+            .map(|change| &change.key)
     }
 
-    fn gone(&mut self, key: ObjectKey, slot: &Slot, standing: Option<StandingKind>) {
+    fn push_deletion(&mut self, key: ObjectKey, slot: &Slot, standing: Option<StandingKind>) {
         if let Some(kind) = standing.filter(|_| slot.standing.is_some()) {
-            self.standings.push(StandingChange { key: standing::key_of(kind, &key), standing: None });
+            self.standings.push(StandingChange { key: written_state::key_of(kind, &key), standing: None });
             if kind == StandingKind::DomainAnnotations {
-                let key = standing::key_of(StandingKind::DomainStatus, &key);
+                let key = written_state::key_of(StandingKind::DomainStatus, &key);
                 self.standings.push(StandingChange { key, standing: None });
             }
         }
@@ -434,7 +442,7 @@ impl SecretSink {
         Self { versions: BTreeMap::new(), listed: None, changed: Vec::new(), sender }
     }
 
-    fn read(text: &str) -> Result<(String, String), Fault> {
+    fn read(text: &str) -> Result<(String, String), ApiError> {
         #[derive(serde::Deserialize)]
         struct Object {
             metadata: Meta,
@@ -445,7 +453,7 @@ impl SecretSink {
             name: String,
             resource_version: String,
         }
-        let object: Object = serde_json::from_str(text).map_err(|error| Fault::Garbage(error.to_string()))?;
+        let object: Object = serde_json::from_str(text).map_err(|error| ApiError::Malformed(error.to_string()))?;
         Ok((object.metadata.name, object.metadata.resource_version))
     }
 }
@@ -455,7 +463,7 @@ impl Sink for SecretSink {
         self.listed = Some(Vec::new());
     }
 
-    fn apply(&mut self, text: &str) -> Result<String, Fault> {
+    fn apply(&mut self, text: &str) -> Result<String, ApiError> {
         let (name, version) = Self::read(text)?;
         if let Some(listed) = &mut self.listed {
             listed.push(name.clone());
@@ -467,7 +475,7 @@ impl Sink for SecretSink {
         Ok(version)
     }
 
-    fn delete(&mut self, text: &str) -> Result<String, Fault> {
+    fn delete(&mut self, text: &str) -> Result<String, ApiError> {
         let (name, version) = Self::read(text)?;
         self.versions.remove(&name);
         self.changed.push(name);
@@ -511,54 +519,54 @@ mod tests {
         let us = Scope::Member(ClusterName::from("us"));
         let sender = Sender::new(SenderId::default(), inbox.clone());
         let services = resource::of_member(&crate::objects::managed_selector())[0].0;
-        ObjectSink::new(services, us, cache, Arc::new(Meter::new("Service")), sender, false)
+        ObjectSink::new(services, us, cache, Arc::new(WatchStats::new("Service")), sender, false)
     }
 
     #[test]
     fn a_saved_object_that_is_listed_again_is_reported_once_and_not_copied() {
         let (inbox, _messages) = mpsc::channel(1);
-        let One { key, object, .. } = service_sink(SharedCache::default(), &inbox).read(SERVICE).unwrap();
+        let ParsedObject { key, object, .. } = service_sink(SharedCache::default(), &inbox).read(SERVICE).unwrap();
         let saved = object.unwrap();
-        let mut sink = service_sink(ObjectCache::adopted([(key, saved.clone())]), &inbox);
+        let mut sink = service_sink(ObjectCache::recovered([(key, saved.clone())]), &inbox);
         sink.apply(SERVICE).unwrap();
         sink.apply(SERVICE).unwrap();
         let [listed] = &sink.changes.observations[..] else { panic!("{:?}", sink.changes) };
         assert!(Arc::ptr_eq(listed.object.as_ref().unwrap(), &saved));
     }
 
-    /// Drops a flush that waits for room, as a watch does when its link changes.
-    async fn cut_off(sink: &mut impl Sink) {
+    /// Cancels a flush that is blocked on a full inbox, as a watch does when its client changes.
+    async fn cancel_flush(sink: &mut impl Sink) {
         tokio::select! {
             biased;
-            _ = sink.flush() => panic!("there is no room"),
+            _ = sink.flush() => panic!("the inbox should be full"),
             () = std::future::ready(()) => {}
         }
     }
 
     #[tokio::test]
-    async fn what_a_flush_that_was_cut_off_did_not_hand_over_goes_with_the_next_one() {
+    async fn a_cancelled_flush_loses_no_changes() {
         let (inbox, mut messages) = mpsc::channel(1);
         let mut sink = service_sink(SharedCache::default(), &inbox);
         sink.apply(SERVICE).expect("a Service");
-        inbox.try_send(Message::Secrets(Vec::new())).expect("room");
-        cut_off(&mut sink).await;
-        messages.recv().await.expect("what filled the inbox");
+        inbox.try_send(Message::Secrets(Vec::new())).expect("capacity");
+        cancel_flush(&mut sink).await;
+        messages.recv().await.expect("the filler message");
         assert!(sink.flush().await);
-        let Some(Message::Changes(_, changes)) = messages.recv().await else { panic!("there is news") };
+        let Some(Message::Changes(_, changes)) = messages.recv().await else { panic!("expected changes") };
         assert_eq!(&*changes.observations[0].key.name, "web");
-        assert!(sink.flush().await && messages.try_recv().is_err(), "it is told once");
+        assert!(sink.flush().await && messages.try_recv().is_err(), "changes are sent once");
     }
 
     #[tokio::test]
-    async fn so_do_names_of_secrets() {
+    async fn a_cancelled_flush_loses_no_secret_names() {
         let (inbox, mut messages) = mpsc::channel(1);
         let mut sink = SecretSink::new(inbox.clone());
         sink.apply(SECRET).expect("a Secret");
-        inbox.try_send(Message::Secrets(Vec::new())).expect("room");
-        cut_off(&mut sink).await;
-        messages.recv().await.expect("what filled the inbox");
+        inbox.try_send(Message::Secrets(Vec::new())).expect("capacity");
+        cancel_flush(&mut sink).await;
+        messages.recv().await.expect("the filler message");
         assert!(sink.flush().await);
-        let Some(Message::Secrets(names)) = messages.recv().await else { panic!("there are names") };
+        let Some(Message::Secrets(names)) = messages.recv().await else { panic!("expected Secret names") };
         assert_eq!(names, ["us-token"]);
     }
 }

@@ -11,10 +11,10 @@ use thiserror::Error;
 
 use super::{
     kubeconfig::{config as config_of, read},
-    proxy, reloading,
+    proxy, reloading_client,
 };
 
-/// The next step where no host cluster was found.
+/// The help text for errors about a missing host cluster.
 const DIRECTORY_OR_HOST: &str =
     "\n  help: name a federation directory (mcdns run DIR), or the host cluster (--kubeconfig FILE)";
 
@@ -24,9 +24,9 @@ pub enum ClientError {
     /// A kubeconfig that cannot be read, or has nothing usable.
     #[error("the kubeconfig {} cannot be used{DIRECTORY_OR_HOST}", path.display())]
     Kubeconfig {
-        /// Which file.
+        /// The path of the kubeconfig.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: Box<kube::config::KubeconfigError>,
     },
     /// The default kubeconfig does not have the context.
@@ -35,9 +35,9 @@ pub enum ClientError {
          that there are"
     )]
     Context {
-        /// Which one.
+        /// The name of the context.
         context: String,
-        /// What is wrong.
+        /// The cause.
         source: Box<kube::config::KubeconfigError>,
     },
     /// No kubeconfig was named, and the default ones cannot be used.
@@ -45,35 +45,35 @@ pub enum ClientError {
         "no kubeconfig was named, this is not a pod, and ~/.kube/config (or $KUBECONFIG) cannot be used{DIRECTORY_OR_HOST}"
     )]
     Default {
-        /// What is wrong.
+        /// The cause.
         source: Box<kube::config::KubeconfigError>,
     },
     /// The process runs in a pod, but its service account cannot be used.
     #[error("the service account of this pod cannot be used")]
     InCluster {
-        /// What is wrong.
+        /// The cause.
         source: Box<kube::config::InClusterError>,
     },
-    /// The program that gives the credentials, such as `aws`, is missing.
+    /// The credential plug-in, such as `aws`, cannot be started.
     #[error(
         "`{program}`, which the kubeconfig names for credentials, cannot be started\n  help: install it, or put its folder \
          on the PATH"
     )]
     NoProgram {
-        /// Which one.
+        /// The plug-in's command.
         program: String,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
-    /// The program that gives the credentials gave none.
+    /// The credential plug-in failed.
     #[error(
         "`{program}`, which the kubeconfig names for credentials, gave none: {told}\n  help: run it by hand; often its \
          login has expired"
     )]
     Program {
-        /// Which one.
+        /// The plug-in's command.
         program: String,
-        /// How it ended and what it said.
+        /// Its exit status and standard error.
         told: String,
     },
     /// The certificates or the address cannot be used.
@@ -81,13 +81,13 @@ pub enum ClientError {
     Unusable {
         /// Address of the server.
         server: String,
-        /// What is wrong.
+        /// The cause.
         source: Box<kube::Error>,
     },
 }
 
-/// The client of the host, from `kubeconfig` and `context` in it (the operator wrote it, so it may use exec plug-ins
-/// and files); without one, from the pod's own service account; outside a pod, from the default kubeconfig.
+/// Creates the client of the host from `context` in `kubeconfig`, which is trusted and may use exec plug-ins and files.
+/// The fallbacks are the Pod's service account and, outside a Pod, the default kubeconfig.
 ///
 /// Nothing is requested yet: an unreachable host is not an error. New credentials in `kubeconfig` apply from the next
 /// request.
@@ -97,7 +97,7 @@ pub enum ClientError {
 /// [`ClientError`] if the configuration is missing or wrong.
 pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Client, ClientError> {
     if let Some(path) = kubeconfig {
-        return reloading::client(path, context);
+        return reloading_client::client(path, context);
     }
     let config = if context.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
         Config::incluster().map_err(|source| ClientError::InCluster { source: Box::new(source) })?
@@ -113,16 +113,16 @@ pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Re
 /// A client for watches and writers, which wait, retry and report by themselves.
 pub(super) fn watching_client(mut config: Config) -> Result<Client, ClientError> {
     config.default_retry = false;
-    config.connect_timeout = Some(super::member_client::CONNECT_TIME);
+    config.connect_timeout = Some(super::member_client::CONNECT_TIMEOUT);
     client_of(config)
 }
 
-/// The client of a cluster. A program that the kubeconfig names for credentials runs now. `HTTPS_PROXY` and `NO_PROXY`
-/// apply unless `config` has a proxy.
+/// Creates the client of a cluster, and runs its credential plug-in, if any. `HTTPS_PROXY` and `NO_PROXY` apply unless
+/// `config` has a proxy.
 ///
 /// # Errors
 ///
-/// [`ClientError`] if that program gives none, or if the configuration is wrong.
+/// [`ClientError`] if the plug-in fails or the configuration is invalid.
 pub fn client_of(mut config: Config) -> Result<Client, ClientError> {
     let server = config.cluster_url.to_string();
     if let Err(why) = proxy::add_from_environment(&mut config) {

@@ -1,4 +1,4 @@
-//! Reads the CRD of a host resource, to tell its deletion from that of single objects.
+//! Reads the CRD of a host resource, to distinguish its deletion from that of single objects.
 //!
 //! Kubernetes sets the `deletionTimestamp` of a CRD before it deletes the objects, so a read after their deletion
 //! events sees it. A watch of the CRD would not do, because its event can arrive after theirs.
@@ -9,9 +9,9 @@ use http::{Request, header};
 use kube::Client;
 use serde_json::Value;
 
-use super::{ask::METADATA_OF_EVENT, fault::Fault};
+use super::{error::ApiError, request::METADATA_OF_EVENT};
 
-/// The watch waits for the answer, so these limits bound the delay of its changes.
+/// The watch blocks on this request, so these limits bound the delay of its changes.
 const ATTEMPTS: u32 = 3;
 const TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -34,9 +34,9 @@ impl Crd {
         for name in &self.names {
             match self.read_with_retries(name).await {
                 Ok(true) => continue,
-                Ok(false) | Err(Fault::Forbidden(_) | Fault::NotFound) => {}
-                Err(fault) => {
-                    let error = fault.message();
+                Ok(false) | Err(ApiError::Forbidden(_) | ApiError::NotFound) => {}
+                Err(failure) => {
+                    let error = failure.message();
                     tracing::warn!(crd = name, error, "cannot read a CRD; the deletion guard uses its thresholds");
                 }
             }
@@ -45,21 +45,24 @@ impl Crd {
         true
     }
 
-    async fn read_with_retries(&self, name: &str) -> Result<bool, Fault> {
+    async fn read_with_retries(&self, name: &str) -> Result<bool, ApiError> {
         for _ in 1..ATTEMPTS {
             match self.read(name).await {
-                result @ (Ok(_) | Err(Fault::Forbidden(_) | Fault::NotFound)) => return result,
+                result @ (Ok(_) | Err(ApiError::Forbidden(_) | ApiError::NotFound)) => return result,
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
             }
         }
         self.read(name).await
     }
 
-    async fn read(&self, name: &str) -> Result<bool, Fault> {
+    async fn read(&self, name: &str) -> Result<bool, ApiError> {
         let request = Request::get(format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}"));
         let request = request.header(header::ACCEPT, METADATA_OF_EVENT).body(Vec::new());
-        let request = request.map_err(|error| Fault::Refused(error.to_string()))?;
-        match tokio::time::timeout(TIMEOUT, self.client.request::<Value>(request)).await.map_err(|_| Fault::Timeout)? {
+        let request = request.map_err(|error| ApiError::Refused(error.to_string()))?;
+        match tokio::time::timeout(TIMEOUT, self.client.request::<Value>(request))
+            .await
+            .map_err(|_| ApiError::Timeout)?
+        {
             Ok(crd) => Ok(crd["metadata"]["deletionTimestamp"].is_string()),
             // A 404 without the name comes from a proxy, or from a server that lacks this API.
             Err(kube::Error::Api(status))
@@ -67,7 +70,7 @@ impl Crd {
             {
                 Ok(true)
             }
-            Err(error) => Err(Fault::of(&error)),
+            Err(error) => Err(ApiError::from_kube(&error)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! IAM authentication to EKS members: what an inventory entry may ask for, and when its token is renewed.
+//! IAM authentication to EKS members: validates the token request of an inventory entry, and renews the token.
 //!
 //! Whoever writes an entry chooses both the cluster that a token is valid for and the server that receives it. So the
 //! settings limit servers and roles, and the connection must be one that the entry cannot intercept.
@@ -16,13 +16,17 @@ use mcdns_model::{check::shorten, discovery::InventoryOptions};
 /// How long before it expires a token is replaced.
 const MARGIN: Duration = Duration::from_mins(1);
 /// Time limit for finding credentials.
-const CREDENTIALS_TIME: Duration = Duration::from_secs(20);
-/// What follows the region in the name of an EKS endpoint, unless that is `.eks` and the domain of its partition.
+const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(20);
+/// The domains that can follow the region in an EKS endpoint, besides `.eks.` plus the partition's domain.
 const OTHER_DOMAINS: [&str; 4] =
     [".api.aws", ".api.amazonwebservices.com.cn", ".amazonwebservices.com.cn", ".api.amazonwebservices.eu"];
 
 /// Translates a command that prints an EKS token; `None` for any other command, option or variable.
-pub(super) fn of_command(command: &str, arguments: &[String], variables: &BTreeMap<String, String>) -> Option<Request> {
+pub(super) fn parse_command(
+    command: &str,
+    arguments: &[String],
+    variables: &BTreeMap<String, String>,
+) -> Option<Request> {
     let (mut request, mut words) = (Request::default(), vec![command.rsplit('/').next()?]);
     for (name, value) in variables {
         match name.as_str() {
@@ -83,7 +87,7 @@ pub(super) fn admit(mut request: Request, config: &Config, options: &InventoryOp
     Ok(request)
 }
 
-/// The region in the name of an EKS endpoint, and what follows it.
+/// Returns the region and the domain suffix of an EKS endpoint.
 fn region_and_domain(server: &str) -> Option<(&str, &str)> {
     server.match_indices('.').find_map(|(dot, _)| {
         let (region, domain) = (server[..dot].rsplit_once('.')?.1, &server[dot..]);
@@ -134,7 +138,7 @@ impl Tokens {
 }
 
 async fn sign(request: &Request) -> Result<Token, String> {
-    let signed = tokio::time::timeout(CREDENTIALS_TIME, Box::pin(mcdns_aws::eks::token(request))).await;
+    let signed = tokio::time::timeout(CREDENTIALS_TIMEOUT, Box::pin(mcdns_aws::eks::token(request))).await;
     signed.unwrap_or_else(|_| Err("AWS did not answer in time".to_owned())).map_err(|why| {
         format!("no IAM token can be made: {why}; give mcdns AWS credentials, for example with EKS Pod Identity")
     })
@@ -148,7 +152,7 @@ mod tests {
 
     fn command(line: &str, variable: Option<&str>) -> Option<Request> {
         let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        of_command(
+        parse_command(
             &words[0],
             &words[1..],
             &variable.map(|name| (name.to_owned(), "r".to_owned())).into_iter().collect(),

@@ -23,14 +23,14 @@ use super::{
     Clients, Connect, HealthOptions,
     aggregator::{Sender, WatchId},
     cache::{ObjectCache, ObjectSink, SharedCache, SharedInterner},
+    connector::{Connector, Signals},
     crd::Crd,
-    fault::Server,
+    error::Server,
     health,
-    keeper::{Keeper, Signals},
-    member_spec::{MemberSpec, Reach},
-    report::Meter,
+    member_spec::{ConnectionSettings, MemberSpec},
+    report::WatchStats,
     resource::{self, Subscription},
-    watch::{Link, Streaming, Watch},
+    watch::{Session, Streaming, Watch},
 };
 use crate::objects::{ResourceType, Role};
 
@@ -39,7 +39,7 @@ use crate::objects::{ResourceType, Role};
 pub(super) struct Cluster {
     pub(super) streaming: Arc<Streaming>,
     pub(super) watches: Vec<WatchState>,
-    /// A Domain shows that there are policies or drains, and no state directory has them.
+    /// Whether policies or drains are known to exist, but were not recovered from a state directory.
     pub(super) awaits_traffic: bool,
 }
 
@@ -52,14 +52,14 @@ pub(super) struct WatchState {
     /// Advice for when the API server does not serve the kind.
     pub(super) install_help: Option<&'static str>,
     pub(super) cache: SharedCache,
-    pub(super) meter: Arc<Meter>,
+    pub(super) stats: Arc<WatchStats>,
     /// Whether listing has completed, or has failed in a way that is not worth waiting for.
     pub(super) settled: bool,
-    /// True once it was listed, and everything of that was reported to the aggregator.
+    /// Whether a complete list has reached the aggregator.
     pub(super) read: bool,
     missing: Missing,
-    /// Set while the watch of Endpoints waits to hear whether the cluster has slices.
-    turn: Option<oneshot::Sender<bool>>,
+    /// Starts the deferred Endpoints watch. The value is whether the cluster serves EndpointSlices.
+    start_signal: Option<oneshot::Sender<bool>>,
 }
 
 /// How certain it is that the API server does not serve a kind.
@@ -75,10 +75,9 @@ enum Missing {
 }
 
 impl WatchState {
-    /// Called once the aggregator knows that the kind was listed, or will not be soon; everything read before has been
-    /// reported.
+    /// Records that the initial list has completed or failed. All earlier changes have reached the aggregator.
     pub(super) fn settle(&mut self) {
-        let report = self.meter.report();
+        let report = self.stats.report();
         self.settled = true;
         self.read |= report.synced;
         if report.missing {
@@ -95,11 +94,11 @@ impl WatchState {
     /// Whether start-up need not wait for this watch: it is settled, or deferred until the slices are known. After a
     /// failure in discovery, the aggregator decides how long to wait.
     fn is_settled(&self) -> bool {
-        self.settled || self.turn.is_some() || (self.row.is_discovery() && self.meter.report().error.is_some())
+        self.settled || self.start_signal.is_some() || (self.row.is_discovery() && self.stats.report().error.is_some())
     }
 
-    /// True for a kind without which there are no names or no targets. A server that seems to lack it is not ready yet, or
-    /// is not the right one.
+    /// Whether names or targets cannot exist without this kind. An API server that lacks it is still starting, or is
+    /// the wrong server.
     fn is_required(&self) -> bool {
         matches!(self.row.role, Role::RequiredNames | Role::RequiredTargets)
     }
@@ -109,24 +108,24 @@ impl WatchState {
         self.is_required() || self.row.is_traffic()
     }
 
-    /// True if its objects have names, or decide about the levels of names.
-    pub(super) fn gives_names(&self) -> bool {
+    /// Whether its objects affect which DNS names exist.
+    pub(super) fn defines_names(&self) -> bool {
         matches!(self.row.role, Role::RequiredNames | Role::OptionalNames | Role::Traffic)
     }
 
     /// True if all records depend on it.
-    pub(super) fn is_behind_records(&self) -> bool {
+    pub(super) fn affects_all_records(&self) -> bool {
         !matches!(self.row.role, Role::OptionalNames | Role::Discovery)
     }
 }
 
-/// What the watches of a cluster need to start.
+/// The parameters for starting the watches of a cluster.
 #[derive(Clone, Copy)]
-pub(super) struct Start<'a> {
+pub(super) struct WatchContext<'a> {
     pub(super) scope: &'a Scope,
-    pub(super) link: &'a watch::Receiver<Link>,
+    pub(super) session: &'a watch::Receiver<Session>,
     /// The connection for the kinds of Karmada, if another API server has them.
-    pub(super) karmada: Option<&'a watch::Receiver<Link>>,
+    pub(super) karmada: Option<&'a watch::Receiver<Session>>,
     pub(super) sender: &'a Sender,
     pub(super) host_only: bool,
     pub(super) annotation_prefix: Option<&'a Arc<str>>,
@@ -135,15 +134,15 @@ pub(super) struct Start<'a> {
 }
 
 impl Cluster {
-    /// Starts a watch for each resource. `adopted` is what was already known of the cluster.
+    /// Starts a watch for each resource, and seeds its cache from `recovered`.
     pub(super) fn spawn(
         &mut self,
         resources: Vec<Subscription>,
-        mut adopted: BTreeMap<ObjectKey, Arc<Object>>,
-        start: &Start<'_>,
+        mut recovered: BTreeMap<ObjectKey, Arc<Object>>,
+        start: &WatchContext<'_>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Start { scope, link, karmada, sender, host_only, annotation_prefix, interner, server } = *start;
+        let WatchContext { scope, session, karmada, sender, host_only, annotation_prefix, interner, server } = *start;
         let cluster: ClusterName = match scope {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
@@ -152,62 +151,70 @@ impl Cluster {
         for (index, (row, resource)) in resources.into_iter().enumerate() {
             let kind = row.resource_kind;
             let covers = |key: &ObjectKey| {
-                // The first watch of DNSEndpoints takes those of API groups that are no longer watched, and deletes them.
+                // The first DNSEndpoint watch takes over the objects of API groups that are no longer watched, and
+                // deletes them.
                 let are_endpoints =
                     matches!((kind, key.kind), (ResourceKind::DnsEndpoint(_), ResourceKind::DnsEndpoint(_)));
-                row.gives(key.kind)
+                row.produces(key.kind)
                     || (are_endpoints && !kinds.contains(&key.kind))
                     || (host_only
                         && super::host_status::key_of(&ObjectKey { kind, ..key.clone() })
                             .is_some_and(|status| status == *key))
             };
             let is_within = |key: &ObjectKey| resource.namespace.as_ref().is_none_or(|only| **only == *key.namespace);
-            let mine = adopted.extract_if(.., |key, _| covers(key) && is_within(key));
-            let cache = ObjectCache::adopted(mine);
-            let (link, server) =
-                karmada.filter(|_| row.is_in_karmada()).map_or((link, server), |link| (link, Server::Karmada));
-            let meter = Arc::new(Meter::new(&resource.name).with_server(server));
+            let objects = recovered.extract_if(.., |key, _| covers(key) && is_within(key));
+            let cache = ObjectCache::recovered(objects);
+            let (session, server) =
+                karmada.filter(|_| row.is_in_karmada()).map_or((session, server), |session| (session, Server::Karmada));
+            let stats = Arc::new(WatchStats::new(&resource.name).with_server(server));
             let sender = sender.at(WatchId::Objects(index));
-            let (turn, has_slices) = oneshot::channel();
+            let (start_signal, has_slices) = oneshot::channel();
             self.watches.push(WatchState {
                 kind,
                 row,
                 standing: row.written,
                 install_help: row.install_help,
                 cache: Arc::clone(&cache),
-                meter: Arc::clone(&meter),
+                stats: Arc::clone(&stats),
                 settled: false,
                 read: false,
                 missing: Missing::No,
-                turn: (kind == ResourceKind::Endpoints).then_some(turn),
+                start_signal: (kind == ResourceKind::Endpoints).then_some(start_signal),
             });
-            let mut sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
+            let mut sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&stats), sender.clone(), host_only);
             sink.annotation_prefix = annotation_prefix.cloned();
             sink.interner = Arc::clone(interner);
-            sink.crd = link.borrow().client.clone().and_then(|client| Crd::new(client, row.host_crds()));
+            sink.crd = session.borrow().client.clone().and_then(|client| Crd::new(client, row.host_crds()));
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
             let streaming = if row.is_in_karmada() { Arc::default() } else { Arc::clone(&self.streaming) };
-            let mut watch =
-                Watch { cluster: Arc::clone(&cluster), resource, link: link.clone(), streaming, meter, sender, sink };
+            let mut watch = Watch {
+                cluster: Arc::clone(&cluster),
+                resource,
+                session: session.clone(),
+                streaming,
+                stats,
+                sender,
+                sink,
+            };
             tasks.spawn(async move {
-                // Other kinds have nobody to wait for.
+                // Only the Endpoints watch waits here. For other kinds, the sender is already dropped.
                 if has_slices.await == Ok(true) {
-                    watch.resource.narrow_beside_slices();
+                    watch.resource.exclude_managed_endpoints();
                 }
                 watch.run().await;
             });
         }
     }
 
-    /// Lets Endpoints be read once the slices are known. They count only for a Service without any, and their first list
-    /// ends what was assumed from the statuses of records.
+    /// Starts the Endpoints watch once the EndpointSlices are known. Endpoints apply only to a Service without slices,
+    /// and their first list removes the placeholders derived from record statuses.
     pub(super) fn begin_endpoints(&mut self) {
         let slices =
             self.watches.iter().find(|watched| watched.kind == ResourceKind::EndpointSlice && watched.is_known());
         let Some(has_slices) = slices.map(|slices| slices.read) else { return };
-        for turn in self.watches.iter_mut().filter_map(|watched| watched.turn.take()) {
+        for start_signal in self.watches.iter_mut().filter_map(|watched| watched.start_signal.take()) {
             // A watch ends only with its cluster.
-            let _ = turn.send(has_slices);
+            let _ = start_signal.send(has_slices);
         }
     }
 
@@ -216,7 +223,7 @@ impl Cluster {
     pub(super) fn confirm_missing(&mut self, index: usize) -> Option<&WatchState> {
         let is_healthy = self.is_healthy();
         let watched = self.watches.get_mut(index)?;
-        let is_forbidden = watched.meter.refusal().is_some();
+        let is_forbidden = watched.stats.refusal().is_some();
         let must_stay = watched.read || watched.install_help.is_some() || watched.row.is_discovery();
         if !is_healthy || is_forbidden || must_stay || watched.missing == Missing::Confirmed {
             return None;
@@ -225,18 +232,18 @@ impl Cluster {
         Some(watched)
     }
 
-    /// Stops waiting for policies and drains that are missing or forbidden, and for missing kinds of discovery; true if
-    /// that changes anything. `just_reported` is the watch that has heard so a moment ago.
+    /// Stops waiting for missing or forbidden policies and drains, and for missing discovery kinds. Returns whether
+    /// anything changed. `just_reported` is the watch that has just received such a response.
     ///
-    /// A server that is starting says the same of kinds that it has. So an earlier answer counts only if no required kind
-    /// has ever failed.
+    /// A starting API server gives the same responses for kinds that it has, so an earlier response is trusted only if
+    /// no required kind has ever failed.
     pub(super) fn accept_absences(&mut self, just_reported: Option<usize>) -> bool {
         let mut required = self.watches.iter().filter(|watched| watched.is_required());
-        let never_failed = required.all(|watched| watched.missing == Missing::No && watched.meter.report().errors == 0);
+        let never_failed = required.all(|watched| watched.missing == Missing::No && watched.stats.report().errors == 0);
         let (is_healthy, mut changed) = (self.is_healthy(), false);
         for (index, watched) in self.watches.iter_mut().enumerate() {
             let is_absent = just_reported == Some(index) || (never_failed && watched.missing == Missing::Reported);
-            let is_hidden = self.awaits_traffic && watched.meter.refusal().is_some();
+            let is_hidden = self.awaits_traffic && watched.stats.refusal().is_some();
             let may_be_absent = watched.row.is_traffic() && !is_hidden || watched.row.is_discovery();
             if is_healthy && is_absent && may_be_absent && !watched.is_known() {
                 (watched.missing, changed) = (Missing::Likely, true);
@@ -249,7 +256,7 @@ impl Cluster {
     pub(super) fn await_traffic(&mut self) {
         self.awaits_traffic = true;
         for watched in self.watches.iter_mut().filter(|one| one.row.is_traffic() && one.missing == Missing::Likely) {
-            if watched.meter.refusal().is_some() {
+            if watched.stats.refusal().is_some() {
                 watched.missing = Missing::Reported;
             }
         }
@@ -258,7 +265,7 @@ impl Cluster {
     /// Whether the API server serves the required kinds that all Kubernetes versions have.
     fn is_healthy(&self) -> bool {
         let is_served = |watched: &WatchState| {
-            let report = watched.meter.report();
+            let report = watched.stats.report();
             watched.read && report.error.is_none() && !report.missing
         };
         self.watches.iter().filter(|one| one.is_required() && one.kind != ResourceKind::EndpointSlice).all(is_served)
@@ -269,13 +276,13 @@ impl Cluster {
         self.watches.iter().all(WatchState::is_settled)
     }
 
-    /// True once each kind was listed, or could not be.
+    /// Whether every kind has been listed or has failed.
     pub(super) fn is_tried(&self) -> bool {
-        self.watches.iter().all(|watched| watched.is_settled() || watched.meter.report().error.is_some())
+        self.watches.iter().all(|watched| watched.is_settled() || watched.stats.report().error.is_some())
     }
 
-    /// True once enough is known of the host to answer: every required kind, policies and drains, or that it has no
-    /// Domains at all.
+    /// Whether queries can be answered: all required kinds, policies and drains are known, or the host does not serve
+    /// Domains.
     pub(super) fn can_answer(&self) -> bool {
         let is_without_zones = |watched: &WatchState| {
             watched.kind == ResourceKind::Domain && watched.missing != Missing::No && !watched.read
@@ -291,11 +298,11 @@ impl Cluster {
 
     /// True if the kind was listed completely.
     pub(super) fn is_synced(&self, kind: ResourceKind) -> bool {
-        self.watches.iter().any(|watched| watched.kind == kind && watched.meter.is_synced())
+        self.watches.iter().any(|watched| watched.kind == kind && watched.stats.is_synced())
     }
 }
 
-/// A member and what is known of its health.
+/// A member's tasks, watches and health.
 pub(super) struct Member {
     /// Distinguishes this member from earlier ones of the same name.
     pub(super) epoch: u64,
@@ -305,30 +312,30 @@ pub(super) struct Member {
     pub(super) misconfigured: Option<String>,
     /// The UID of its namespace `kube-system`.
     pub(super) identity: Option<Arc<str>>,
-    /// What the last probe found, whatever the thresholds make of it.
+    /// The outcome of the last probe, before thresholds are applied.
     pub(super) last_probe: Option<ProbeOutcome>,
-    /// What cannot be read, as last reported; `None` until everything was tried.
+    /// The unreadable kinds, as last reported; `None` until all kinds have been tried.
     pub(super) unreadable: Option<BTreeMap<ResourceKind, Unreadable>>,
     /// True once it was read and reported as observed.
     pub(super) observed: bool,
-    /// True if its objects were known before it was started. They may have been given up since.
+    /// Whether it started with recovered or retained objects. They may have been dropped since.
     pub(super) known_before: bool,
     /// When its watches were started.
     pub(super) started: Instant,
     /// `lastProbeTime` in the host, and when this replica saw it change.
     pub(super) written: Option<(Timestamp, Instant)>,
-    /// Whether the written condition counted at the last check.
+    /// Whether the condition in the host took precedence over local probes at the last check.
     pub(super) written_counts: bool,
     /// When it was last probed.
     pub(super) probed: Option<Timestamp>,
-    reach: watch::Sender<Reach>,
-    link: Arc<watch::Sender<Link>>,
+    settings: watch::Sender<ConnectionSettings>,
+    session: Arc<watch::Sender<Session>>,
     signals: Arc<Signals>,
     _tasks: JoinSet<()>,
 }
 
 /// State that members share.
-pub(super) struct Common {
+pub(super) struct MemberContext {
     pub(super) host: Client,
     /// The Karmada API server, which may be the host.
     pub(super) karmada: Client,
@@ -338,7 +345,7 @@ pub(super) struct Common {
     pub(super) connect: Option<Connect>,
     pub(super) clients: Clients,
     /// Shows whether changes of Secrets are being watched.
-    pub(super) secrets: Arc<Meter>,
+    pub(super) secrets: Arc<WatchStats>,
     pub(super) resources: Vec<Subscription>,
     pub(super) annotation_prefix: Option<Arc<str>>,
     pub(super) interner: SharedInterner,
@@ -349,35 +356,35 @@ pub(super) struct Common {
 impl Member {
     /// Starts all tasks of a member.
     pub(super) fn spawn(
-        common: &Arc<Common>,
+        common: &Arc<MemberContext>,
         name: &ClusterName,
         epoch: u64,
         spec: &MemberSpec,
-        adopted: BTreeMap<ObjectKey, Arc<Object>>,
+        recovered: BTreeMap<ObjectKey, Arc<Object>>,
         sender: &Sender,
     ) -> Self {
-        let (reach, reaches) = watch::channel(spec.reach.clone());
-        let (link, links) = watch::channel(Link::default());
-        let link = Arc::new(link);
+        let (settings, updates) = watch::channel(spec.settings.clone());
+        let (session, sessions) = watch::channel(Session::default());
+        let session = Arc::new(session);
         let signals = Arc::new(Signals::default());
         let mut tasks = JoinSet::new();
         let mut cluster = Cluster::default();
-        let known_before = adopted.contains_key(&ObjectKey::observed_member(name));
+        let known_before = recovered.contains_key(&ObjectKey::observed_member(name));
         let scope = Scope::Member(Arc::clone(name));
-        let start = Start {
+        let start = WatchContext {
             scope: &scope,
-            link: &links,
+            session: &sessions,
             karmada: None,
             sender,
             host_only: false,
             annotation_prefix: common.annotation_prefix.as_ref(),
             interner: &common.interner,
-            server: Server::Member(spec.reach.inventory),
+            server: Server::Member(spec.settings.inventory),
         };
-        cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
-        let keeper = Keeper::new(name, common, &link, sender);
-        tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
-        tasks.spawn(health::follow(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
+        cluster.spawn(resource::within(&common.resources, &spec.settings), recovered, &start, &mut tasks);
+        let connector = Connector::new(name, common, &session, sender);
+        tasks.spawn(connector.run(updates, Arc::clone(&signals)));
+        tasks.spawn(health::follow(name.clone(), sessions, common.health, sender.clone(), Arc::clone(&signals)));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {
@@ -394,30 +401,30 @@ impl Member {
             written: None,
             written_counts: true,
             probed: None,
-            reach,
-            link,
+            settings,
+            session,
             signals,
             _tasks: tasks,
         }
     }
 
     /// Its connection settings.
-    pub(super) fn reach(&self) -> watch::Ref<'_, Reach> {
-        self.reach.borrow()
+    pub(super) fn settings(&self) -> watch::Ref<'_, ConnectionSettings> {
+        self.settings.borrow()
     }
 
-    /// Whether the health in its entry counts, and not that of our probes. Karmada's always does: a failure of its
-    /// proxy would otherwise take all members out together.
+    /// Whether the health in its inventory entry takes precedence over local probes. Karmada's always does, because a
+    /// failure of its proxy would otherwise remove all members at once.
     pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
-        self.reach().inventory == Some(Inventory::Karmada)
+        self.settings().inventory == Some(Inventory::Karmada)
             || self.written.is_some_and(|(_, seen)| seen.elapsed() < fresh)
     }
 
     /// Describes the result of the probes, with advice that fits the member's inventory. `ready` is the condition that
     /// a KubeFedCluster gets.
     pub(super) fn describe_health(&self, ready: VerdictCondition) -> String {
-        let reach = self.reach();
-        let (problem, detail) = match self.monitor.outcome().filter(|_| reach.inventory.is_some()) {
+        let settings = self.settings();
+        let (problem, detail) = match self.monitor.outcome().filter(|_| settings.inventory.is_some()) {
             Some(ProbeOutcome::NotReady(detail)) => ("the API server is not ready", detail),
             Some(ProbeOutcome::Unauthorized(detail)) => ("the API server rejected the token", detail),
             Some(ProbeOutcome::CertificateRejected(detail)) => ("the API server's certificate is not accepted", detail),
@@ -425,28 +432,28 @@ impl Member {
             // An error in the connection settings comes with its own advice.
             Some(ProbeOutcome::Ready | ProbeOutcome::Misconfigured(_)) | None => return ready.message,
         };
-        format!("{problem}: {detail}; {}", reach.advice())
+        format!("{problem}: {detail}; {}", settings.advice())
     }
 
     /// Applies changed connection settings.
-    pub(super) fn set_reach(&self, reach: &Reach) {
-        self.reach.send_if_modified(|current| {
-            let changed = current != reach;
-            current.clone_from(reach);
+    pub(super) fn update_settings(&self, settings: &ConnectionSettings) {
+        self.settings.send_if_modified(|current| {
+            let changed = current != settings;
+            current.clone_from(settings);
             changed
         });
     }
 
     /// Rereads the member's Secret if it is the one that changed.
     pub(super) fn secret_changed(&self, name: &str) {
-        if self.reach.borrow().secret_ref.name == name {
+        if self.settings.borrow().secret_ref.name == name {
             self.signals.secret_changed.notify_one();
         }
     }
 
     /// Makes all watches continue over new connections: the old ones may have died silently.
     pub(super) fn renew_watches(&self) {
-        self.link.send_modify(|_| {});
+        self.session.send_modify(|_| {});
     }
 
     /// Probes an unready member at once; false if it is not unready.
@@ -460,7 +467,7 @@ impl Member {
 
     /// True if there is a client for the member.
     pub(super) fn has_client(&self) -> bool {
-        self.link.borrow().client.is_some()
+        self.session.borrow().client.is_some()
     }
 
     /// Returns why the member has no client. An existing client stays in use despite invalid settings, which say
@@ -469,11 +476,11 @@ impl Member {
         self.misconfigured.as_ref().filter(|_| !self.has_client())
     }
 
-    /// True once everything in it was read, or known from before. Nodes and Endpoints that may not be read are not
-    /// waited for: few targets depend on them, if any.
+    /// Whether all its kinds have been listed or recovered. Forbidden Nodes and Endpoints are not awaited, because few
+    /// targets depend on them.
     pub(super) fn is_read(&self) -> bool {
         let is_read = |watched: &WatchState| {
-            let is_forbidden = || watched.meter.report().error.is_some_and(|error| error.reason == "Forbidden");
+            let is_forbidden = || watched.stats.report().error.is_some_and(|error| error.reason == "Forbidden");
             watched.is_known()
                 || (matches!(watched.kind, ResourceKind::Node | ResourceKind::Endpoints) && is_forbidden())
         };

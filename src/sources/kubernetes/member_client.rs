@@ -1,7 +1,7 @@
 //! Makes the client of a member from its inventory entry and the Secret named there.
 //!
-//! Whoever can write that Secret must not gain more than a connection to some server: a kubeconfig in it is accepted
-//! only if it runs nothing and reads no file here.
+//! Write access to that Secret must not give access to the machine that runs mcdns, so a kubeconfig in it may neither
+//! run commands nor read files.
 
 use std::{
     collections::BTreeMap,
@@ -20,34 +20,34 @@ use mcdns_api::has_valid_port;
 use mcdns_model::{Inventory, discovery::InventoryOptions, text};
 use tower::BoxError;
 
-use super::{argocd, eks, kubeconfig, member_spec::Reach, proxy, resource::escape, tls};
+use super::{argocd, eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
 
 /// Time limit for connecting, including TLS. A member that takes longer is not reached by its probes (3 s) either.
-pub(super) const CONNECT_TIME: Duration = Duration::from_secs(3);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keys of the Secret that may hold a kubeconfig, as other programs write them.
 const KUBECONFIG_KEYS: [&str; 3] = ["kubeconfig", "value", "config"];
 
-/// A client and what identifies it.
-pub(super) struct Access {
+/// A client, with digests for detecting changes.
+pub(super) struct BuiltClient {
     pub(super) client: Client,
-    /// Equal as long as the client would be the same.
+    /// Digest of all settings and credentials.
     pub(super) digest: u64,
-    /// Equal as long as it is the same server.
+    /// Digest of the server's address and certificate authorities.
     pub(super) server: u64,
 }
 
 /// The connection settings of a member, before its client is made.
-pub(super) struct Plan {
+pub(super) struct ClientConfig {
     config: Config,
-    unchecked: tls::Unchecked,
+    disabled_checks: tls::DisabledChecks,
     /// Set if the member needs an IAM token.
     pub(super) eks: Option<eks::Request>,
     pub(super) digest: u64,
     server: u64,
 }
 
-impl Plan {
+impl ClientConfig {
     /// Authenticates with this token alone.
     pub(super) fn set_token(&mut self, token: &str) {
         self.config.auth_info = AuthInfo { token: Some(token.to_owned().into()), ..AuthInfo::default() };
@@ -55,13 +55,13 @@ impl Plan {
     }
 }
 
-impl Access {
-    /// Access to a member that is the host.
+impl BuiltClient {
+    /// Reuses the host's client, for a member that is the host.
     pub(super) fn of_host(host: &Client) -> Self {
         Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host") }
     }
 
-    /// Access to a member through the cluster proxy of Karmada.
+    /// Creates a client that uses Karmada's cluster proxy.
     pub(super) fn through_karmada(karmada: &Client, name: &str) -> Self {
         let prefix = format!("/apis/cluster.karmada.io/v1alpha1/clusters/{}/proxy", escape(name));
         let (karmada, server) = (karmada.clone(), digest(&prefix));
@@ -77,20 +77,20 @@ impl Access {
 }
 
 /// Makes the client of a member.
-pub(super) fn make(plan: Plan) -> Result<Access, String> {
-    let Plan { config, unchecked, digest, server, .. } = plan;
-    let client = tls::client(config, unchecked)?;
-    Ok(Access { client, digest, server })
+pub(super) fn build(prepared: ClientConfig) -> Result<BuiltClient, String> {
+    let ClientConfig { config, disabled_checks, digest, server, .. } = prepared;
+    let client = tls::client(config, disabled_checks)?;
+    Ok(BuiltClient { client, digest, server })
 }
 
-/// Works out how to reach a member; the error says what to correct.
-pub(super) fn plan(
-    reach: &Reach,
+/// Builds the client configuration of a member. The error says what to correct.
+pub(super) fn configure(
+    settings: &ConnectionSettings,
     secret: &Secret,
     namespace: &str,
     options: &InventoryOptions,
-) -> Result<Plan, String> {
-    let name = &reach.secret_ref.name;
+) -> Result<ClientConfig, String> {
+    let name = &settings.secret_ref.name;
     let data = secret.data.as_ref();
     let value = |key: &str| data.and_then(|data| data.get(key)).map(|ByteString(octets)| octets.as_slice());
     let text = |key: &str| {
@@ -98,27 +98,27 @@ pub(super) fn plan(
         let decoded = decoded.map_err(|error| format!("`{key}` in Secret {namespace}/{name}: {error}"))?;
         Ok::<_, String>(decoded.map(|text| text.trim().to_owned()))
     };
-    let unchecked = tls::Unchecked::read(reach.disabled_tls_validations.as_deref().unwrap_or_default())?;
-    let (mut config, request) = if reach.inventory == Some(Inventory::ArgoCd) {
+    let disabled_checks = tls::DisabledChecks::read(settings.disabled_tls_validations.as_deref().unwrap_or_default())?;
+    let (mut config, request) = if settings.inventory == Some(Inventory::ArgoCd) {
         argocd::connection(&text("server")?.unwrap_or_default(), value("config").unwrap_or_default())?
     } else if value("token").is_some() || value("eks-cluster").is_some() {
-        let mut config = Config::new(endpoint("spec.apiEndpoint", &reach.api_endpoint)?);
+        let mut config = Config::new(endpoint("spec.apiEndpoint", &settings.api_endpoint)?);
         config.auth_info = AuthInfo { token: text("token")?.map(Into::into), ..AuthInfo::default() };
-        let of_secret = value("ca.crt").or_else(|| value("caBundle").filter(|_| reach.inventory.is_some()));
-        config.root_cert = authorities("spec.caBundle", reach.ca_bundle.as_deref(), of_secret)?;
+        let of_secret = value("ca.crt").or_else(|| value("caBundle").filter(|_| settings.inventory.is_some()));
+        config.root_cert = authorities("spec.caBundle", settings.ca_bundle.as_deref(), of_secret)?;
         let (region, role) = (text("eks-region")?.unwrap_or_default(), text("eks-role-arn")?);
         (config, text("eks-cluster")?.map(|cluster| eks::Request { cluster, region, role }))
     } else if let Some(bytes) = KUBECONFIG_KEYS.iter().find_map(|key| value(key)) {
         let text =
             text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
-        of_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
+        parse_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
     } else {
-        return Err(format!("Secret {namespace}/{name} has no `token`; {}", reach.advice()));
+        return Err(format!("Secret {namespace}/{name} has no `token`; {}", settings.advice()));
     };
-    if let Some(url) = reach.proxy_url.as_deref().filter(|url| !url.is_empty()) {
+    if let Some(url) = settings.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         config.proxy_url = Some(proxy::parse("spec.proxyURL", url)?);
     }
-    let is_unverified = config.accept_invalid_certs || unchecked != tls::Unchecked::default();
+    let is_unverified = config.accept_invalid_certs || disabled_checks != tls::DisabledChecks::default();
     if request.is_some() && (is_unverified || config.proxy_url.is_some()) {
         return Err("an IAM token is not sent through a proxy that the entry names, or without verifying the server; \
                     remove these settings, and set HTTPS_PROXY for mcdns if it needs one"
@@ -126,12 +126,12 @@ pub(super) fn plan(
     }
     let eks = request.map(|request| eks::admit(request, &config, options)).transpose()?;
     proxy::add_from_environment(&mut config)?;
-    config.connect_timeout = Some(CONNECT_TIME);
+    config.connect_timeout = Some(CONNECT_TIMEOUT);
     // Watches and probes wait and retry by themselves.
     config.default_retry = false;
     let server = digest(&(config.cluster_url.to_string(), &config.root_cert));
     let sorted: BTreeMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
-    Ok(Plan { config, unchecked, eks, digest: digest(&(server, reach, sorted)), server })
+    Ok(ClientConfig { config, disabled_checks, eks, digest: digest(&(server, settings, sorted)), server })
 }
 
 fn digest(value: &impl Hash) -> u64 {
@@ -142,21 +142,21 @@ fn digest(value: &impl Hash) -> u64 {
 
 /// Parses the address in `field`: a URL, or a host with or without a port, which means HTTPS.
 pub(super) fn endpoint(field: &str, text: &str) -> Result<Uri, String> {
-    let wrong = || format!("{field} is missing or not a valid address; write for example https://192.0.2.1:6443");
+    let invalid = || format!("{field} is missing or not a valid address; write for example https://192.0.2.1:6443");
     let text = text.trim();
     if text.is_empty() {
-        return Err(wrong());
+        return Err(invalid());
     }
     let with_scheme = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
-    let uri: Uri = with_scheme.parse().map_err(|_| wrong())?;
+    let uri: Uri = with_scheme.parse().map_err(|_| invalid())?;
     let has_port = uri.authority().is_some_and(|authority| has_valid_port(authority.as_str()));
     match (uri.scheme_str(), uri.host()) {
-        // A bearer token is worth as much as a password.
+        // A bearer token must not be sent unencrypted.
         (Some("http"), _) => {
             Err(format!("{field} must not be http://, since the token would be sent in the clear; write https://"))
         }
         (Some("https"), Some(host)) if !host.is_empty() && has_port => Ok(uri),
-        _ => Err(wrong()),
+        _ => Err(invalid()),
     }
 }
 
@@ -184,19 +184,19 @@ pub(super) fn authorities(
     Ok(Some(certificates))
 }
 
-/// Reads a kubeconfig written by somebody who may write Secrets, who need not be the operator of mcdns.
-fn of_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
+/// Parses an untrusted kubeconfig from a Secret.
+fn parse_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
     // The parser's error message may quote what it read, which is secret.
     let config = Kubeconfig::from_yaml(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
     for user in config.auth_infos.iter().filter_map(|user| user.auth_info.as_ref()) {
         let refused = [
-            ("an exec plug-in", user.exec.as_ref().is_some_and(|exec| of_exec(exec).is_none())),
+            ("an exec plug-in", user.exec.as_ref().is_some_and(|exec| parse_exec(exec).is_none())),
             ("an auth-provider", user.auth_provider.is_some()),
             ("a tokenFile", user.token_file.is_some()),
             ("a client-certificate file", user.client_certificate.is_some()),
             ("a client-key file", user.client_key.is_some()),
         ];
-        if let Some((what, _)) = refused.iter().find(|(_, there)| *there) {
+        if let Some((what, _)) = refused.iter().find(|(_, is_set)| *is_set) {
             return Err(format!("has {what}, which is refused: it would run or read something here; use a token"));
         }
     }
@@ -212,15 +212,15 @@ fn of_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
     if config.cluster_url.scheme_str() == Some("http") {
         return Err("has a server with http://, which would send the token in the clear".to_owned());
     }
-    let request = config.auth_info.exec.take().as_ref().and_then(of_exec);
+    let request = config.auth_info.exec.take().as_ref().and_then(parse_exec);
     Ok((config, request))
 }
 
 /// Translates an exec plug-in that prints an EKS token.
-fn of_exec(exec: &ExecConfig) -> Option<eks::Request> {
+fn parse_exec(exec: &ExecConfig) -> Option<eks::Request> {
     let variables = exec.env.iter().flatten().map(|one| Some((one.get("name")?.clone(), one.get("value")?.clone())));
     let variables = variables.collect::<Option<_>>()?;
-    eks::of_command(exec.command.as_deref()?, exec.args.as_deref().unwrap_or_default(), &variables)
+    eks::parse_command(exec.command.as_deref()?, exec.args.as_deref().unwrap_or_default(), &variables)
 }
 
 #[cfg(test)]
@@ -233,15 +233,15 @@ mod tests {
         Secret { data: Some(data), ..Secret::default() }
     }
 
-    fn reach(api_endpoint: &str) -> Reach {
-        Reach { api_endpoint: api_endpoint.to_owned(), ..Reach::default() }
+    fn settings(api_endpoint: &str) -> ConnectionSettings {
+        ConnectionSettings { api_endpoint: api_endpoint.to_owned(), ..ConnectionSettings::default() }
     }
 
-    fn plan(reach: &Reach, secret: &Secret, namespace: &str) -> Result<Plan, String> {
-        super::plan(reach, secret, namespace, &InventoryOptions::default())
+    fn configure(settings: &ConnectionSettings, secret: &Secret, namespace: &str) -> Result<ClientConfig, String> {
+        super::configure(settings, secret, namespace, &InventoryOptions::default())
     }
 
-    fn why(result: Result<Plan, String>) -> String {
+    fn why(result: Result<ClientConfig, String>) -> String {
         result.err().expect("it is refused")
     }
 
@@ -250,8 +250,8 @@ mod tests {
         for address in
             ["https://a.example:6443", "a.example:6443", "a.example", "192.0.2.1", "https://[2001:db8::1]:6443"]
         {
-            let plan = plan(&reach(address), &secret(&[("token", "abc\n")]), "system");
-            assert!(plan.is_ok(), "{address}: {:?}", plan.err());
+            let prepared = configure(&settings(address), &secret(&[("token", "abc\n")]), "system");
+            assert!(prepared.is_ok(), "{address}: {:?}", prepared.err());
         }
     }
 
@@ -271,20 +271,20 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_named() {
-        assert!(why(plan(&reach("a"), &secret(&[]), "system")).contains("no `token`"));
-        assert!(why(plan(&reach(""), &secret(&[("token", "x")]), "system")).contains("spec.apiEndpoint"));
-        assert!(why(plan(&reach("http://a"), &secret(&[("token", "x")]), "system")).contains("in the clear"));
-        let odd = Reach { ca_bundle: Some("%%%".to_owned()), ..reach("a") };
-        assert!(why(plan(&odd, &secret(&[("token", "x")]), "system")).contains("base64"));
-        let empty = Reach { ca_bundle: Some("YWJj".to_owned()), ..reach("a") };
-        assert!(why(plan(&empty, &secret(&[("token", "x")]), "system")).contains("no certificate"));
-        let proxy = Reach { proxy_url: Some("ftp://p".to_owned()), ..reach("a") };
-        assert!(why(plan(&proxy, &secret(&[("token", "x")]), "system")).contains("spec.proxyURL"));
+    fn errors_name_the_missing_or_invalid_setting() {
+        assert!(why(configure(&settings("a"), &secret(&[]), "system")).contains("no `token`"));
+        assert!(why(configure(&settings(""), &secret(&[("token", "x")]), "system")).contains("spec.apiEndpoint"));
+        assert!(why(configure(&settings("http://a"), &secret(&[("token", "x")]), "system")).contains("in the clear"));
+        let odd = ConnectionSettings { ca_bundle: Some("%%%".to_owned()), ..settings("a") };
+        assert!(why(configure(&odd, &secret(&[("token", "x")]), "system")).contains("base64"));
+        let empty = ConnectionSettings { ca_bundle: Some("YWJj".to_owned()), ..settings("a") };
+        assert!(why(configure(&empty, &secret(&[("token", "x")]), "system")).contains("no certificate"));
+        let proxy = ConnectionSettings { proxy_url: Some("ftp://p".to_owned()), ..settings("a") };
+        assert!(why(configure(&proxy, &secret(&[("token", "x")]), "system")).contains("spec.proxyURL"));
     }
 
     #[test]
-    fn a_kubeconfig_that_runs_or_reads_something_here_is_refused() {
+    fn a_kubeconfig_with_commands_or_local_files_is_refused() {
         let kubeconfig = |user: &str, cluster: &str| {
             format!(
                 "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{{name: c, context: {{cluster: c, user: u}}}}]\n\
@@ -293,7 +293,7 @@ mod tests {
         };
         let read = |user: &str, cluster: &str| {
             let secret = secret(&[("kubeconfig", &kubeconfig(user, cluster))]);
-            plan(&Reach::default(), &secret, "system")
+            configure(&ConnectionSettings::default(), &secret, "system")
         };
         assert!(read("token: abc", "").is_ok());
         for (user, cluster) in [
@@ -315,20 +315,20 @@ mod tests {
               clusters: [{{name: c, cluster: {{server: '{server}'}}}}],
               users: [{{name: u, user: {{exec: {{command: aws, args: [eks, get-token, --cluster-name, prod]}}}}}}]}}"
         );
-        let argocd = Reach { inventory: Some(Inventory::ArgoCd), ..Reach::default() };
-        for (reach, secret) in [
-            (reach(server), secret(&[("eks-cluster", "prod")])),
-            (Reach::default(), secret(&[("kubeconfig", &kubeconfig)])),
+        let argocd = ConnectionSettings { inventory: Some(Inventory::ArgoCd), ..ConnectionSettings::default() };
+        for (settings, secret) in [
+            (settings(server), secret(&[("eks-cluster", "prod")])),
+            (ConnectionSettings::default(), secret(&[("kubeconfig", &kubeconfig)])),
             (argocd, secret(&[("server", server), ("config", r#"{"awsAuthConfig": {"clusterName": "prod"}}"#)])),
         ] {
-            let planned = plan(&reach, &secret, "system").expect("a plan");
+            let prepared = configure(&settings, &secret, "system").expect("valid settings");
             let expected = eks::Request { cluster: "prod".to_owned(), region: "eu-west-1".to_owned(), role: None };
-            assert_eq!((planned.eks, planned.config.auth_info.exec.is_none()), (Some(expected), true));
+            assert_eq!((prepared.eks, prepared.config.auth_info.exec.is_none()), (Some(expected), true));
             for intercepted in [
-                Reach { proxy_url: Some("http://proxy.example".to_owned()), ..reach.clone() },
-                Reach { disabled_tls_validations: Some(vec!["SubjectName".to_owned()]), ..reach },
+                ConnectionSettings { proxy_url: Some("http://proxy.example".to_owned()), ..settings.clone() },
+                ConnectionSettings { disabled_tls_validations: Some(vec!["SubjectName".to_owned()]), ..settings },
             ] {
-                assert!(why(plan(&intercepted, &secret, "system")).contains("an IAM token is not sent"));
+                assert!(why(configure(&intercepted, &secret, "system")).contains("an IAM token is not sent"));
             }
         }
     }
@@ -339,17 +339,17 @@ mod tests {
                     clusters: [{name: c, cluster: {server: 'https://a:6443'}}]}";
         let bytes = ByteString(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
         let secret = Secret { data: Some([("kubeconfig".to_owned(), bytes)].into()), ..Secret::default() };
-        let plan = plan(&Reach::default(), &secret, "system").expect("a plan");
-        assert_eq!(plan.config.cluster_url.port_u16(), Some(6443));
+        let prepared = configure(&ConnectionSettings::default(), &secret, "system").expect("valid settings");
+        assert_eq!(prepared.config.cluster_url.port_u16(), Some(6443));
     }
 
     #[test]
-    fn a_new_token_is_another_client_and_the_same_server() {
-        let one = plan(&reach("a"), &secret(&[("token", "x")]), "system").expect("a plan");
-        let other = plan(&reach("a"), &secret(&[("token", "y")]), "system").expect("a plan");
+    fn a_new_token_changes_the_client_digest_but_not_the_server_digest() {
+        let one = configure(&settings("a"), &secret(&[("token", "x")]), "system").expect("valid settings");
+        let other = configure(&settings("a"), &secret(&[("token", "y")]), "system").expect("valid settings");
         assert_ne!(one.digest, other.digest);
         assert_eq!(one.server, other.server);
-        let elsewhere = plan(&reach("b"), &secret(&[("token", "x")]), "system").expect("a plan");
+        let elsewhere = configure(&settings("b"), &secret(&[("token", "x")]), "system").expect("valid settings");
         assert_ne!(one.server, elsewhere.server);
     }
 }

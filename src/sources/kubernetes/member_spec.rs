@@ -1,4 +1,4 @@
-//! What an inventory entry says about reaching its member, and when a probe last wrote its status.
+//! Parses the connection settings and the last probe time from a member's inventory entry.
 
 use std::collections::BTreeSet;
 
@@ -8,16 +8,16 @@ use serde_json::Value;
 
 use crate::objects::secret_text;
 
-/// The annotation of a KubeFedCluster that stands for the host itself.
+/// Marks the KubeFedCluster that represents the host itself.
 const IN_CLUSTER_ANNOTATION: &str = "mcdns.io/in-cluster";
-/// The server by which Argo CD means the cluster that it runs in.
+/// Argo CD's server URL for the cluster that it runs in.
 const IN_CLUSTER_SERVER: &str = "https://kubernetes.default.svc";
 
 /// A member as the host describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MemberSpec {
     /// How to reach it.
-    pub(super) reach: Reach,
+    pub(super) settings: ConnectionSettings,
     /// The latest `lastProbeTime` of its conditions.
     pub(super) probed: Option<Timestamp>,
 }
@@ -25,7 +25,7 @@ pub(super) struct MemberSpec {
 /// How a member is reached. It has the form of a KubeFedCluster's `spec`, and holds no credential.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Reach {
+pub(super) struct ConnectionSettings {
     /// URL, or host with or without a port.
     pub(super) api_endpoint: String,
     /// PEM in base64.
@@ -46,7 +46,7 @@ pub(super) struct Reach {
     /// The only namespaces that may be read; empty for all.
     #[serde(skip)]
     pub(super) namespaces: BTreeSet<String>,
-    /// Whether kinds without a namespace may not be read.
+    /// Whether access to cluster-scoped kinds is disallowed.
     #[serde(skip)]
     pub(super) lacks_cluster_scope: bool,
     /// Whether it is the host of another site instead of a member.
@@ -57,10 +57,10 @@ pub(super) struct Reach {
 /// The connection that a member is read over.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) enum Route {
-    /// Its own, with the credentials in its Secret.
+    /// A direct connection, with the credentials in its Secret.
     #[default]
     Direct,
-    /// That of the host, which it is.
+    /// The host's connection, because the member is the host.
     Host,
     /// The cluster proxy of Karmada.
     KarmadaProxy,
@@ -82,7 +82,7 @@ pub(super) struct SecretReference {
     pub(super) version: String,
 }
 
-impl Reach {
+impl ConnectionSettings {
     /// Applies `sources.karmada.members`.
     pub(super) fn choose_route(&mut self, members: KarmadaMembers) {
         self.route = match members {
@@ -107,13 +107,14 @@ impl Reach {
         }
     }
 
-    /// Whether both need the same watches and the same kind of health.
-    pub(super) fn is_like(&self, other: &Self) -> bool {
-        let watches = |reach: &Self| (reach.inventory, reach.route == Route::None, reach.lacks_cluster_scope);
+    /// Whether both need the same watches and health source, so that the member need not be restarted.
+    pub(super) fn is_compatible_with(&self, other: &Self) -> bool {
+        let watches =
+            |settings: &Self| (settings.inventory, settings.route == Route::None, settings.lacks_cluster_scope);
         watches(self) == watches(other) && self.namespaces == other.namespaces
     }
 
-    /// Whether an object of the member is within what may be read.
+    /// Whether an object is within the scope that may be read.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
         let is_allowed = match &*key.namespace {
             "" if key.kind == ResourceKind::ImportsListed => true,
@@ -129,42 +130,45 @@ pub(super) fn read(text: &str, inventory: Option<Inventory>) -> Option<MemberSpe
     let object: Value = serde_json::from_str(text).ok()?;
     let (metadata, spec) = (&object["metadata"], &object["spec"]);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (mut reach, mut probed) = (Reach { inventory, ..Reach::deserialize(spec).unwrap_or_default() }, None);
+    let (mut settings, mut probed) =
+        (ConnectionSettings { inventory, ..ConnectionSettings::deserialize(spec).unwrap_or_default() }, None);
     match inventory {
         None => {
             if metadata["annotations"][IN_CLUSTER_ANNOTATION] == "true" {
-                reach.route = Route::Host;
+                settings.route = Route::Host;
             }
             let conditions = object["status"]["conditions"].as_array().into_iter().flatten();
             let times = conditions.filter_map(|condition| condition["lastProbeTime"].as_str()?.parse().ok());
             probed = times.map(|time: jiff::Timestamp| Timestamp(time.as_millisecond())).max();
         }
         Some(Inventory::Karmada) => {
-            reach.secret_ref.namespace = Some(text(&spec["secretRef"]["namespace"]));
-            reach.disabled_tls_validations =
+            settings.secret_ref.namespace = Some(text(&spec["secretRef"]["namespace"]));
+            settings.disabled_tls_validations =
                 (spec["insecureSkipTLSVerification"] == true).then(|| vec!["*".to_owned()]);
             // Only Karmada can send `proxyHeader`.
             let has_headers = spec["proxyHeader"].as_object().is_some_and(|headers| !headers.is_empty());
-            let is_incomplete = reach.api_endpoint.is_empty() || reach.secret_ref.name.is_empty();
+            let is_incomplete = settings.api_endpoint.is_empty() || settings.secret_ref.name.is_empty();
             if spec["syncMode"] == "Pull" || has_headers || is_incomplete {
-                reach.route = Route::KarmadaProxy;
+                settings.route = Route::KarmadaProxy;
             }
         }
         Some(Inventory::ArgoCd) => {
             let key = |key| secret_text(&object, key).unwrap_or_default();
             let (name, namespace) = (text(&metadata["name"]), Some(text(&metadata["namespace"])));
-            reach.secret_ref = SecretReference { name, namespace, version: text(&metadata["resourceVersion"]) };
-            reach.api_endpoint = key("server");
-            if reach.api_endpoint.trim_end_matches('/') == IN_CLUSTER_SERVER {
-                reach.route = Route::Host;
+            settings.secret_ref = SecretReference { name, namespace, version: text(&metadata["resourceVersion"]) };
+            settings.api_endpoint = key("server");
+            if settings.api_endpoint.trim_end_matches('/') == IN_CLUSTER_SERVER {
+                settings.route = Route::Host;
             }
-            reach.namespaces = key("namespaces").split(',').map(|namespace| namespace.trim().to_owned()).collect();
-            reach.namespaces.remove("");
-            reach.lacks_cluster_scope = !reach.namespaces.is_empty() && key("clusterResources") != "true";
+            settings.namespaces = key("namespaces").split(',').map(|namespace| namespace.trim().to_owned()).collect();
+            settings.namespaces.remove("");
+            settings.lacks_cluster_scope = !settings.namespaces.is_empty() && key("clusterResources") != "true";
         }
-        Some(Inventory::Flomesh) => reach = Reach { inventory, route: Route::None, ..Reach::default() },
+        Some(Inventory::Flomesh) => {
+            settings = ConnectionSettings { inventory, route: Route::None, ..ConnectionSettings::default() }
+        }
     }
-    Some(MemberSpec { reach, probed })
+    Some(MemberSpec { settings, probed })
 }
 
 #[cfg(test)]
@@ -172,19 +176,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_probe_of_the_conditions_counts() {
+    fn the_latest_probe_time_is_used() {
         let text = r#"{"spec": {"apiEndpoint": "https://a", "secretRef": {"name": "s"}, "proxyURL": "http://p:1"},
             "status": {"conditions": [{"type": "Ready", "lastProbeTime": "1970-01-01T00:00:01Z"},
             {"type": "Offline", "lastProbeTime": "1970-01-01T00:00:02Z"}]}}"#;
         let spec = read(text, None).expect("a cluster");
         assert_eq!(spec.probed, Some(Timestamp(2000)));
-        assert_eq!(spec.reach.secret_ref.name, "s");
-        assert_eq!(spec.reach.proxy_url.as_deref(), Some("http://p:1"));
+        assert_eq!(spec.settings.secret_ref.name, "s");
+        assert_eq!(spec.settings.proxy_url.as_deref(), Some("http://p:1"));
     }
 
     #[test]
     fn a_spec_of_the_wrong_shape_counts_as_missing() {
         let spec = read(r#"{"spec": {"apiEndpoint": 7}}"#, None).expect("a cluster");
-        assert_eq!(spec.reach, Reach::default());
+        assert_eq!(spec.settings, ConnectionSettings::default());
     }
 }

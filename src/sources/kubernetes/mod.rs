@@ -10,41 +10,42 @@
 //! Each resource of each cluster is read by one task (`watch.rs`), which parses each object as it arrives
 //! (`cache.rs`). One aggregator merges the results in order of arrival (`aggregator.rs`). Principles:
 //!
-//! * "Cannot be read" is never "empty": an object is removed only if the server reports its deletion, if a complete
-//!   list lacks it, or with its cluster. Faults of any kind (`fault.rs`) leave everything as it is.
-//! * A member that is slow, hangs or answers nonsense delays nobody: it has tasks, connections and limits of its own,
-//!   and every wait has a time limit.
-//! * No object is written, and credentials are neither stored nor logged. Secrets are read by name when a member's client is
-//!   made; the watch on them receives only names and versions. Only the cluster Secrets of Argo CD are watched in full.
+//! * Unreadable never means empty: an object is removed only if the server reports its deletion, if a complete list
+//!   lacks it, or with its cluster. Errors (`error.rs`) leave the cache unchanged.
+//! * A slow, hanging or faulty member delays no other cluster: it has its own tasks, connections and limits, and every
+//!   wait has a timeout.
+//! * No object is written, and credentials are neither stored nor logged. Secrets are read by name when a member's
+//!   client is made; the watch on them receives only names and versions. Only the cluster Secrets of Argo CD are
+//!   watched in full.
 
 mod aggregator;
 mod argocd;
-pub(crate) mod ask;
 pub(crate) mod batch;
 mod cache;
 mod client;
+mod connector;
+mod cordon_evidence;
 mod crd;
 mod eks;
-pub(crate) mod fault;
+pub(crate) mod error;
 mod health;
 pub(crate) mod host_status;
-mod keeper;
+pub(crate) mod inventory_list;
 pub mod kubeconfig;
-pub(crate) mod listing;
 mod member;
 mod member_client;
 mod member_spec;
 mod proxy;
-mod reloading;
+mod reloading_client;
 mod report;
+pub(crate) mod request;
 pub(crate) mod resource;
-mod sightings;
 pub(crate) mod site_report;
 pub(crate) mod sites;
-mod standing;
 mod tls;
 mod watch;
 mod wire;
+mod written_state;
 
 #[allow(deprecated, reason = "the released paths")]
 pub use crate::compat::kubernetes::{Batch, add_inventories, member_objects};
@@ -127,35 +128,35 @@ pub enum HealthMode {
     Auto,
 }
 
-/// How much has been read: the rest may be out of date or unknown.
+/// The progress of the initial sync. Objects that have not been listed may be stale or unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// True once every kind of the host on which records depend was listed, or does not exist there and need not.
+    /// Whether every host kind that records depend on has been listed, or is optional and not served.
     pub host: bool,
-    /// The same for every kind whose objects have names: from now on, a name that is not known does not exist. The kinds
-    /// of discovery, in all clusters, have been listed or given up.
+    /// Whether every kind that defines names is known, so that an unknown name does not exist. The discovery lists of
+    /// all clusters have completed or been abandoned.
     pub names: bool,
-    /// The same for every kind: from now on, a name has all of its addresses.
+    /// Whether every kind is known, so that each name has all its addresses.
     pub whole: bool,
-    /// Kinds whose objects in the host have all been reported, because they were listed completely, do not exist there,
-    /// or are not watched.
+    /// The written kinds whose current state in the host is fully reported, because they have been listed, are not
+    /// served, or are not watched.
     pub stands: Vec<StandingKind>,
-    /// Members that were not known before and have not been read completely yet, but may be. With discovery, also those
-    /// that cannot be asked.
+    /// Members without saved state whose initial lists are incomplete. Members without a client are included only if
+    /// discovery is on.
     pub unread: BTreeSet<ClusterName>,
 }
 
 /// Provides clients for members instead of their KubeFedClusters' settings; returns `None` for unknown members.
 pub type Connect = Arc<dyn Fn(&ClusterName) -> Option<Client> + Send + Sync>;
 
-/// A host and its members, before anything is read.
+/// Configures and starts the watches of a host and its members.
 pub struct Kubernetes {
     client: Client,
     options: Options,
     discovery: DiscoveryOptions,
     annotation_prefix: Option<Arc<str>>,
     karmada: Option<Client>,
-    adopted: BTreeMap<ObjectKey, Arc<Object>>,
+    recovered: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
     report_reader: Option<mcdns_report::Reader>,
     is_site: bool,
@@ -210,14 +211,14 @@ impl Kubernetes {
             discovery,
             annotation_prefix: None,
             karmada: None,
-            adopted: BTreeMap::new(),
+            recovered: BTreeMap::new(),
             connect: None,
             report_reader: None,
             is_site: false,
         }
     }
 
-    /// Also watches the kinds that these sources need. Adopted objects of other sources are reported as gone.
+    /// Also watches the kinds that these sources need. Recovered objects of other sources are reported as deleted.
     #[must_use]
     pub fn with_discovery(self, discovery: DiscoveryOptions) -> Self {
         Self { discovery, ..self }
@@ -240,16 +241,16 @@ impl Kubernetes {
         Self { report_reader, ..self }
     }
 
-    /// Also reads what a site that can be linked must report: the identity of each member, and the state of the lists
-    /// for record objects.
+    /// Also collects the data that a named site reports: each member's identity, and the list states for record
+    /// objects.
     pub(crate) fn with_site_facts(self, is_site: bool) -> Self {
         Self { is_site, ..self }
     }
 
-    /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;
-    /// objects that belong to no cluster are ignored.
+    /// Adds objects from the state directory. They stay until their kind has been listed in their cluster. Objects that
+    /// belong to no cluster are ignored.
     pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.adopted.extend(objects.into_iter().filter(|(key, _)| key.scope != Scope::World));
+        self.recovered.extend(objects.into_iter().filter(|(key, _)| key.scope != Scope::World));
     }
 
     /// Connects to members through `connect` instead of the address in their KubeFedCluster, which must be valid
@@ -260,10 +261,10 @@ impl Kubernetes {
         self
     }
 
-    /// Observes on tasks of the current runtime until the [`Handle`] or the receiver is dropped. The first batch is
-    /// sent once the host and all members have answered, or after 5 s with what was read by then; if nothing was
-    /// adopted, not before Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains were read, and the kinds
-    /// of discovery were read or given up.
+    /// Starts the watches on the current runtime. They run until the [`Handle`] or the receiver is dropped. The first
+    /// batch is sent once the host and all members have responded, or after 5 s. Without recovered objects, it also
+    /// waits until Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains are listed, and the
+    /// discovery lists have completed or been abandoned.
     pub fn start(self, batches: mpsc::Sender<KubernetesBatch>) -> Handle {
         self.start_with(batches, std::convert::identity)
     }
@@ -315,7 +316,8 @@ impl Handle {
         clients.iter().filter_map(|(name, member)| Some((name.clone(), member.secret.clone()?))).collect()
     }
 
-    /// The validity of the token in each member's Secret, if it expires. A replica that starts now depends on that token.
+    /// The validity of the token in each member's Secret, if it expires. A replica that starts now depends on that
+    /// token.
     pub fn member_tokens(&self) -> Vec<(ClusterName, Validity)> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
         clients.iter().filter_map(|(name, member)| Some((name.clone(), member.validity?))).collect()

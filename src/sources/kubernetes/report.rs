@@ -1,4 +1,4 @@
-//! The state of all watches, for conditions, metrics and people.
+//! The state of all watches, for conditions, metrics and status output.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use mcdns_model::{ClusterName, Timestamp, check::Finding, health::ProbeOutcome};
 
 use super::{
     HealthMode,
-    fault::{Fault, Server},
+    error::{ApiError, Server},
     resource::DISCOVERY_PREFIX,
 };
 use crate::objects::ResourceType;
@@ -32,7 +32,7 @@ pub struct ClusterReport {
     pub kinds: Vec<KindReport>,
     /// Whether the server streams lists; `None` until that was tried.
     pub streaming_lists: Option<bool>,
-    /// What is wrong with the KubeFedCluster or Secret of a member that has no client.
+    /// The error in the KubeFedCluster or Secret of a member that has no client.
     pub misconfigured: Option<String>,
     /// Health of a member; `None` for the host, and if members are not contacted.
     pub health: Option<HealthReport>,
@@ -50,7 +50,7 @@ pub struct KindReport {
     pub synced: bool,
     /// True while the server does not have the kind in any version, or forbids reading policies or drains.
     pub missing: bool,
-    /// True if mcdns cannot do without it.
+    /// Whether mcdns requires this kind.
     pub needed: bool,
     /// When the server last sent something for this watch: an event, a bookmark or a list.
     pub heard: Option<Timestamp>,
@@ -72,9 +72,9 @@ pub struct KindReport {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchError {
     /// One word: `Unauthorized`, `Forbidden`, `NotFound`, `Gone`, `Refused`, `Busy`, `Status`, `CertificateRejected`,
-    /// `NotReachable`, `Timeout`, `Cut`, `Garbage` or `TooLarge`.
+    /// `NotReachable`, `Timeout`, `Disconnected`, `Malformed` or `TooLarge`.
     pub reason: &'static str,
-    /// What happened, with the next step if there is one.
+    /// The error message, with advice where possible.
     pub message: String,
     /// When it last happened.
     pub at: Timestamp,
@@ -87,19 +87,19 @@ pub struct WatchError {
 pub struct HealthReport {
     /// Who maintains it: Own or Observe; Auto is resolved.
     pub mode: HealthMode,
-    /// Why.
+    /// The reason for that mode.
     pub why: String,
-    /// The result of our probes, after thresholds; `None` before the first one has ended.
+    /// The result of local probes, after thresholds; `None` until the first probe has ended.
     pub outcome: Option<ProbeOutcome>,
     /// When it was last probed.
     pub probed: Option<Timestamp>,
-    /// True while the written condition counts, false while our own probe does.
+    /// Whether the condition in the host takes precedence over local probes.
     pub written_counts: bool,
 }
 
 impl ClusterReport {
-    /// True while something that was known cannot be read, or nothing could be read yet. Watches of discovery do not
-    /// count, so that a fault of one source affects no other.
+    /// Whether the cluster is misconfigured, or a watch is failing or not yet synced. Discovery watches are excluded,
+    /// so that a failure of one source affects no other.
     pub fn is_lost(&self) -> bool {
         self.misconfigured.is_some() || self.kinds.iter().any(|kind| kind.is_stale() && !kind.is_discovery())
     }
@@ -115,13 +115,14 @@ impl ClusterReport {
         self.kinds.iter().filter(|kind| kind.missing && kind.needed).map(|kind| kind.name.as_str())
     }
 
-    /// True if a kind that is needed is missing, or any may not be read, except for discovery.
+    /// Whether a required kind is missing, or any kind outside discovery is forbidden.
     pub fn is_refused(&self) -> bool {
         let mut errors = self.kinds.iter().filter(|kind| !kind.is_discovery()).filter_map(|kind| kind.error.as_ref());
         self.missing().next().is_some() || errors.any(|error| error.reason == "Forbidden")
     }
 
-    /// What is out of date in the cluster and why: the first problem, and the number of others. `None` if all is well.
+    /// Describes why the cluster's state is stale: the first problem, and the number of others. `None` if it is
+    /// current.
     pub fn trouble(&self) -> Option<String> {
         if let Some(why) = &self.misconfigured {
             return Some(why.clone());
@@ -144,20 +145,20 @@ impl KindReport {
     }
 }
 
-/// Where a watch records its state.
+/// The counters and error state of one watch.
 #[derive(Debug, Default)]
-pub(super) struct Meter {
+pub(super) struct WatchStats {
     report: Mutex<KindReport>,
     /// The server's message, if the kind counts as missing because reading it is forbidden.
     refusal: Mutex<Option<String>>,
     pub(super) server: Server,
 }
 
-impl Meter {
+impl WatchStats {
     pub(super) fn new(name: &str) -> Self {
-        let meter = Self::default();
-        name.clone_into(&mut meter.lock().name);
-        meter
+        let stats = Self::default();
+        name.clone_into(&mut stats.lock().name);
+        stats
     }
 
     pub(super) fn with_server(self, server: Server) -> Self {
@@ -191,7 +192,7 @@ impl Meter {
         report.lists += 1;
     }
 
-    pub(super) fn heard(&self, events: u64, at: Timestamp) {
+    pub(super) fn record_activity(&self, events: u64, at: Timestamp) {
         let mut report = self.lock();
         report.events += events;
         report.heard = Some(at);
@@ -206,16 +207,17 @@ impl Meter {
         self.lock().resumes += 1;
     }
 
-    pub(super) fn failed(&self, fault: &Fault, at: Timestamp) {
+    pub(super) fn failed(&self, failure: &ApiError, at: Timestamp) {
         let mut report = self.lock();
         report.errors += 1;
-        report.missing &= *fault == Fault::NotFound;
+        report.missing &= *failure == ApiError::NotFound;
         let since = report.error.as_ref().map_or(at, |before| before.since);
-        report.error = Some(WatchError { reason: fault.reason(), message: fault.message_for(self.server), at, since });
+        report.error =
+            Some(WatchError { reason: failure.reason(), message: failure.message_for(self.server), at, since });
     }
 
-    /// Records that the server does not have the kind, or refuses it with this message; what was listed before stays.
-    /// True if that is new.
+    /// Records that the kind is not served, or is forbidden with this message. Returns whether it was not missing
+    /// before.
     pub(super) fn missing(&self, refusal: Option<String>) -> bool {
         let mut report = self.lock();
         if refusal.is_some() {

@@ -1,24 +1,24 @@
-//! Which resources are watched, and under which choices: the newest version first, then those of older servers.
+//! Builds the API paths and selectors of the resources to watch.
 
 use mcdns_model::{LabelOperator, LabelSelector, ResourceKind};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::member_spec::Reach;
+use super::member_spec::ConnectionSettings;
 use crate::objects::{DiscoveryResource, Location, RESOURCES, ResourceType};
 
 /// Starts the name of each watch of discovery, which may read the same kind as a watch for KubeFed.
 pub(super) const DISCOVERY_PREFIX: &str = "discovery/";
 
-/// Leaves out the Endpoints that Kubernetes makes itself and marks so since 1.33 (KEP-4974): their Services have slices.
-const NOT_OF_CONTROLLER: &str = "endpoints.kubernetes.io/managed-by notin (endpoint-controller)";
+/// Excludes the Endpoints that Kubernetes manages, which it labels since 1.33 (KEP-4974). Their Services have slices.
+const UNMANAGED_ENDPOINTS: &str = "endpoints.kubernetes.io/managed-by notin (endpoint-controller)";
 
-/// Something to watch in one cluster.
+/// A resource to watch in one cluster.
 #[derive(Debug, Clone)]
 pub(super) struct Resource {
-    /// Name for people and metrics, the same in all versions.
+    /// The name in messages and metrics, the same for all API versions.
     pub(super) name: String,
-    /// Where it may be found; the first path that the server has is used.
-    pub(super) choices: Vec<String>,
+    /// The candidate API paths, newest version first. The first path that is served is used.
+    pub(super) paths: Vec<String>,
     /// The namespace that it is limited to, if it is one of several watches of its kind.
     pub(super) namespace: Option<String>,
     /// Label selector in the form of a query.
@@ -35,12 +35,12 @@ pub(super) struct Resource {
 pub(super) type Subscription = (&'static ResourceType, Resource);
 
 impl Resource {
-    /// Narrows Endpoints to those that may count in a cluster that has slices.
-    pub(super) fn narrow_beside_slices(&mut self) {
+    /// Excludes controller-managed Endpoints, for a cluster that serves EndpointSlices.
+    pub(super) fn exclude_managed_endpoints(&mut self) {
         if !self.labels.is_empty() {
             self.labels.push(',');
         }
-        self.labels.push_str(NOT_OF_CONTROLLER);
+        self.labels.push_str(UNMANAGED_ENDPOINTS);
     }
 }
 
@@ -57,15 +57,7 @@ pub(super) fn secrets(system_namespace: &str) -> Resource {
     let path = format!("/api/v1/namespaces/{system_namespace}/secrets");
     let fields = "type!=helm.sh/release.v1".to_owned();
     let (name, labels) = ("Secret".to_owned(), String::new());
-    Resource {
-        name,
-        choices: vec![path],
-        namespace: None,
-        labels,
-        fields,
-        metadata_only: true,
-        may_be_forbidden: false,
-    }
+    Resource { name, paths: vec![path], namespace: None, labels, fields, metadata_only: true, may_be_forbidden: false }
 }
 
 /// The resources of a member.
@@ -77,7 +69,7 @@ pub(super) fn of_member(selector: &LabelSelector) -> Vec<Subscription> {
     RESOURCES.iter().filter(|row| !row.is_in_host()).map(subscribe).collect()
 }
 
-/// The resources of discovery whose rows are in one cluster, as `is_here` decides.
+/// The discovery resources of one cluster, as selected by `is_here`.
 pub(super) fn of_discovery(
     resources: &[DiscoveryResource],
     system_namespace: &str,
@@ -93,23 +85,23 @@ pub(super) fn of_discovery(
 
 /// Limits the watch of Argo CD's cluster Secrets to its namespace.
 pub(super) fn limit_argocd(resources: &mut [Subscription], namespace: Option<&str>) {
-    for (row, resource) in resources.iter_mut().filter(|(row, _)| row.gives(ResourceKind::ArgoCluster)) {
-        resource.choices = row.paths(namespace).collect();
+    for (row, resource) in resources.iter_mut().filter(|(row, _)| row.produces(ResourceKind::ArgoCluster)) {
+        resource.paths = row.paths(namespace).collect();
     }
 }
 
-/// Narrows the resources of a member to what may be read there: one watch for each of its namespaces.
-pub(super) fn within(resources: &[Subscription], reach: &Reach) -> Vec<Subscription> {
+/// Limits the resources of a member to its permitted scope, with one watch per namespace.
+pub(super) fn within(resources: &[Subscription], settings: &ConnectionSettings) -> Vec<Subscription> {
     let mut narrowed = Vec::new();
     for (row, resource) in resources {
-        if row.location == Location::MemberClusterScoped || reach.namespaces.is_empty() {
-            narrowed.extend((!reach.lacks_cluster_scope).then(|| (*row, resource.clone())));
+        if row.location == Location::MemberClusterScoped || settings.namespaces.is_empty() {
+            narrowed.extend((!settings.lacks_cluster_scope).then(|| (*row, resource.clone())));
             continue;
         }
-        narrowed.extend(reach.namespaces.iter().map(|namespace| {
-            let (name, choices) =
+        narrowed.extend(settings.namespaces.iter().map(|namespace| {
+            let (name, paths) =
                 (format!("{} in {namespace}", resource.name), row.paths(Some(&escape(namespace))).collect());
-            (*row, Resource { name, choices, namespace: Some(namespace.clone()), ..resource.clone() })
+            (*row, Resource { name, paths, namespace: Some(namespace.clone()), ..resource.clone() })
         }));
     }
     narrowed
@@ -120,7 +112,7 @@ fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
     let group = if let ResourceKind::DnsEndpoint(family) = row.resource_kind { family.qualifier() } else { None };
     Resource {
         name: group.map_or_else(|| kind.to_owned(), |group| format!("{kind}.{group}")),
-        choices: row.paths(namespace).collect(),
+        paths: row.paths(namespace).collect(),
         namespace: None,
         labels: String::new(),
         fields: String::new(),
@@ -157,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_selector_is_written_as_the_api_takes_it() {
+    fn selectors_use_the_api_query_syntax() {
         let one = |key: &str, operator, values: &[&str]| LabelRequirement {
             key: key.to_owned(),
             operator,
@@ -185,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_alone_is_asked_for_no_status_of_services() {
+    fn host_only_mode_does_not_watch_service_statuses() {
         let groups = ["multiclusterdns.kubefed.io".to_owned(), "externaldns.k8s.io".to_owned()];
         let names =
             |host_only| of_host("system", &groups, host_only).into_iter().map(|(_, one)| one.name).collect::<Vec<_>>();

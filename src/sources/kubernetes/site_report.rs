@@ -14,15 +14,15 @@ use serde_json::Value;
 
 use super::{
     aggregator::{Message, Sender},
-    ask::{self, Form},
     cache::Sink,
-    fault::Fault,
+    error::ApiError,
+    request::{self, ResponseFormat},
     resource::Resource,
     wire,
 };
 
-/// Time limit of a command's list.
-pub(super) const LIST_TIME: Duration = Duration::from_secs(30);
+/// Time limit for a single list request outside a watch.
+pub(super) const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Largest list, in octets.
 pub(super) const MAX_LIST: u64 = 512 << 20;
 
@@ -54,7 +54,7 @@ struct Metadata {
 pub(super) fn resource(namespace: &str) -> Resource {
     Resource {
         name: KIND.to_owned(),
-        choices: vec![path(namespace)],
+        paths: vec![path(namespace)],
         namespace: None,
         labels: String::new(),
         fields: String::new(),
@@ -70,22 +70,23 @@ pub async fn read_report(
     name: &str,
 ) -> Result<Option<Arc<SiteReport>>, Box<Diagnostic>> {
     let objects = async {
-        let text = ask::whole(client, &path(namespace), Form::Objects, LIST_TIME, MAX_LIST).await?;
+        let text = request::get_body(client, &path(namespace), ResponseFormat::Objects, LIST_TIMEOUT, MAX_LIST).await?;
         let objects = wire::page(&text)?.items.into_iter().map(parse);
         objects.map(|object| object.map(|(metadata, spec)| (metadata.name, spec))).collect::<Result<Objects, _>>()
     };
     let why = match objects.await.map(|objects| Reader::new(name).read(&objects)) {
         Ok(Ok(version)) => return Ok(version.map(|version| version.report)),
-        Err(Fault::NotFound) => return Ok(None),
+        Err(ApiError::NotFound) => return Ok(None),
         Ok(Err(Unusable::Missing(missing))) if missing == name => return Ok(None),
         Ok(Err(unusable)) => unusable.to_string(),
-        Err(fault) => format!("the SiteReports cannot be listed: {}", fault.message()),
+        Err(failure) => format!("the SiteReports cannot be listed: {}", failure.message()),
     };
     Err(Diagnostic::new(Reason::ReportUnusable, why).into())
 }
 
-fn parse(text: &str) -> Result<(Metadata, SiteReportSpec), Fault> {
-    let Object { metadata, spec } = serde_json::from_str(text).map_err(|error| Fault::Garbage(error.to_string()))?;
+fn parse(text: &str) -> Result<(Metadata, SiteReportSpec), ApiError> {
+    let Object { metadata, spec } =
+        serde_json::from_str(text).map_err(|error| ApiError::Malformed(error.to_string()))?;
     Ok((metadata, SiteReportSpec::parse(spec)))
 }
 
@@ -105,7 +106,7 @@ impl Sink for ReportSink {
         self.listed = Some(BTreeSet::new());
     }
 
-    fn apply(&mut self, text: &str) -> Result<String, Fault> {
+    fn apply(&mut self, text: &str) -> Result<String, ApiError> {
         let (Metadata { name, resource_version }, spec) = parse(text)?;
         if is_report_object(self.reader.name(), &name) {
             self.listed.iter_mut().for_each(|listed| listed.extend([name.clone()]));
@@ -115,7 +116,7 @@ impl Sink for ReportSink {
         Ok(resource_version)
     }
 
-    fn delete(&mut self, text: &str) -> Result<String, Fault> {
+    fn delete(&mut self, text: &str) -> Result<String, ApiError> {
         let (Metadata { name, resource_version }, _) = parse(text)?;
         self.is_changed |= self.objects.remove(&name).is_some();
         Ok(resource_version)

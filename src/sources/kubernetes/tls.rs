@@ -34,9 +34,9 @@ use rustls::{
 };
 use tower::{BoxError, Service, ServiceExt as _};
 
-use super::{fault::Fault, member_client::CONNECT_TIME};
+use super::{error::ApiError, member_client::CONNECT_TIMEOUT};
 
-/// Most certificates of a chain that may each have expired.
+/// Maximum number of certificates in a chain whose validity period can be ignored.
 const MAX_CHAIN: usize = 8;
 /// The limit of a connection's buffer, and so of a response's headers. By default, every watch would keep 500 kB after
 /// its list.
@@ -44,31 +44,31 @@ const MAX_BUFFER: usize = 32 << 10;
 
 /// The checks that are disabled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Unchecked {
+pub(super) struct DisabledChecks {
     everything: bool,
     name: bool,
     validity: bool,
 }
 
-impl Unchecked {
+impl DisabledChecks {
     /// Reads `spec.disabledTLSValidations`.
-    pub(super) fn read(words: &[String]) -> Result<Self, String> {
-        let mut unchecked = Self::default();
-        for word in words {
-            match word.as_str() {
-                "*" => unchecked.everything = true,
-                "SubjectName" => unchecked.name = true,
-                "ValidityPeriod" => unchecked.validity = true,
+    pub(super) fn read(values: &[String]) -> Result<Self, String> {
+        let mut disabled_checks = Self::default();
+        for value in values {
+            match value.as_str() {
+                "*" => disabled_checks.everything = true,
+                "SubjectName" => disabled_checks.name = true,
+                "ValidityPeriod" => disabled_checks.validity = true,
                 _ => {
                     return Err("spec.disabledTLSValidations may only contain `*`, `SubjectName` and `ValidityPeriod`"
                         .to_owned());
                 }
             }
         }
-        if unchecked.everything && words.len() > 1 {
+        if disabled_checks.everything && values.len() > 1 {
             return Err("`*` in spec.disabledTLSValidations must be the only entry".to_owned());
         }
-        Ok(unchecked)
+        Ok(disabled_checks)
     }
 }
 
@@ -78,17 +78,19 @@ pub(super) fn certificates(pem: &[u8]) -> Vec<Vec<u8>> {
 }
 
 /// Makes a client without the disabled checks.
-pub(super) fn client(mut config: Config, unchecked: Unchecked) -> Result<Client, String> {
-    let unusable = |error: kube::Error| format!("no client can be made: {}", Fault::of(&error).message());
-    config.accept_invalid_certs |= unchecked.everything;
-    let lenient = (unchecked.name || unchecked.validity).then(|| Lenient::new(&config, unchecked)).transpose()?;
+pub(super) fn client(mut config: Config, disabled_checks: DisabledChecks) -> Result<Client, String> {
+    let unusable = |error: kube::Error| format!("no client can be made: {}", ApiError::from_kube(&error).message());
+    config.accept_invalid_certs |= disabled_checks.everything;
+    let lenient = (disabled_checks.name || disabled_checks.validity)
+        .then(|| LenientVerifier::new(&config, disabled_checks))
+        .transpose()?;
     let mut tls = config.rustls_client_config().map_err(unusable)?;
     if let Some(lenient) = lenient {
         tls.dangerous().set_certificate_verifier(Arc::new(lenient));
     }
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
-    tcp.set_connect_timeout(Some(CONNECT_TIME));
+    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
     let client = match &config.proxy_url {
         None => client_over(tcp, tls, &config),
         Some(proxy) if proxy.scheme_str() == Some("socks5") => {
@@ -123,7 +125,7 @@ where
             https.with_server_name_resolver(FixedServerNameResolver::new(name.clone().try_into().map_err(invalid)?));
     }
     let connector = https.enable_http1().wrap_connector(transport).map_future(|connecting| {
-        Box::pin(tokio::time::timeout(CONNECT_TIME, connecting).unwrap_or_else(|late| Err(BoxError::from(late))))
+        Box::pin(tokio::time::timeout(CONNECT_TIMEOUT, connecting).unwrap_or_else(|late| Err(BoxError::from(late))))
     });
     // Without a timer, the pool keeps expired connections open.
     let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new())
@@ -141,13 +143,13 @@ where
 
 /// Verifies a certificate except for its name or its period of validity.
 #[derive(Debug)]
-struct Lenient {
+struct LenientVerifier {
     verifier: Arc<WebPkiServerVerifier>,
-    unchecked: Unchecked,
+    disabled_checks: DisabledChecks,
 }
 
-impl Lenient {
-    fn new(config: &Config, unchecked: Unchecked) -> Result<Self, String> {
+impl LenientVerifier {
+    fn new(config: &Config, disabled_checks: DisabledChecks) -> Result<Self, String> {
         let mut authorities = RootCertStore::empty();
         for certificate in config.root_cert.iter().flatten() {
             let added = authorities.add(CertificateDer::from(certificate.clone()));
@@ -157,11 +159,11 @@ impl Lenient {
         let verifier = verifier.map_err(|_| {
             "spec.caBundle is required where spec.disabledTLSValidations disables only some checks".to_owned()
         })?;
-        Ok(Self { verifier, unchecked })
+        Ok(Self { verifier, disabled_checks })
     }
 }
 
-impl ServerCertVerifier for Lenient {
+impl ServerCertVerifier for LenientVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -177,16 +179,18 @@ impl ServerCertVerifier for Lenient {
             match error {
                 // The name is checked last, so everything else was valid.
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
-                    if self.unchecked.name =>
+                    if self.disabled_checks.name =>
                 {
                     return Ok(ServerCertVerified::assertion());
                 }
                 // Checked again as of a time at which that certificate was valid.
-                CertificateError::ExpiredContext { not_after, .. } if self.unchecked.validity && at != *not_after => {
+                CertificateError::ExpiredContext { not_after, .. }
+                    if self.disabled_checks.validity && at != *not_after =>
+                {
                     at = *not_after;
                 }
                 CertificateError::NotValidYetContext { not_before, .. }
-                    if self.unchecked.validity && at != *not_before =>
+                    if self.disabled_checks.validity && at != *not_before =>
                 {
                     at = *not_before;
                 }
@@ -268,28 +272,28 @@ mod tests {
         let body = "x".repeat(4 * MAX_BUFFER);
         let request = Request::post("/").body(body.clone().into_bytes()).unwrap();
         let response = client(config, read(disabled).unwrap()).unwrap().request_text(request).await;
-        match response.map_err(|error| Fault::of(&error)) {
+        match response.map_err(|error| ApiError::from_kube(&error)) {
             Ok(text) => assert!(is_accepted && ["Bearer abc", "reader", &body].iter().all(|part| text.contains(part))),
-            Err(fault) => assert!(!is_accepted && matches!(fault, Fault::Certificate(_)), "{fault:?}"),
+            Err(failure) => assert!(!is_accepted && matches!(failure, ApiError::Certificate(_)), "{failure:?}"),
         }
     }
 
-    fn read(words: &[&str]) -> Result<Unchecked, String> {
-        Unchecked::read(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>())
+    fn read(values: &[&str]) -> Result<DisabledChecks, String> {
+        DisabledChecks::read(&values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>())
     }
 
     #[test]
-    fn the_words_are_kubefeds() {
-        assert_eq!(read(&[]), Ok(Unchecked::default()));
-        assert_eq!(read(&["*"]), Ok(Unchecked { everything: true, ..Unchecked::default() }));
-        let both = Unchecked { everything: false, name: true, validity: true };
+    fn disabled_validations_are_parsed_as_in_kubefed() {
+        assert_eq!(read(&[]), Ok(DisabledChecks::default()));
+        assert_eq!(read(&["*"]), Ok(DisabledChecks { everything: true, ..DisabledChecks::default() }));
+        let both = DisabledChecks { everything: false, name: true, validity: true };
         assert_eq!(read(&["SubjectName", "ValidityPeriod"]), Ok(both));
         assert!(read(&["*", "SubjectName"]).is_err());
         assert!(read(&["subjectname"]).is_err());
     }
 
     #[test]
-    fn what_is_no_pem_holds_no_certificate() {
+    fn non_pem_input_has_no_certificates() {
         assert!(certificates(b"abc").is_empty());
     }
 }

@@ -1,19 +1,19 @@
-//! Recognises requests that a web page could make a browser send to a port that only its machine can reach.
+//! Protects local HTTP ports against cross-site requests and DNS rebinding from a browser.
 
 use std::net::IpAddr;
 
 use http::{HeaderMap, Method, StatusCode, header, uri::Authority};
 
-/// What a page may send to another origin without asking first (CORS-safelisted).
+/// The CORS-safelisted content types, which a page may send to another origin without a preflight.
 const SIMPLE_TYPES: [&str; 3] = ["text/plain", "application/x-www-form-urlencoded", "multipart/form-data"];
-/// Endings that nobody can register in the public DNS. Local proxies forward such names to loopback.
-const LOCAL_ENDINGS: [&str; 3] = [".internal", ".svc", ".cluster.local"];
+/// Suffixes that cannot be registered in the public DNS. Local proxies forward such names to loopback.
+const LOCAL_SUFFIXES: [&str; 3] = [".internal", ".svc", ".cluster.local"];
 
 /// Why a request is refused.
 pub type Refusal = (StatusCode, &'static str);
 
-/// Checks a request to a port that serves no page, so that every origin is foreign. `is_loopback` says whether it arrived
-/// at a loopback address, without TLS.
+/// Checks a request to a port that serves no page, so that every origin is foreign. `is_loopback` says whether it
+/// arrived at a loopback address, without TLS.
 pub fn check(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), Refusal> {
     if headers.contains_key(header::ORIGIN) {
         return Err((StatusCode::FORBIDDEN, "requests from a page in a browser are refused; send no Origin header"));
@@ -34,7 +34,7 @@ pub fn check_same_origin(method: &Method, headers: &HeaderMap, is_loopback: bool
         return Err((StatusCode::FORBIDDEN, "cross-origin requests are refused; send no Origin header"));
     }
     // A neighbour on the local network can make any other name resolve to loopback, and so get the same origin.
-    if is_loopback && origin.is_some() && !host.parse().is_ok_and(|host| is_fixed(&host)) {
+    if is_loopback && origin.is_some() && !host.parse().is_ok_and(|host| needs_no_lookup(&host)) {
         return Err((StatusCode::FORBIDDEN, "open the console at localhost or at an IP address, or use TLS"));
     }
     check_host_and_type(method, headers, is_loopback)
@@ -57,16 +57,16 @@ fn check_host_and_type(method: &Method, headers: &HeaderMap, is_loopback: bool) 
     Ok(())
 }
 
-/// True for a host, with or without a port, that a stranger cannot make resolve to loopback.
+/// Whether a remote attacker cannot make this host, which may include a port, resolve to loopback.
 fn is_local(host: &str) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return host.is_empty() };
     let name = authority.host();
     let relative = name.strip_suffix('.').unwrap_or(name);
-    is_fixed(&authority) || !name.contains('.') || LOCAL_ENDINGS.iter().any(|end| relative.ends_with(end))
+    needs_no_lookup(&authority) || !name.contains('.') || LOCAL_SUFFIXES.iter().any(|end| relative.ends_with(end))
 }
 
 /// True for a host that a browser does not look up.
-fn is_fixed(authority: &Authority) -> bool {
+fn needs_no_lookup(authority: &Authority) -> bool {
     let name = authority.host().trim_end_matches('.');
     name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() || name == "localhost" || name.ends_with(".localhost")
 }

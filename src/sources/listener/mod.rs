@@ -1,8 +1,8 @@
 //! The HTTP listener of the webhook, the admin port and the peer exchange.
 //!
-//! The first two trust loopback, so it refuses what a web page could make a browser send ([`browser`]). All
-//! share the process's file descriptors with DNS, so connections are few and do not last. At the limit, a new connection
-//! displaces an old one: waiting for a free slot would let idle clients lock out probes.
+//! The first two trust loopback, so the listener refuses cross-site browser requests ([`browser`]). All share the
+//! process's file descriptors with DNS, so connections are limited in number and duration. At the limit, a new
+//! connection evicts an old connection: waiting for a free slot would let idle clients lock out probes.
 
 pub mod browser;
 #[cfg(test)]
@@ -42,13 +42,14 @@ use tower::ServiceExt as _;
 
 pub use tokens::Tokens;
 
-/// Most connections of one listener. Event streams do not count; their handler must limit them.
+/// Maximum connections per listener. Event streams are excluded; their handler must limit them.
 pub const MAX_CONNECTIONS: usize = 32;
 /// Time limit for a header, and so for an idle connection, as in external-dns' own server.
 const HEADER_LIMIT: Duration = Duration::from_secs(5);
 /// Time limit for sending a body or reading a response. external-dns gives up after 15 s.
 const TRANSFER_LIMIT: Duration = Duration::from_secs(30);
-/// How long the rest of a refused request is discarded. Closing earlier would reset the connection and lose the response.
+/// How long the rest of a refused request is discarded. Closing earlier would reset the connection and lose the
+/// response.
 const LINGER: Duration = Duration::from_secs(2);
 /// Pause after a connection could not be accepted (for lack of file descriptors).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -70,7 +71,7 @@ struct Connection {
     task: AbortHandle,
 }
 
-/// How a request has arrived; an extension of each request.
+/// The transport of a request, available as a request extension.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Arrival {
     /// Without TLS at a loopback address, which is open to DNS rebinding.
@@ -104,8 +105,8 @@ where
     .await;
 }
 
-/// Like [`serve`], for a router that has pages and therefore makes the checks of [`browser`] itself. With a certificate,
-/// the port accepts TLS as well as plain HTTP.
+/// Like [`serve`], for a router that has pages and therefore makes the checks of [`browser`] itself. With a
+/// certificate, the port accepts TLS as well as plain HTTP.
 pub async fn serve_site(
     listener: TcpListener,
     router: Router,
@@ -151,7 +152,7 @@ async fn refuse_browsers(
     }
 }
 
-/// `open` returns the stream to speak HTTP on.
+/// Runs the accept loop. `open` turns a TCP connection into the stream that carries HTTP.
 async fn accept<F>(listener: TcpListener, router: Router, open: impl Fn(TcpStream) -> F)
 where
     F: Future<Output = Option<(Pin<Box<dyn Stream>>, Arrival)>> + Send + 'static,
@@ -176,18 +177,18 @@ where
         if counted.len() >= MAX_CONNECTIONS {
             let state = |index: &usize| (connections[*index].peer, connections[*index].activity.borrow().waiting);
             let states: Vec<_> = counted.iter().map(state).collect();
-            connections.remove(counted[displaced(&states)]).task.abort();
+            connections.remove(counted[eviction_candidate(&states)]).task.abort();
         }
         let (sender, activity) = watch::channel(Activity { waiting: Some(Instant::now()), is_event_stream: false });
         let task = tasks.spawn(serve_connection(open(stream), peer, router.clone(), sender));
         connections.push(Connection { peer: peer.ip(), activity, task });
-        // During a flood, each connection gets to read its request before others displace it.
+        // During a flood, this lets each connection read its request before it can be evicted.
         tokio::task::yield_now().await;
     }
 }
 
-/// The index of the connection to close: one of the peer that has most, and of those the one that has waited longest.
-fn displaced(connections: &[(IpAddr, WaitingSince)]) -> usize {
+/// Returns the index of the connection to evict: the longest-waiting connection of the peer that has the most.
+fn eviction_candidate(connections: &[(IpAddr, WaitingSince)]) -> usize {
     let rank = |index: &usize| {
         let (peer, waiting) = connections[*index];
         (connections.iter().filter(|(other, _)| *other != peer).count(), waiting.is_none(), waiting)
@@ -208,7 +209,7 @@ async fn serve_connection(
         request.extensions_mut().insert(arrival);
         async move {
             set_waiting(&activity, true);
-            let receiving = Receiving(activity.clone());
+            let receiving = RequestBodyGuard(activity.clone());
             let request = request.map(|body| {
                 Body::new(body.map_frame(move |frame| {
                     let _owned_by_the_body = &receiving;
@@ -243,11 +244,11 @@ fn track_event_stream(response: Response, activity: watch::Sender<Activity>) -> 
         return response;
     }
     activity.send_modify(|activity| activity.is_event_stream = true);
-    let streaming = Streaming(activity);
+    let streaming = EventStreamGuard(activity);
     response.map(|body| {
         let mut events = body.into_data_stream();
         Body::from_stream(stream::poll_fn(move |context| {
-            let Streaming(activity) = &streaming;
+            let EventStreamGuard(activity) = &streaming;
             let event = events.poll_next_unpin(context);
             set_waiting(activity, event.is_ready());
             event
@@ -255,25 +256,25 @@ fn track_event_stream(response: Response, activity: watch::Sender<Activity>) -> 
     })
 }
 
-/// Makes a connection count again when its event stream has ended.
-struct Streaming(watch::Sender<Activity>);
+/// Makes a connection count toward the limit again when its event stream ends.
+struct EventStreamGuard(watch::Sender<Activity>);
 
-impl Drop for Streaming {
+impl Drop for EventStreamGuard {
     fn drop(&mut self) {
         self.0.send_replace(Activity { waiting: Some(Instant::now()), is_event_stream: false });
     }
 }
 
 /// Ends the wait for the client when the handler has read or discarded the body.
-struct Receiving(watch::Sender<Activity>);
+struct RequestBodyGuard(watch::Sender<Activity>);
 
-impl Drop for Receiving {
+impl Drop for RequestBodyGuard {
     fn drop(&mut self) {
         set_waiting(&self.0, false);
     }
 }
 
-/// Completes when the client has been waited for too long.
+/// Completes when the client exceeds the transfer time limit.
 async fn overdue(mut activity: watch::Receiver<Activity>) {
     loop {
         let since = activity.borrow_and_update().waiting;

@@ -1,3 +1,5 @@
+//! Tests of the listener's browser checks, connection limit and timeouts.
+
 use std::sync::Arc;
 
 use axum::routing::{get, post};
@@ -10,7 +12,7 @@ use tokio::{
 
 use super::*;
 
-/// `/slow` meets the test at the barrier when it starts, and again before it answers.
+/// Starts a server. `/slow` waits at the barrier twice: on entry, and before it responds.
 async fn start() -> (SocketAddr, Arc<Barrier>) {
     let barrier = Arc::new(Barrier::new(2));
     let shared = barrier.clone();
@@ -83,11 +85,7 @@ async fn rest(stream: &mut TcpStream) -> usize {
 #[case::form("POST", "Content-Type: application/x-www-form-urlencoded", 415)]
 #[case::upload("POST", "Content-Type: multipart/form-data; boundary=x", 415)]
 #[tokio::test]
-async fn requests_that_a_page_could_cause_are_refused(
-    #[case] method: &str,
-    #[case] headers: &str,
-    #[case] expected: u16,
-) {
+async fn cross_site_browser_requests_are_refused(#[case] method: &str, #[case] headers: &str, #[case] expected: u16) {
     let (address, _) = start().await;
     assert_eq!(status(&mut send(address, &format!("{method} / HTTP/1.1\r\n{headers}\r\n\r\n")).await).await, expected);
 }
@@ -103,7 +101,7 @@ fn any_host_name_may_be_used_for_an_address_other_than_loopback() {
 #[case::slow_header("GET / HT")]
 #[case::slow_body(UNFINISHED_BODY)]
 #[tokio::test]
-async fn waiting_connections_give_way_to_probes_and_to_work_in_progress(#[case] text: &str) {
+async fn waiting_connections_are_evicted_before_probes_and_active_requests(#[case] text: &str) {
     let (address, barrier) = start().await;
     let mut working = send(address, "POST /slow HTTP/1.1\r\n\r\n").await;
     barrier.wait().await;
@@ -115,7 +113,7 @@ async fn waiting_connections_give_way_to_probes_and_to_work_in_progress(#[case] 
     barrier.wait().await;
     assert_eq!(status(&mut working).await, 200);
     let mut flood: Vec<_> = flood.into_iter().map(|stream| stream.into_std().unwrap()).collect();
-    // A client may see the close late. The clock stands still meanwhile, so that no time limit closes a connection.
+    // A client may see the close late. The clock is paused, so that no timeout closes a connection.
     tokio::time::pause();
     let began = std::time::Instant::now();
     while flood.len() >= MAX_CONNECTIONS {
@@ -130,8 +128,8 @@ async fn waiting_connections_give_way_to_probes_and_to_work_in_progress(#[case] 
 #[test]
 fn the_peer_with_most_connections_loses_one() {
     let (kubelet, flood, now) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]), Instant::now());
-    assert_eq!(displaced(&[(kubelet, Some(now)), (flood, None), (flood, None)]), 1);
-    assert_eq!(displaced(&[(flood, None), (flood, Some(now + LINGER)), (flood, Some(now))]), 2);
+    assert_eq!(eviction_candidate(&[(kubelet, Some(now)), (flood, None), (flood, None)]), 1);
+    assert_eq!(eviction_candidate(&[(flood, None), (flood, Some(now + LINGER)), (flood, Some(now))]), 2);
 }
 
 #[rstest]
@@ -141,7 +139,7 @@ fn the_peer_with_most_connections_loses_one() {
 #[case::stalled_event_stream("GET /events/8000000 HTTP/1.1\r\n\r\n", 200)]
 #[case::slow_reader("GET /large HTTP/1.1\r\n\r\n", 200)]
 #[tokio::test]
-async fn clients_are_not_waited_for_without_end(#[case] text: &str, #[case] first: u16) {
+async fn stalled_clients_time_out(#[case] text: &str, #[case] first: u16) {
     let (address, _) = start().await;
     let mut stream = send(address, text).await;
     assert_eq!(status(&mut stream).await, first);

@@ -6,7 +6,7 @@ use http::HeaderValue;
 use mcdns_model::bounded;
 use sha2::{Digest as _, Sha256};
 
-/// Fewest characters of a token.
+/// Minimum length of a token.
 const MIN_TOKEN: usize = 16;
 
 /// The tokens of a file: one per line, with comments after `#` at the start of a line.
@@ -14,7 +14,7 @@ const MIN_TOKEN: usize = 16;
 pub struct Tokens(Vec<(HeaderValue, String)>);
 
 impl Tokens {
-    /// Reads a file whose lines have only a token. An error continues a sentence about the file, and never quotes it.
+    /// Reads a file with one token per line. An error is meant to follow the file's name, and never quotes its content.
     pub fn read(path: &Path) -> Result<Self, String> {
         Self::read_lines(path, "", |line| (line, ""))
     }

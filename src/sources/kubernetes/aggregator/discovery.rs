@@ -21,16 +21,16 @@ const LIST_START_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Progress of the initial lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum Phase {
     Listing,
     /// Every list has completed or been abandoned. Members that join later do not change this.
     Done,
 }
 
 impl Aggregator {
-    /// Ends the listing stage once no initial list is awaited.
-    pub(super) fn update_discovery_stage(&mut self) {
-        let Some(since) = self.host_ready_at.filter(|_| self.discovery == Stage::Listing) else { return };
+    /// Ends the listing phase once no initial list is awaited.
+    pub(super) fn update_discovery_phase(&mut self) {
+        let Some(since) = self.host_ready_at.filter(|_| self.discovery == Phase::Listing) else { return };
         // The host has responded, so earlier connection failures are irrelevant.
         let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
         let for_host = for_host && !self.is_reported(&Scope::Host);
@@ -44,14 +44,14 @@ impl Aggregator {
             member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
         });
         if !for_host && !for_member {
-            (self.discovery, self.has_progress) = (Stage::Done, true);
+            (self.discovery, self.has_progress) = (Phase::Done, true);
         }
     }
 }
 
 /// Whether to keep waiting for the initial list of a watch. A failure with a `definite` reason ends the wait.
 fn is_awaited(watched: &WatchState, waited: Duration, definite: &[&str]) -> bool {
-    let report = watched.meter.report();
+    let report = watched.stats.report();
     let is_listing = report.heard.is_some() && report.errors == 0 && !report.missing;
     (is_listing || waited < LIST_START_TIMEOUT) && !report.error.is_some_and(|error| definite.contains(&error.reason))
 }
@@ -60,7 +60,7 @@ fn is_awaited(watched: &WatchState, waited: Duration, definite: &[&str]) -> bool
 pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
     let is_read = |kind| {
         // A member that is limited to some namespaces has a watch for each.
-        let mut watches = cluster.watches.iter().filter(|watched| watched.row.gives(kind)).peekable();
+        let mut watches = cluster.watches.iter().filter(|watched| watched.row.produces(kind)).peekable();
         watches.peek().is_some() && watches.all(|watched| watched.read)
     };
     is_read(ResourceKind::ServiceImport) && is_read(ResourceKind::ImportedSlice)
@@ -68,21 +68,21 @@ pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
 
 /// Removes the recovered objects that no enabled source reads, and returns their deletions.
 pub(super) fn take_disabled(
-    adopted: &mut BTreeMap<ObjectKey, Arc<Object>>,
+    recovered: &mut BTreeMap<ObjectKey, Arc<Object>>,
     enabled: &[DiscoveryResource],
 ) -> BTreeMap<ObjectKey, Option<Arc<Object>>> {
     let is_disabled = |key: &ObjectKey| {
         let kind = if key.kind == ResourceKind::ImportsListed { ResourceKind::ServiceImport } else { key.kind };
         let kind = if key.is_template_backends() { ResourceKind::KarmadaIngress } else { kind };
-        kind.is_discovered() && !enabled.iter().any(|one| one.resource.gives(kind))
+        kind.is_discovered() && !enabled.iter().any(|one| one.resource.produces(kind))
     };
-    adopted.extract_if(.., |key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()
+    recovered.extract_if(.., |key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()
 }
 
 /// Returns the findings about the discovery watches of one API server.
 ///
-/// Transient errors are reported only while the cluster `is_healthy`, because its outage has a finding of its own. `grant`
-/// says how to add a missing permission, and `subject` gets the names of the resources.
+/// Transient errors are reported only while the cluster `is_healthy`, because its outage has a finding of its own.
+/// `grant` says how to add a missing permission, and `subject` gets the names of the resources.
 pub(super) fn findings<'a>(
     watches: impl IntoIterator<Item = &'a WatchState>,
     is_healthy: bool,
@@ -91,7 +91,7 @@ pub(super) fn findings<'a>(
 ) -> Vec<Diagnostic> {
     let (mut findings, mut absent) = (BTreeMap::new(), Vec::new());
     for watched in watches.into_iter().filter(|watched| watched.row.is_discovery()) {
-        let (report, resource) = (watched.meter.report(), watched.row.resource_name());
+        let (report, resource) = (watched.stats.report(), watched.row.resource_name());
         let is_known = report.synced || report.objects > 0;
         let finding = if report.missing && !is_known {
             absent.push(resource);
@@ -103,7 +103,8 @@ pub(super) fn findings<'a>(
         } else if let Some(error) =
             report.error.filter(|error| error.is_kind_specific() || (is_healthy && error.is_persistent()))
         {
-            // A server that is starting may deny a kind that it has; the watch asks again before it reports it missing.
+            // A starting API server can return 404 for a kind that it has, so the watch retries before reporting it
+            // missing.
             if error.reason == "NotFound" {
                 continue;
             }
@@ -114,7 +115,7 @@ pub(super) fn findings<'a>(
         } else {
             continue;
         };
-        // Several rows may read one resource.
+        // Several watches may read one resource.
         findings.entry(resource).or_insert(finding);
     }
     absent.sort_unstable();

@@ -16,7 +16,7 @@ use crate::kubernetes::{
 pub(in crate::kubernetes) struct SenderId {
     /// `None` for the host; otherwise the member and its epoch.
     pub(super) member: Option<(ClusterName, u64)>,
-    /// `None` if the sender is no watch of the aggregator, such as a probe.
+    /// `None` if the sender is not one of the aggregator's watches, such as a probe.
     pub(super) watch: Option<WatchId>,
 }
 
@@ -54,15 +54,16 @@ pub(in crate::kubernetes) enum Message {
     Secrets(Vec<String>),
     /// Whether the connection settings of a member can be used, and if not, why.
     SettingsChecked(SenderId, Option<String>),
-    /// The UID of the namespace `kube-system` in a member, for the site's report and to find twins.
+    /// The UID of a member's `kube-system` namespace, for the site report and to detect clusters that were joined
+    /// twice.
     Identity(SenderId, String),
-    /// The same, to recognise duplicates in Argo CD before anything is read from them.
+    /// The same UID, sent before the watches start, to detect duplicate Argo CD clusters.
     Identified(SenderId, String),
     /// A probe ended; without an outcome if there is no client.
     Probed(SenderId, Option<ProbeOutcome>, Timestamp),
-    /// Asks for new probes of the unready members. The sender leaves with the batch that has the results.
+    /// Requests immediate probes of the unready members. The sender is dropped with the batch that has the results.
     RenewHealth(mpsc::Sender<()>),
-    /// The probes that a member was asked for have ended.
+    /// The requested probes of a member have finished.
     HealthRenewed(SenderId),
 }
 
@@ -73,7 +74,7 @@ pub(in crate::kubernetes) struct Changes {
     pub(in crate::kubernetes) standings: Vec<StandingChange>,
     /// The connection settings of inventory entries; `None` for those that are gone.
     pub(in crate::kubernetes) clusters: Vec<(ObjectKey, Option<MemberSpec>)>,
-    /// The news about the cordons of some of those entries.
+    /// The cordon changes of inventory entries.
     pub(in crate::kubernetes) sightings: Sightings,
     /// The field manager that last wrote the status of each KubeFedCluster.
     pub(in crate::kubernetes) status_writers: Vec<(ClusterName, Option<String>)>,

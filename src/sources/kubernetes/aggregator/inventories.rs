@@ -29,8 +29,8 @@ impl Aggregator {
                 self.specs.remove(&key);
                 continue;
             };
-            spec.reach.choose_route(self.common.inventories.karmada_members);
-            self.inventories.set_server(&key, &spec.reach.api_endpoint);
+            spec.settings.choose_route(self.common.inventories.karmada_members);
+            self.inventories.set_server(&key, &spec.settings.api_endpoint);
             self.specs.insert(key.clone(), spec);
             described.push(key);
         }

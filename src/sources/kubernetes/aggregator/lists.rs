@@ -1,4 +1,4 @@
-//! The state of the lists of discovery, and the site's report that stands in for those that cannot be read.
+//! Tracks the state of the discovery lists, and the site report that is the fallback for unreadable lists.
 
 use std::sync::Arc;
 
@@ -13,25 +13,25 @@ use mcdns_model::{
 use mcdns_report::{Unusable, Version};
 
 use super::Aggregator;
-use crate::kubernetes::{member::Cluster, report::Meter};
+use crate::kubernetes::{member::Cluster, report::WatchStats};
 
 /// The watch of the SiteReports.
 pub(super) struct ReportWatch {
-    meter: Arc<Meter>,
+    stats: Arc<WatchStats>,
     latest: Option<Arc<SiteReport>>,
-    /// The objects were listed, or cannot be.
+    /// Whether the initial list has completed or failed.
     pub(super) is_settled: bool,
-    /// Why the objects in the host are no usable report.
+    /// Why the SiteReport objects do not form a usable report.
     problem: Option<Unusable>,
-    /// A Domain or the DNSEndpoint of a workload shows that there are discovered names even if the settings here have none.
+    /// Whether a Domain or a workload's DNSEndpoint shows that discovered names exist, even if discovery is off here.
     has_workloads: bool,
     /// The lists as last sent.
     pub(super) sent: Option<Lists>,
 }
 
 impl ReportWatch {
-    pub(super) fn new(meter: Arc<Meter>, latest: Option<Arc<SiteReport>>) -> Self {
-        Self { meter, latest, is_settled: false, problem: None, has_workloads: false, sent: None }
+    pub(super) fn new(stats: Arc<WatchStats>, latest: Option<Arc<SiteReport>>) -> Self {
+        Self { stats, latest, is_settled: false, problem: None, has_workloads: false, sent: None }
     }
 
     pub(super) fn note_standings(&mut self, standings: &[StandingChange]) {
@@ -45,7 +45,7 @@ impl ReportWatch {
 }
 
 /// Whether a report shows that its host has TrafficPolicies or Drains.
-fn states_traffic(report: &SiteReport) -> bool {
+fn has_traffic_objects(report: &SiteReport) -> bool {
     report.statements.iter().flat_map(|shard| shard.values()).any(|statement| {
         let Statement::Config(config::Statement::Object(statement)) = &**statement else { return false };
         let kind = statement.copy.as_ref().map(|copy| copy.content.key.kind);
@@ -54,7 +54,7 @@ fn states_traffic(report: &SiteReport) -> bool {
 }
 
 impl Aggregator {
-    /// Whether the report says what is in all lists of a cluster, so that start-up need not wait for it.
+    /// Whether the site report covers all lists of a cluster, so that start-up need not wait for that cluster.
     pub(super) fn is_reported(&self, scope: &Scope) -> bool {
         let report = self.site_report.as_ref().and_then(|watch| watch.latest.as_ref()?.scopes.get(scope));
         report.is_some_and(|report| report.lists.values().all(|state| *state != ListState::Unread))
@@ -67,8 +67,8 @@ impl Aggregator {
         watch.problem = result.as_ref().err().cloned();
         let Ok(Some(mut version)) = result else { return };
         watch.latest = Some(Arc::clone(&version.report));
-        // A linked site may have no Domain that shows this.
-        if !self.first_sent && !self.has_adopted && states_traffic(&version.report) {
+        // A linked site may have no Domain whose status shows that policies or drains exist.
+        if !self.first_sent && !self.has_recovered && has_traffic_objects(&version.report) {
             self.host.await_traffic();
             self.host_ready_at.take_if(|_| !self.host.can_answer());
         }
@@ -86,10 +86,10 @@ impl Aggregator {
         Some(self.lists()).filter(|lists| Some(lists) != sent.as_ref())
     }
 
-    /// Returns the state of each list that the report can stand in for.
+    /// Returns the state of each list for which the site report can substitute.
     pub(in crate::kubernetes) fn lists(&self) -> Lists {
         let mut lists = Lists { is_host_only: self.options.host_only, ..Lists::default() };
-        lists.states.extend(states(&self.host, Scope::Host, true, self.has_adopted));
+        lists.states.extend(states(&self.host, Scope::Host, true, self.has_recovered));
         let kinds = self.common.resources.iter().map(|(row, _)| row.resource_kind);
         let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
         if let Some(watch) = self.site_report.as_ref().filter(|watch| self.options.host_only && watch.has_workloads) {
@@ -104,8 +104,8 @@ impl Aggregator {
         for name in self.entries.keys() {
             let scope = Scope::Member(Arc::clone(name));
             if let Some(member) = self.members.get(name) {
-                let answers = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
-                lists.states.extend(states(&member.cluster, scope, answers, member.known_before));
+                let is_responding = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
+                lists.states.extend(states(&member.cluster, scope, is_responding, member.known_before));
             } else {
                 // A member without a route is never read, by any replica.
                 let state = if self.options.host_only { ListState::Unread } else { ListState::Current };
@@ -122,8 +122,8 @@ impl Aggregator {
             watch.latest.is_some()
                 || watch.sent.as_ref().is_some_and(|lists| lists.states.keys().any(|list| !list.kind.is_for_records()))
         })?;
-        let (report, install) = (watch.meter.report(), "apply the CRDs of this release, and upgrade the chart");
-        let (why, help) = if let Some(refusal) = watch.meter.refusal() {
+        let (report, install) = (watch.stats.report(), "apply the CRDs of this release, and upgrade the chart");
+        let (why, help) = if let Some(refusal) = watch.stats.refusal() {
             (refusal, install)
         } else if report.missing {
             ("the API server does not have this kind".to_owned(), install)
@@ -145,8 +145,13 @@ impl Aggregator {
     }
 }
 
-/// Returns the state of the lists of one cluster. A list is as good as the worst watch that it depends on.
-fn states(cluster: &Cluster, scope: Scope, answers: bool, is_saved: bool) -> impl Iterator<Item = (ListId, ListState)> {
+/// Returns the state of the lists of one cluster. Each list has the worst state of the watches that it depends on.
+fn states(
+    cluster: &Cluster,
+    scope: Scope,
+    is_responding: bool,
+    is_saved: bool,
+) -> impl Iterator<Item = (ListId, ListState)> {
     let kinds = cluster.watches.iter().map(|watched| watched.kind).filter(|kind| kind.reported_name().is_some());
     kinds.filter_map(move |kind| {
         let list = ListId { scope: scope.clone(), kind };
@@ -157,7 +162,7 @@ fn states(cluster: &Cluster, scope: Scope, answers: bool, is_saved: bool) -> imp
                 || needs_endpoints && one.kind == ResourceKind::Endpoints
         });
         let states = watches.map(|watched| match watched.is_known() {
-            true if answers && !watched.meter.is_failing() => ListState::Current,
+            true if is_responding && !watched.stats.is_failing() => ListState::Current,
             false if !is_saved => ListState::Unread,
             _ => ListState::Stale,
         });
@@ -230,7 +235,7 @@ mod tests {
             };
             assert!(timeout(Duration::from_mins(minutes), Box::pin(follow)).await.is_err(), "the watches have ended");
             assert_eq!(identity.as_deref(), expected);
-            ohio.mend();
+            ohio.clear_faults();
         }
     }
 
@@ -258,7 +263,7 @@ mod tests {
         let (sender, mut batches) = mpsc::channel(1);
         let _handle = watches(&host, ApiServer::member(), SourceKind::Labels).start(sender);
         assert!(timeout(Duration::from_mins(1), batches.recv()).await.is_err());
-        host.mend();
+        host.clear_faults();
         assert!(timeout(Duration::from_mins(15), batches.recv()).await.is_ok());
     }
 
@@ -297,7 +302,7 @@ mod tests {
             };
             assert!(timeout(Duration::from_mins(3), Box::pin(follow)).await.is_err(), "the watches have ended");
             assert_eq!(state, Some(expected));
-            ohio.mend();
+            ohio.clear_faults();
         }
     }
 }

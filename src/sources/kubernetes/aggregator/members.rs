@@ -21,7 +21,7 @@ use mcdns_api::StandingKind;
 use mcdns_model::{ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Scope};
 use tokio::time::Instant;
 
-use super::{Aggregator, RETENTION, RetainedObjects, SenderId, discovery::Stage};
+use super::{Aggregator, RETENTION, RetainedObjects, SenderId, discovery::Phase};
 use crate::kubernetes::{
     Progress,
     cache::lock,
@@ -46,8 +46,8 @@ impl Aggregator {
         let known: BTreeMap<ObjectKey, Arc<Object>> = watches.iter().flat_map(|known| lock(known).drain()).collect();
         self.retained.insert(Arc::clone(name), RetainedObjects { objects: known, since: Instant::now() });
         // The retained objects include unsent updates. Unsent deletions must still be sent.
-        let of_it = |key: &ObjectKey| matches!(&key.scope, Scope::Member(cluster) if cluster == name);
-        self.pending.observations.retain(|key, object| object.is_none() || !of_it(key));
+        let is_in_member = |key: &ObjectKey| matches!(&key.scope, Scope::Member(cluster) if cluster == name);
+        self.pending.observations.retain(|key, object| object.is_none() || !is_in_member(key));
     }
 
     /// Drops expired retained objects, unless no member remains: the deletion of all clusters is still held.
@@ -72,10 +72,10 @@ impl Aggregator {
         let unread = self.members.iter();
         let unread = unread
             .filter(|(_, member)| (!member.is_read() && member.client_error().is_none()) || member.has_unread_names());
-        let discovered = self.discovery == Stage::Done;
+        let discovered = self.discovery == Phase::Done;
         Progress {
-            host: self.host.watches.iter().all(|watched| watched.is_known() || !watched.is_behind_records()),
-            names: discovered && self.host.watches.iter().all(|watched| watched.is_known() || !watched.gives_names()),
+            host: self.host.watches.iter().all(|watched| watched.is_known() || !watched.affects_all_records()),
+            names: discovered && self.host.watches.iter().all(|watched| watched.is_known() || !watched.defines_names()),
             whole: discovered && self.host.watches.iter().all(WatchState::is_known),
             stands: StandingKind::ALL.into_iter().filter(|kind| !unlisted(kind)).collect(),
             unread: unread.map(|(name, _)| Arc::clone(name)).collect(),
@@ -90,9 +90,9 @@ impl Aggregator {
         }
         let mut seeded = BTreeSet::new();
         for (name, key, object) in std::mem::take(&mut self.status_objects) {
-            let needs_seed = |member: &&Member| !member.known_before && member.reach().namespaces.is_empty();
+            let needs_seed = |member: &&Member| !member.known_before && member.settings().namespaces.is_empty();
             let Some(member) = self.members.get(&name).filter(needs_seed) else { continue };
-            let watched = member.cluster.watches.iter().find(|watched| watched.row.gives(key.kind));
+            let watched = member.cluster.watches.iter().find(|watched| watched.row.produces(key.kind));
             if watched.is_some_and(|watched| lock(&watched.cache).seed_from_status(&key, &object)) {
                 self.pending.observations.insert(key, Some(object));
                 seeded.insert(name);
@@ -113,7 +113,7 @@ impl Aggregator {
         if from.member.is_none() {
             let Some(watched) = self.host.watches.get_mut(index) else { return };
             watched.settle();
-            if watched.kind == ResourceKind::Cluster && watched.meter.is_synced() {
+            if watched.kind == ResourceKind::Cluster && watched.stats.is_synced() {
                 // This includes members whose entries were deleted while mcdns was not running.
                 let unlisted = self.retained.keys().filter(|name| self.inventories.chosen(name).is_none());
                 self.pending.inventory.unwatched.extend(unlisted.cloned());

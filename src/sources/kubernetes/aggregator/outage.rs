@@ -1,4 +1,4 @@
-//! What an outage of the host means for the members.
+//! Handles members during a host outage, and probes them again when it ends.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -10,10 +10,10 @@ use crate::kubernetes::{ClusterReport, Report};
 
 const UNREAD_INVENTORY: &str = "its address and credentials are in an inventory that has not been read since the start";
 
-/// The state of an outage and of the return from it.
+/// The state of a host outage and of the recovery.
 #[derive(Default)]
 pub(super) struct Outage {
-    /// The members whose new probes are awaited, and who waits for them.
+    /// The members whose requested probes are still running.
     renewing: BTreeSet<ClusterName>,
     waiting: Vec<mpsc::Sender<()>>,
     /// The members that have been reported as not contacted.
@@ -29,7 +29,7 @@ impl Aggregator {
         self.end_renewal(None);
     }
 
-    /// Notes that no new probe of a member is awaited. After the last one, the next batch ends the renewal.
+    /// Stops waiting for a member's probes. Once none are pending, the next batch completes the request.
     pub(super) fn end_renewal(&mut self, member: Option<&ClusterName>) {
         self.outage.renewing.retain(|name| Some(name) != member);
         if self.outage.renewing.is_empty() {

@@ -12,7 +12,7 @@ use super::{Aggregator, Member, discovery};
 use crate::kubernetes::{
     ClusterReport, HealthMode, HealthReport, KindReport, Report, WatchError,
     cache::lock,
-    fault::Server,
+    error::Server,
     member::{Cluster, WatchState},
     now,
 };
@@ -25,10 +25,10 @@ impl Aggregator {
     /// Builds the report, and publishes it if it has changed.
     pub(super) fn publish_report(&mut self) {
         let mut findings = Vec::new();
-        let mut host = of_cluster(&self.host, &mut findings);
+        let mut host = cluster_report(&self.host, &mut findings);
         let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
-        findings.extend(of_kubefed.filter_map(|(one, report)| about_host(one, report, self.host.awaits_traffic)));
-        let watches_of = |server: Server| self.host.watches.iter().filter(move |one| one.meter.server == server);
+        findings.extend(of_kubefed.filter_map(|(one, report)| host_finding(one, report, self.host.awaits_traffic)));
+        let watches_of = |server: Server| self.host.watches.iter().filter(move |one| one.stats.server == server);
         let fix = "bind a ClusterRole with this permission in the Karmada API server";
         findings.extend(discovery::findings(watches_of(Server::Karmada), true, fix, |kinds| {
             ObjectRef::KarmadaResource(kinds.into())
@@ -39,7 +39,7 @@ impl Aggregator {
         }));
         if !self.options.host_only {
             let secrets = self.common.secrets.report();
-            findings.extend(about_secrets(&secrets));
+            findings.extend(secrets_finding(&secrets));
             host.kinds.push(secrets);
         }
         findings.extend_from_slice(self.inventories.findings());
@@ -49,8 +49,8 @@ impl Aggregator {
         let mut changed = Vec::new();
         for (name, member) in &self.members {
             let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
-            let is_kubefed = member.reach().inventory.is_none();
-            let mut of_member = of_cluster(&member.cluster, &mut findings);
+            let is_kubefed = member.settings().inventory.is_none();
+            let mut of_member = cluster_report(&member.cluster, &mut findings);
             let problems = unreadable(member, &of_member.kinds);
             let about = |reason: Reason, unreadable: &Unreadable| {
                 Diagnostic::new(reason, &*unreadable.message).with_subject(&object)
@@ -62,7 +62,7 @@ impl Aggregator {
             let fix = if is_kubefed {
                 format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
             } else {
-                member.reach().advice().to_owned()
+                member.settings().advice().to_owned()
             };
             findings.extend(discovery::findings(&member.cluster.watches, is_ready, &fix, |_| (&object).into()));
             // Another writer of the conditions may reach a member that mcdns cannot, so mcdns reports its own failure.
@@ -109,16 +109,16 @@ impl Aggregator {
 
     /// Computes the status of a KubeFedCluster from probes and Nodes, if mcdns maintains that status.
     pub(super) fn update_verdict(&mut self, name: &ClusterName) {
-        let has_no_status = self.members.get(name).is_some_and(|member| member.reach().inventory.is_some());
+        let has_no_status = self.members.get(name).is_some_and(|member| member.settings().inventory.is_some());
         if self.mode().0 != HealthMode::Own || has_no_status {
             return;
         }
         let nodes = self.nodes.get(name).cloned().unwrap_or_default();
         let facts = MemberFacts { observed: true, origin: None, nodes };
-        let place = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
+        let location = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
         let monitor = self.members.get(name).map(|member| &member.monitor);
         let verdict =
-            monitor.and_then(|monitor| monitor.verdict(place.written_region, place.written_availability_zones));
+            monitor.and_then(|monitor| monitor.verdict(location.written_region, location.written_availability_zones));
         if verdict.is_some() {
             self.with_verdict.insert(Arc::clone(name));
             self.pending.verdicts.insert(Arc::clone(name), verdict);
@@ -136,7 +136,7 @@ impl Aggregator {
 
     fn health(&self, member: &Member) -> HealthReport {
         let (mode, why) = self.mode();
-        let why = match member.reach().inventory {
+        let why = match member.settings().inventory {
             None => why,
             Some(Inventory::Karmada) => "Karmada maintains the status of its Clusters".to_owned(),
             Some(Inventory::ArgoCd | Inventory::Flomesh) => {
@@ -153,19 +153,19 @@ impl Aggregator {
     }
 }
 
-fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
+fn cluster_report(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
     let kinds = cluster.watches.iter().map(|watched| {
         findings.extend(lock(&watched.cache).findings());
-        KindReport { needed: watched.install_help.is_some(), ..watched.meter.report() }
+        KindReport { needed: watched.install_help.is_some(), ..watched.stats.report() }
     });
     let kinds = kinds.collect();
     ClusterReport { kinds, streaming_lists: cluster.streaming.known(), ..ClusterReport::default() }
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn about_host(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -> Option<Diagnostic> {
+fn host_finding(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
-    if let Some(refusal) = watched.meter.refusal() {
+    if let Some(refusal) = watched.stats.refusal() {
         if awaits_traffic && !watched.read {
             let effect = if watched.is_known() { "ignores them" } else { "does not answer without them" };
             let message = format!("{refusal}; the host has policies or drains, and this server {effect}");
@@ -184,7 +184,7 @@ fn about_host(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -
     }
     let error = report.error.as_ref().filter(|error| error.is_kind_specific() || error.is_persistent())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
-    let message = format!("{}; {}{waits}", error.message, stays(report));
+    let message = format!("{}; {}{waits}", error.message, effect_message(report));
     let finding = Diagnostic::new(error.finding_reason(), message);
     // Not being able to read an optional kind only matters while its objects are unknown.
     let optional = watched.install_help.is_none() && watched.is_known();
@@ -193,7 +193,7 @@ fn about_host(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -
 }
 
 /// The finding about the watch of Secrets, without which they are read one by one.
-fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
+fn secrets_finding(report: &KindReport) -> Option<Diagnostic> {
     let error = report.error.as_ref().filter(|error| error.is_kind_specific())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
     let finding = Diagnostic::new(error.finding_reason(), message);
@@ -211,14 +211,14 @@ fn probe_failure(member: &Member) -> Option<Unreadable> {
 
 /// Returns the persistent read errors of a member by kind.
 fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind, (Reason, Unreadable)> {
-    let answers = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
+    let is_responding = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
         // Transient errors, and those that the condition Ready reports for the whole member, are not repeated for each
         // kind.
         let error = report.error.as_ref().filter(|_| !report.missing && !watched.row.is_discovery())?;
-        let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, stays(report));
+        let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, effect_message(report));
         let unreadable = Unreadable { reason: error.reason.into(), message: message.into() };
-        (error.is_kind_specific() || (answers && error.is_persistent()))
+        (error.is_kind_specific() || (is_responding && error.is_persistent()))
             .then_some((watched.kind, (error.finding_reason(), unreadable)))
     });
     // Without a client, the condition Ready says why.
@@ -251,6 +251,6 @@ impl WatchError {
     }
 }
 
-fn stays(report: &KindReport) -> &'static str {
+fn effect_message(report: &KindReport) -> &'static str {
     if report.synced { "the last known state stays" } else { "nothing is known of it yet" }
 }

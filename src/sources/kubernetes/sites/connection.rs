@@ -1,4 +1,4 @@
-//! The connection to the API server of one server site, which may be the own one.
+//! The connection to the API server of one server site, which may be the local site.
 
 use std::{
     collections::BTreeSet,
@@ -24,28 +24,28 @@ use tokio::{
 use tower::BoxError;
 
 use super::{
-    mirror::{Mirror, Origin},
-    objects::{self, Directory},
+    mirror::{Mirror, WatchTarget},
+    objects::{self, SiteDirectory},
 };
 use crate::kubernetes::{
     aggregator::{Message, Sender, SenderId},
-    keeper::{Keeper, Signals},
-    member::Common,
-    member_spec::Reach,
+    connector::{Connector, Signals},
+    member::MemberContext,
+    member_spec::ConnectionSettings,
     resource::Resource,
     site_report::read_report,
-    watch::Link,
+    watch::Session,
 };
 
-/// The time limit for a server's first answer.
-const FIRST_ANSWER: Duration = Duration::from_secs(5);
-/// The pause between attempts to read the own report there.
+/// The time limit for a server's first response.
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause between attempts to read a server's copy of this site's report.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// The client and the watches of one API server.
 pub(super) struct Connection {
-    link: Arc<watch::Sender<Link>>,
-    reach: watch::Sender<Reach>,
+    session: Arc<watch::Sender<Session>>,
+    settings: watch::Sender<ConnectionSettings>,
     signals: Arc<Signals>,
     progress: watch::Sender<Progress>,
     opened: Instant,
@@ -65,16 +65,16 @@ pub(super) struct Connection {
 
 #[derive(Default)]
 struct Progress {
-    /// What is wrong with the Site or its Secret.
+    /// The error in the Site or its Secret.
     misconfigured: Option<String>,
-    awaits_answer: bool,
+    awaits_response: bool,
 }
 
 impl Connection {
     pub(super) fn new(client: Option<Client>) -> Self {
         Self {
-            link: Arc::new(watch::Sender::new(Link { client, ..Link::default() })),
-            reach: watch::Sender::default(),
+            session: Arc::new(watch::Sender::new(Session { client, ..Session::default() })),
+            settings: watch::Sender::default(),
             signals: Arc::default(),
             progress: watch::Sender::default(),
             opened: Instant::now(),
@@ -88,13 +88,18 @@ impl Connection {
         }
     }
 
-    /// Connects to another server, and reads what it has in this site's `inbox`.
-    pub(super) fn open(site: &SiteName, reach: &Reach, common: &Arc<Common>, inbox: String) -> Self {
+    /// Connects to another server, and reads the copy of this site's report from the namespace `inbox`.
+    pub(super) fn open(
+        site: &SiteName,
+        settings: &ConnectionSettings,
+        common: &Arc<MemberContext>,
+        inbox: String,
+    ) -> Self {
         let (mut this, (sender, mut messages)) = (Self::new(None), mpsc::channel(1));
-        this.set_reach(reach);
-        this.progress.send_modify(|progress| progress.awaits_answer = true);
-        let keeper = Keeper::new(site, common, &this.link, &Sender::new(SenderId::default(), sender));
-        this.tasks.spawn(keeper.run(this.reach.subscribe(), Arc::clone(&this.signals)));
+        this.update_settings(settings);
+        this.progress.send_modify(|progress| progress.awaits_response = true);
+        let connector = Connector::new(site, common, &this.session, &Sender::new(SenderId::default(), sender));
+        this.tasks.spawn(connector.run(this.settings.subscribe(), Arc::clone(&this.signals)));
         let progress = this.progress.clone();
         this.tasks.spawn(async move {
             while let Some(message) = messages.recv().await {
@@ -103,13 +108,14 @@ impl Connection {
                 }
             }
         });
-        let (progress, mut link) = (this.progress.clone(), this.link.subscribe());
+        let (progress, mut session) = (this.progress.clone(), this.session.subscribe());
         let (sender, own_copy) = oneshot::channel();
         this.own_copy = Some(own_copy);
         this.tasks.spawn(async move {
-            let end_wait = || progress.send_modify(|progress| progress.awaits_answer = false);
+            let end_wait = || progress.send_modify(|progress| progress.awaits_response = false);
             let copy = loop {
-                let client = link.wait_for(|link| link.client.is_some()).await.map(|link| link.client.clone());
+                let client =
+                    session.wait_for(|session| session.client.is_some()).await.map(|session| session.client.clone());
                 let Ok(Some(client)) = client else { return };
                 if let Ok(copy) = read_report(&client, &inbox, COPY_NAME).await {
                     break copy;
@@ -128,16 +134,16 @@ impl Connection {
         if selector != self.selector {
             (self.selector, self.watches) = (selector, None);
         }
-        let origin = Origin { site, link: &self.link, wake };
+        let target = WatchTarget { site, session: &self.session, wake };
         self.watches.get_or_insert_with(|| {
             let reports = Resource { fields: self.selector.clone(), ..objects::reports() };
-            let reports = Mirror::start(&origin, reports, objects::parse_report);
-            (reports, Mirror::start(&origin, objects::heartbeats(), |lease| objects::parse_heartbeat(&lease)))
+            let reports = Mirror::start(&target, reports, objects::parse_report);
+            (reports, Mirror::start(&target, objects::heartbeats(), |lease| objects::parse_heartbeat(&lease)))
         });
     }
 
-    pub(super) fn set_reach(&self, reach: &Reach) {
-        self.reach.send_if_modified(|known| std::mem::replace(known, reach.clone()) != *reach);
+    pub(super) fn update_settings(&self, settings: &ConnectionSettings) {
+        self.settings.send_if_modified(|known| std::mem::replace(known, settings.clone()) != *settings);
     }
 
     /// Whether everything was read, or an attempt has failed.
@@ -145,10 +151,10 @@ impl Connection {
         let progress = self.progress.borrow();
         let is_listed = self.watches.as_ref().is_none_or(|(reports, leases)| reports.is_tried() && leases.is_tried());
         progress.misconfigured.is_some()
-            || if progress.awaits_answer { self.opened.elapsed() >= FIRST_ANSWER } else { is_listed }
+            || if progress.awaits_response { self.opened.elapsed() >= FIRST_RESPONSE_TIMEOUT } else { is_listed }
     }
 
-    /// Gives the collector the own report at this `server`, once it has been read.
+    /// Passes this server's copy of the local report to the collector, once it has been read.
     pub(super) fn collect_own(&mut self, server: &SiteName, collector: &mut Collector) -> Option<SiteEvent> {
         collector.set_own_copy(server, self.own_copy.as_mut()?.try_recv().ok()?)
     }
@@ -166,40 +172,40 @@ impl Connection {
         self.progress.borrow().misconfigured.clone().or_else(of_watches)
     }
 
-    /// Gives the collector what has changed at this `server`, and everything in the namespaces `also`.
+    /// Passes this server's changed reports and heartbeats to the collector, and all those in `added_namespaces`.
     pub(super) fn collect(
         &mut self,
         server: &SiteName,
-        directory: &Directory,
-        also: &BTreeSet<String>,
+        directory: &SiteDirectory,
+        added_namespaces: &BTreeSet<String>,
         collector: &mut Collector,
         elapsed: Duration,
     ) {
         let Some((reports, leases)) = &self.watches else { return };
         let (mut reports, mut leases) = (reports.table(), leases.table());
         let (changed, renewed) = (take(&mut reports.changed), take(&mut leases.changed));
-        for namespace in changed.union(also) {
+        for namespace in changed.union(added_namespaces) {
             directory.collect_report(server, namespace, &reports.objects, collector);
         }
-        for namespace in renewed.union(also) {
+        for namespace in renewed.union(added_namespaces) {
             directory.collect_heartbeat(server, namespace, &leases.objects, collector, elapsed);
         }
         // Every server has a Lease of this replica. Without its renewals, the connections may have died unnoticed.
         let now = Instant::now();
         if !renewed.is_empty() {
             self.reconnect_at = now + ISOLATION;
-            // The watch of the reports may still be in a long pause after its failures.
-            self.link.send_if_modified(|_| take(&mut self.is_quiet));
+            // The report watch may still be in a long backoff.
+            self.session.send_if_modified(|_| take(&mut self.is_quiet));
         } else if now >= self.reconnect_at {
             (self.reconnect_at, self.is_quiet) = (now + HEARTBEAT_PERIOD, true);
-            self.link.send_modify(|_| {});
+            self.session.send_modify(|_| {});
             self.signals.secret_changed.notify_one();
         }
     }
 }
 
 /// Returns a client that uses the current address and token of a server for each request.
-pub(super) fn client(site: &SiteName, common: &Common) -> Client {
+pub(super) fn client(site: &SiteName, common: &MemberContext) -> Client {
     let (site, clients) = (site.clone(), Arc::clone(&common.clients));
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = clients.read().unwrap_or_else(PoisonError::into_inner).get(&site).map(|one| one.client.clone());

@@ -15,37 +15,37 @@ use tokio::{
 use crate::kubernetes::{
     aggregator::{Message, Sender, SenderId},
     cache::Sink,
-    fault::{Fault, Server},
-    report::Meter,
+    error::{ApiError, Server},
+    report::WatchStats,
     resource::Resource,
-    watch::{Link, Watch},
+    watch::{Session, Watch},
 };
 
 /// Objects by namespace and name.
 pub(super) type Namespaces<T> = BTreeMap<String, BTreeMap<String, T>>;
 
-/// What a watch has read. It never shows half of a list.
+/// The objects of a watch. A list becomes visible only once it is complete.
 pub(super) struct Table<T> {
     pub(super) objects: Namespaces<T>,
     /// The namespaces with changes that the owner has not taken.
     pub(super) changed: BTreeSet<String>,
     pub(super) is_listed: bool,
-    /// How often the server has said that the kind is missing or forbidden.
+    /// How often the kind was reported missing or forbidden.
     misses: u64,
 }
 
 /// A running watch; dropping it ends the watch.
 pub(super) struct Mirror<T> {
     table: Arc<Mutex<Table<T>>>,
-    meter: Arc<Meter>,
+    stats: Arc<WatchStats>,
     _tasks: JoinSet<()>,
 }
 
 /// The API server that a watch reads.
-pub(super) struct Origin<'a> {
+pub(super) struct WatchTarget<'a> {
     /// The name of its site; empty for the host.
     pub(super) site: &'a str,
-    pub(super) link: &'a watch::Sender<Link>,
+    pub(super) session: &'a watch::Sender<Session>,
     /// Notified after each change.
     pub(super) wake: &'a Arc<Notify>,
 }
@@ -60,18 +60,18 @@ struct TableSink<T> {
 }
 
 impl<T: Send + Sync + 'static> Mirror<T> {
-    pub(super) fn start(origin: &Origin<'_>, resource: Resource, parse: fn(Value) -> T) -> Self {
+    pub(super) fn start(target: &WatchTarget<'_>, resource: Resource, parse: fn(Value) -> T) -> Self {
         let table = Table { objects: Namespaces::new(), changed: BTreeSet::new(), is_listed: false, misses: 0 };
-        let (table, wake) = (Arc::new(Mutex::new(table)), Arc::clone(origin.wake));
-        let server = if origin.site.is_empty() { Server::Host } else { Server::Site };
-        let meter = Arc::new(Meter::new(&resource.name).with_server(server));
+        let (table, wake) = (Arc::new(Mutex::new(table)), Arc::clone(target.wake));
+        let server = if target.site.is_empty() { Server::Host } else { Server::Site };
+        let stats = Arc::new(WatchStats::new(&resource.name).with_server(server));
         let ((sender, mut messages), mut tasks) = (mpsc::channel(1), JoinSet::new());
         let watch = Watch {
-            cluster: origin.site.into(),
+            cluster: target.site.into(),
             resource,
-            link: origin.link.subscribe(),
+            session: target.session.subscribe(),
             streaming: Arc::default(),
-            meter: Arc::clone(&meter),
+            stats: Arc::clone(&stats),
             sender: Sender::new(SenderId::default(), sender),
             sink: TableSink { table: Arc::clone(&table), parse, listing: None, is_changed: false, wake: wake.clone() },
         };
@@ -83,7 +83,7 @@ impl<T: Send + Sync + 'static> Mirror<T> {
                 wake.notify_one();
             }
         });
-        Self { table, meter, _tasks: tasks }
+        Self { table, stats, _tasks: tasks }
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table<T>> {
@@ -92,7 +92,7 @@ impl<T: Send + Sync + 'static> Mirror<T> {
 
     /// How many attempts to read have failed.
     pub(super) fn failures(&self) -> u64 {
-        self.table().misses + self.meter.report().errors
+        self.table().misses + self.stats.report().errors
     }
 
     /// Whether the objects were listed, or an attempt has failed.
@@ -102,21 +102,21 @@ impl<T: Send + Sync + 'static> Mirror<T> {
 
     /// Whether the server answered the last request with 401.
     pub(super) fn is_unauthorized(&self) -> bool {
-        self.meter.report().error.is_some_and(|error| error.reason == Fault::Unauthorized(String::new()).reason())
+        self.stats.report().error.is_some_and(|error| error.reason == ApiError::Unauthorized(String::new()).reason())
     }
 
     /// Why the objects cannot be read now.
     pub(super) fn problem(&self) -> Option<String> {
-        let report = self.meter.report();
-        let missing = || self.meter.refusal().unwrap_or_else(|| "the CRD is missing; install it".to_owned());
+        let report = self.stats.report();
+        let missing = || self.stats.refusal().unwrap_or_else(|| "the CRD is missing; install it".to_owned());
         let why = report.missing.then(missing).or(report.error.map(|error| error.message))?;
         Some(format!("{} objects cannot be read: {why}", report.name))
     }
 }
 
 impl<T> TableSink<T> {
-    fn store(&mut self, text: &str, exists: bool) -> Result<String, Fault> {
-        let object: Value = serde_json::from_str(text).map_err(|error| Fault::Garbage(error.to_string()))?;
+    fn store(&mut self, text: &str, exists: bool) -> Result<String, ApiError> {
+        let object: Value = serde_json::from_str(text).map_err(|error| ApiError::Malformed(error.to_string()))?;
         let [namespace, name, version] = identify(&object);
         let value = exists.then(|| (self.parse)(object));
         let table = &mut *lock(&self.table);
@@ -137,11 +137,11 @@ impl<T: Send + Sync> Sink for TableSink<T> {
         self.listing = Some(Namespaces::new());
     }
 
-    fn apply(&mut self, text: &str) -> Result<String, Fault> {
+    fn apply(&mut self, text: &str) -> Result<String, ApiError> {
         self.store(text, true)
     }
 
-    fn delete(&mut self, text: &str) -> Result<String, Fault> {
+    fn delete(&mut self, text: &str) -> Result<String, ApiError> {
         self.store(text, false)
     }
 

@@ -9,7 +9,7 @@
 mod connection;
 mod mirror;
 mod objects;
-pub(crate) mod once;
+pub(crate) mod one_shot;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,39 +35,39 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{Connect, HealthOptions, member::Common, now, watch::Link};
+use super::{Connect, HealthOptions, member::MemberContext, now, watch::Session};
 use connection::Connection;
-use mirror::{Mirror, Origin};
-use objects::{Directory, Site};
+use mirror::{Mirror, WatchTarget};
+use objects::{Site, SiteDirectory};
 
 /// The longest wait for the Sites, and then for the servers.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
-/// The same for the Sites of a host whose other kinds could not be read.
+/// The longest wait for the Sites if the host's other kinds are unreadable.
 const UNREAD_HOST_LIMIT: Duration = Duration::from_millis(500);
-/// The time between checks while those objects wait. A watch does not announce its failures.
+/// The polling interval while catching up, because a watch sends no notification when it fails.
 const CATCH_UP_TICK: Duration = Duration::from_millis(20);
-/// The time between checks for silence and failures.
+/// The interval of checks for missed heartbeats and failures.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Gets the own name, all Sites, and clients of the other servers.
+/// Receives the local site's name, all Sites, and the clients of the other servers.
 type Listener = dyn Fn(&SiteName, BTreeMap<SiteName, (SiteSpec, SiteStatus)>, BTreeMap<SiteName, Client>) + Send + Sync;
 
 /// Follows the Sites in the host, and the reports and heartbeats at every server.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteReader {
-    common: Arc<Common>,
+    common: Arc<MemberContext>,
     is_host_only: bool,
     wake: Arc<Notify>,
-    host: watch::Sender<Link>,
+    host: watch::Sender<Session>,
     sites: Mirror<Result<Site, String>>,
     /// `None` until the Sites are listed.
-    directory: Option<Directory>,
-    /// The directory without Sites.
-    unlinked: Directory,
+    directory: Option<SiteDirectory>,
+    /// The empty directory, used before the first list.
+    unlinked: SiteDirectory,
     memory: LinkMemory,
-    /// The own report has changed the memory since the directory was built.
+    /// Whether the local report has changed `memory` since the directory was built.
     is_memory_changed: bool,
-    /// The host's objects, which include the own report, have been read.
+    /// Whether the host's objects, including the local report, have been read.
     is_host_read: bool,
     connections: BTreeMap<SiteName, Connection>,
     collector: Collector,
@@ -79,9 +79,10 @@ pub struct SiteReader {
     listed_at: Option<Instant>,
     /// The runtime has links from the state directory.
     has_saved_links: bool,
-    /// Those stay until the host's other objects are read, because new links let the site be ready and report.
+    /// Keeps the saved links until the host's other objects are read, because new links would let the site become ready
+    /// and report.
     awaits_host: bool,
-    /// The last version of the own report is that of a linked site.
+    /// Whether the latest local report shows that this site is linked.
     has_linked_report: bool,
     /// See [`Collector::server_ahead`].
     server_ahead: Option<SiteName>,
@@ -107,11 +108,11 @@ impl SiteReader {
         listener: Box<Listener>,
     ) -> Self {
         let (namespace, wake) = (settings.system_namespace.value.clone(), Arc::default());
-        let host = watch::Sender::new(Link { client: Some(client.clone()), ..Link::default() });
-        let origin = Origin { site: "", link: &host, wake: &wake };
-        let sites = Mirror::start(&origin, objects::sites(&namespace), |site| Site::parse(&site));
-        let unlinked = Directory::new(settings.site_options().name, &namespace);
-        let common = Common {
+        let host = watch::Sender::new(Session { client: Some(client.clone()), ..Session::default() });
+        let target = WatchTarget { site: "", session: &host, wake: &wake };
+        let sites = Mirror::start(&target, objects::sites(&namespace), |site| Site::parse(&site));
+        let unlinked = SiteDirectory::new(settings.site_options().name, &namespace);
+        let common = MemberContext {
             annotation_prefix: None,
             interner: Arc::default(),
             is_site: false,
@@ -151,7 +152,7 @@ impl SiteReader {
         }
     }
 
-    /// Waits until [`SiteReader::poll`] may have news. Dropping the future loses nothing.
+    /// Waits until [`SiteReader::poll`] may have events. Cancel safe.
     pub(crate) async fn changed(&mut self) {
         if self.connections.is_empty() {
             self.wake.notified().await;
@@ -161,7 +162,7 @@ impl SiteReader {
         self.update();
     }
 
-    /// Begins a wait. Unlisted Sites are requested again, because a starting API server denies kinds that it has.
+    /// Starts catching up. Unlisted Sites are requested again, because a starting API server refuses kinds that it has.
     pub(crate) fn begin_catch_up(&mut self, is_host_read: bool) -> CatchUp {
         self.update();
         self.awaits_host &= !is_host_read;
@@ -172,7 +173,7 @@ impl SiteReader {
         CatchUp { since: Instant::now(), sites_limit, failures }
     }
 
-    /// Completes a wait. Dropping the future loses nothing.
+    /// Waits until catching up is complete. Cancel safe.
     pub(crate) async fn catch_up(&mut self, wait: CatchUp) {
         loop {
             self.update();
@@ -191,7 +192,7 @@ impl SiteReader {
         }
     }
 
-    /// Notes a version of the own report in the host.
+    /// Records a new version of the local report in the host.
     pub(crate) fn note_own_report(&mut self, report: &SiteReport) {
         self.has_linked_report = report.site.is_some();
         self.collector.note_own_report(report);
@@ -201,7 +202,7 @@ impl SiteReader {
         }
     }
 
-    /// Returns what has changed, and whether the status has.
+    /// Returns the pending events, and whether the source status has changed.
     pub(crate) fn poll(&mut self) -> (Vec<SiteEvent>, bool) {
         if self.awaits_host || self.listed_at.is_some() {
             return (Vec::new(), false);
@@ -231,7 +232,7 @@ impl SiteReader {
         (take(&mut self.events), std::mem::replace(&mut self.findings, findings) != self.findings || has_links)
     }
 
-    /// Adds what cannot be read to the status of the host.
+    /// Adds the findings and gaps about sites to the host's status.
     pub(crate) fn amend(&self, status: &mut SourceStatus) {
         status.findings.extend(self.findings.iter().cloned());
         let is_unread = self.listed_at.is_some() || self.directory.is_none() && self.was_linked();
@@ -240,12 +241,12 @@ impl SiteReader {
         }
     }
 
-    /// Whether something else than the Sites shows that this site is linked.
+    /// Whether the state directory or the local report shows that this site is linked.
     fn was_linked(&self) -> bool {
         self.has_saved_links || self.has_linked_report
     }
 
-    /// Takes what the watches have read.
+    /// Applies the changes from all watches.
     fn update(&mut self) {
         let added = self.update_directory();
         let Some(directory) = &self.directory else { return };
@@ -265,7 +266,7 @@ impl SiteReader {
         }
     }
 
-    /// Applies changed Sites. Returns the namespaces whose author is new.
+    /// Applies changed Sites. Returns the namespaces of new or changed sites.
     fn update_directory(&mut self) -> BTreeSet<String> {
         let mut table = self.sites.table();
         let is_memory_changed = take(&mut self.is_memory_changed);
@@ -278,7 +279,8 @@ impl SiteReader {
         self.events.extend(directory.events_since(before.as_ref()));
         self.collector.set_links(&directory.own, &directory.links());
         // The report may arrive after the Sites, and show links whose servers have not been tried.
-        let is_wider = |before: &Directory| before.sites.len() < directory.sites.len() || before.own != directory.own;
+        let is_wider =
+            |before: &SiteDirectory| before.sites.len() < directory.sites.len() || before.own != directory.own;
         if before.as_ref().is_none_or(|before| !self.is_host_read && is_wider(before)) {
             self.listed_at = Some(Instant::now());
             for (name, site) in &directory.sites {
@@ -298,7 +300,7 @@ impl SiteReader {
         self.directory.insert(directory).namespaces_since(&before)
     }
 
-    fn update_connections(&mut self, directory: &Directory, before: &Directory) {
+    fn update_connections(&mut self, directory: &SiteDirectory, before: &SiteDirectory) {
         let mut known = take(&mut self.connections);
         known.retain(|_, _| before.own == directory.own);
         for (name, site) in directory.sites.iter().filter(|(_, site)| site.link.role == SiteRole::Server) {
@@ -309,9 +311,9 @@ impl SiteReader {
             let mut connection = match known.remove(name).filter(|_| is_same(name) && is_same(&directory.own)) {
                 Some(connection) => connection,
                 None if is_own => Connection::new(Some(self.common.host.clone())),
-                None => Connection::open(name, &site.reach, &self.common, own.spec.namespace.clone()),
+                None => Connection::open(name, &site.settings, &self.common, own.spec.namespace.clone()),
             };
-            connection.set_reach(&site.reach);
+            connection.update_settings(&site.settings);
             if own.link.role == SiteRole::Server {
                 connection.watch(if is_own { "" } else { name }, directory.others_selector(name), &self.wake);
             }

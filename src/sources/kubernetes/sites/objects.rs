@@ -1,4 +1,4 @@
-//! Parses Sites and heartbeat Leases, and knows which namespace of a server speaks for which site.
+//! Parses Sites and heartbeat Leases, and maps the namespaces of a server to the sites that write to them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::mirror::Namespaces;
-use crate::kubernetes::{member_spec::Reach, now, resource::Resource, site_report};
+use crate::kubernetes::{member_spec::ConnectionSettings, now, resource::Resource, site_report};
 
 /// A valid Site.
 #[derive(Clone)]
@@ -35,13 +35,13 @@ pub(super) struct Site {
     pub(super) spec: SiteSpec,
     pub(super) status: SiteStatus,
     pub(super) link: Link,
-    pub(super) reach: Reach,
+    pub(super) settings: ConnectionSettings,
     orders: Orders,
 }
 
 /// The Sites of a host.
 #[derive(Clone, Default)]
-pub(super) struct Directory {
+pub(super) struct SiteDirectory {
     /// Empty while neither the settings nor the Sites name this site.
     pub(super) own: SiteName,
     /// The name in the settings, which may be empty.
@@ -49,7 +49,7 @@ pub(super) struct Directory {
     /// The system namespace of the host.
     namespace: String,
     pub(super) sites: BTreeMap<SiteName, Site>,
-    /// The owner of each inbox.
+    /// The site that writes its report to each namespace.
     inboxes: BTreeMap<String, SiteName>,
     pub(super) findings: Vec<Diagnostic>,
 }
@@ -72,9 +72,12 @@ impl Site {
             manifest: Some(manifest(object, spec.clone()).into()),
             is_deleted: false,
         };
-        let reach = Reach { is_site: true, ..Reach::deserialize(&object["spec"]).unwrap_or_default() };
+        let settings = ConnectionSettings {
+            is_site: true,
+            ..ConnectionSettings::deserialize(&object["spec"]).unwrap_or_default()
+        };
         let orders = orders(&BTreeMap::deserialize(&object["metadata"]["annotations"]).unwrap_or_default());
-        Ok(Self { spec, status, link, reach, orders })
+        Ok(Self { spec, status, link, settings, orders })
     }
 
     /// Rebuilds a deleted Site.
@@ -99,7 +102,7 @@ fn manifest(object: &Value, mut spec: SiteSpec) -> String {
     json!({"metadata": {"name": metadata["name"], "annotations": annotations}, "spec": spec}).to_string()
 }
 
-impl Directory {
+impl SiteDirectory {
     pub(super) fn new(own: SiteName, namespace: &str) -> Self {
         Self { configured: own.clone(), own, namespace: namespace.to_owned(), ..Self::default() }
     }
@@ -127,7 +130,7 @@ impl Directory {
             let Some(mut site) = Site::of_link(link) else { continue };
             site.link.is_deleted = !objects.values().any(|sites| sites.contains_key(&*name));
             if let Some(known) = self.sites.get(&name).filter(|known| known.link.manifest == site.link.manifest) {
-                (site.reach, site.status) = (known.reach.clone(), known.status.clone());
+                (site.settings, site.status) = (known.settings.clone(), known.status.clone());
             }
             next.inboxes.entry(site.spec.namespace.clone()).or_insert_with(|| name.clone());
             next.sites.insert(name, site);
@@ -139,7 +142,7 @@ impl Directory {
     /// Returns the name of this site. A linked site keeps the name in its report, so that a typo ends no link.
     fn own_name(&self, memory: &LinkMemory) -> SiteName {
         // A server has credentials for all servers but itself, and an agent knows no other agent.
-        let local = self.sites.iter().filter(|(_, site)| site.reach.secret_ref.name.is_empty());
+        let local = self.sites.iter().filter(|(_, site)| site.settings.secret_ref.name.is_empty());
         let local = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent).map(|(name, _)| name);
         let name = if self.configured.is_empty() {
             memory.name().or(local)
@@ -188,7 +191,8 @@ impl Directory {
     pub(super) fn namespaces_since(&self, before: &Self) -> BTreeSet<String> {
         let new =
             self.sites.iter().filter(|(name, site)| before.sites.get(*name).is_none_or(|old| old.spec != site.spec));
-        let namespaces = new.flat_map(|(name, site)| [Some(&*site.spec.namespace), self.home_of(name).unzip().0]);
+        let namespaces =
+            new.flat_map(|(name, site)| [Some(&*site.spec.namespace), self.report_location(name).unzip().0]);
         namespaces.flatten().map(str::to_owned).collect()
     }
 
@@ -205,7 +209,7 @@ impl Directory {
         }
     }
 
-    /// Like [`Directory::collect_report`], for the Lease.
+    /// Like [`SiteDirectory::collect_report`], for the Lease.
     pub(super) fn collect_heartbeat(
         &self,
         server: &SiteName,
@@ -235,39 +239,39 @@ impl Directory {
 
     /// Returns who writes to a namespace of a server, and the name of the report there.
     fn author<'a>(&'a self, server: &'a SiteName, namespace: &str) -> Option<(&'a SiteName, &'a str)> {
-        match self.home_of(server) {
-            Some((home, name)) if home == namespace => Some((server, name)),
+        match self.report_location(server) {
+            Some((location, name)) if location == namespace => Some((server, name)),
             _ => self.inboxes.get(namespace).filter(|author| *author != server).map(|author| (author, COPY_NAME)),
         }
     }
 
     /// Returns the namespace and name of a server's report in its own host.
-    fn home_of(&self, server: &SiteName) -> Option<(&str, &str)> {
+    fn report_location(&self, server: &SiteName) -> Option<(&str, &str)> {
         if *server == self.own {
             // Only the Lease is read there.
             return Some((&self.namespace, ""));
         }
-        self.sites.get(server)?.spec.report_ref.as_ref().map(|home| (&*home.namespace, &*home.name))
+        self.sites.get(server)?.spec.report_ref.as_ref().map(|location| (&*location.namespace, &*location.name))
     }
 }
 
 /// Returns the request for the Sites.
 pub(super) fn sites(namespace: &str) -> Resource {
-    Resource { name: site::KIND.to_owned(), choices: vec![site::path(namespace)], ..site_report::resource(namespace) }
+    Resource { name: site::KIND.to_owned(), paths: vec![site::path(namespace)], ..site_report::resource(namespace) }
 }
 
 /// Returns the request for the reports of all sites.
 pub(super) fn reports() -> Resource {
-    let choices = vec![format!("/apis/{API_VERSION}/{}", report::PLURAL)];
-    Resource { choices, may_be_forbidden: false, ..site_report::resource("") }
+    let paths = vec![format!("/apis/{API_VERSION}/{}", report::PLURAL)];
+    Resource { paths, may_be_forbidden: false, ..site_report::resource("") }
 }
 
 /// Returns the request for the heartbeats of all sites.
 pub(super) fn heartbeats() -> Resource {
-    let choices = vec!["/apis/coordination.k8s.io/v1/leases".to_owned()];
+    let paths = vec!["/apis/coordination.k8s.io/v1/leases".to_owned()];
     Resource {
         name: "Lease".to_owned(),
-        choices,
+        paths,
         fields: format!("metadata.name={}", site::HEARTBEAT_LEASE),
         ..reports()
     }
@@ -277,18 +281,18 @@ pub(super) fn parse_report(mut object: Value) -> SiteReportSpec {
     SiteReportSpec::parse(object.get_mut("spec").map(Value::take).unwrap_or_default())
 }
 
-/// An invalid Lease is no sign of life.
+/// Parses a heartbeat Lease; `None` if it is invalid.
 pub(super) fn parse_heartbeat(lease: &Value) -> Option<Heartbeat> {
     let time = |value: &Value| Some(Timestamp(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond()));
     let (annotations, managers) = (&lease["metadata"]["annotations"], lease["metadata"]["managedFields"].as_array());
     let number = |name: &str| annotations[name].as_str()?.parse::<u64>().ok();
     // A backup tool that restores the Lease is another manager.
-    let ours = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_api::FIELD_MANAGER);
+    let own_entries = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_api::FIELD_MANAGER);
     Some(Heartbeat {
         epoch: number(heartbeat::EPOCH)?,
         renewed: time(&lease["spec"]["renewTime"])?,
         reported: number(heartbeat::REPORT_SEQUENCE).zip(time(&annotations[heartbeat::REPORT_TIME])),
-        stored: ours.filter_map(|one| time(&one["time"])).max(),
+        stored: own_entries.filter_map(|one| time(&one["time"])).max(),
         seen: number(heartbeat::SEEN_SEQUENCE).filter(|sequence| *sequence > 0).map(|sequence| ReceivedVersion {
             sequence,
             keeps_entries: annotations[heartbeat::KEEPS_ENTRIES] == "true",

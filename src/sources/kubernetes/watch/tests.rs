@@ -1,16 +1,16 @@
-//! How a watch reacts to faults.
+//! Tests of a watch's backoff and retry decisions.
 
 use super::*;
 
 #[test]
-fn pauses_grow_up_to_a_limit_and_a_server_may_ask_for_one() {
-    let mut place = Position::default();
-    let pauses: Vec<Next> = (0..10).map(|_| place.after(&Fault::Timeout, 1)).collect();
+fn backoff_is_capped_and_honours_retry_after() {
+    let mut position = Position::default();
+    let pauses: Vec<Next> = (0..10).map(|_| position.on_error(&ApiError::Timeout, 1)).collect();
     let wanted = [250, 500, 1000, 2000, 4000, 8000, 16000, 30000, 30000, 30000];
     assert_eq!(pauses, wanted.map(|pause| Next::Retry(Duration::from_millis(pause))));
-    // However long it asks for, which API servers with a cache to fill do: the kind is there.
+    // API servers request long delays while they fill a cache. That never means that the kind is missing.
     for wait in [Duration::from_secs(7), MISSING_PAUSE] {
-        let Next::Retry(pause) = place.after(&Fault::Busy(Some(wait)), 1) else { panic!("it is there") };
+        let Next::Retry(pause) = position.on_error(&ApiError::Busy(Some(wait)), 1) else { panic!("expected a retry") };
         assert!(jittered(pause) >= wait);
     }
     let jittered = jittered(Duration::from_secs(1)).as_millis();
@@ -18,43 +18,43 @@ fn pauses_grow_up_to_a_limit_and_a_server_may_ask_for_one() {
 }
 
 #[test]
-fn watches_that_expire_one_after_another_pause_longer_each_time_though_lists_succeed() {
-    let mut place = Position::default();
+fn repeated_expiry_increases_the_backoff_despite_successful_lists() {
+    let mut position = Position::default();
     for pause in [250, 500, 1000, 2000] {
-        assert_eq!(place.after(&Fault::Gone, 1), Next::Retry(Duration::from_millis(pause)));
-        place.succeeded("c1", "Service");
+        assert_eq!(position.on_error(&ApiError::Gone, 1), Next::Retry(Duration::from_millis(pause)));
+        position.succeeded("c1", "Service");
     }
 }
 
 #[test]
-fn a_server_that_refuses_the_place_three_times_is_listed_again_and_one_that_is_away_is_not() {
-    let mut place = Position { version: Some("9".to_owned()), ..Position::default() };
+fn error_responses_cause_a_relist_but_connection_failures_do_not() {
+    let mut position = Position { version: Some("9".to_owned()), ..Position::default() };
     for _ in 0..5 {
-        place.after(&Fault::Unreachable(String::new()), 1);
-        place.after(&Fault::Timeout, 1);
+        position.on_error(&ApiError::Unreachable(String::new()), 1);
+        position.on_error(&ApiError::Timeout, 1);
     }
-    assert!(place.version.is_some());
-    place.after(&Fault::Status(504, "Too large resource version".to_owned()), 1);
-    assert!(place.version.is_none());
+    assert!(position.version.is_some());
+    position.on_error(&ApiError::Status(504, "Too large resource version".to_owned()), 1);
+    assert!(position.version.is_none());
 }
 
 #[test]
-fn an_older_version_is_taken_at_once_but_not_where_the_newer_one_was_there() {
-    let mut place = Position::default();
-    assert_eq!((place.after(&Fault::NotFound, 2), place.choice), (Next::Retry(Duration::ZERO), 1));
-    assert_eq!((place.after(&Fault::NotFound, 2), place.choice), (Next::Missing, 0));
-    let mut proven = Position { proven: true, version: Some("9".to_owned()), ..Position::default() };
-    proven.after(&Fault::NotFound, 2);
-    assert_eq!((proven.choice, proven.version.is_some()), (0, true));
-    proven.after(&Fault::NotFound, 2);
-    proven.after(&Fault::NotFound, 2);
-    assert_eq!((proven.choice, proven.version.is_some()), (1, false));
+fn fallback_to_an_older_api_version_is_immediate_unless_the_newer_was_listed() {
+    let mut position = Position::default();
+    assert_eq!((position.on_error(&ApiError::NotFound, 2), position.path_index), (Next::Retry(Duration::ZERO), 1));
+    assert_eq!((position.on_error(&ApiError::NotFound, 2), position.path_index), (Next::Missing, 0));
+    let mut was_listed = Position { was_listed: true, version: Some("9".to_owned()), ..Position::default() };
+    was_listed.on_error(&ApiError::NotFound, 2);
+    assert_eq!((was_listed.path_index, was_listed.version.is_some()), (0, true));
+    was_listed.on_error(&ApiError::NotFound, 2);
+    was_listed.on_error(&ApiError::NotFound, 2);
+    assert_eq!((was_listed.path_index, was_listed.version.is_some()), (1, false));
 }
 
 #[test]
-fn where_everything_at_once_is_too_large_pages_are_tried_again() {
-    let mut place = Position { unpaged: true, ..Position::default() };
-    assert_eq!((place.smaller(0), place.unpaged), (Some(PAGE), false));
-    let sizes: Vec<u32> = std::iter::successors(Some(PAGE), |size| place.smaller(*size)).collect();
+fn an_oversized_list_is_retried_with_smaller_pages() {
+    let mut position = Position { unpaged: true, ..Position::default() };
+    assert_eq!((position.smaller_page(0), position.unpaged), (Some(PAGE), false));
+    let sizes: Vec<u32> = std::iter::successors(Some(PAGE), |size| position.smaller_page(*size)).collect();
     assert_eq!(sizes, [500, 50, 5, 1]);
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use support::api_server::Fault;
 use tokio::{sync::mpsc, time::timeout};
 
-use crate::world::World;
+use crate::harness::Federation;
 
 const CRDS: &str = "/customresourcedefinitions/";
 
@@ -26,24 +26,24 @@ fn not_found(name: &str) -> Fault {
     Fault::Response(404, json!({"kind": "Status", "status": "Failure", "code": 404, "details": {"name": name}}))
 }
 
-fn start(world: &World, saved: Saved) -> (Handle, mpsc::Receiver<KubernetesBatch>) {
-    let mut kubernetes = Kubernetes::new(world.host.client(), world.options.clone());
+fn start(federation: &Federation, saved: Saved) -> (Handle, mpsc::Receiver<KubernetesBatch>) {
+    let mut kubernetes = Kubernetes::new(federation.host.client(), federation.options.clone());
     kubernetes.recover(saved);
     let (sender, batches) = mpsc::channel(1);
     (kubernetes.start(sender), batches)
 }
 
-fn world() -> World {
-    let world = World::new(&[]);
-    world.host.put_yaml(
+fn federation() -> Federation {
+    let federation = Federation::new(&[]);
+    federation.host.put_yaml(
         "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
           spec: {targetRefs: [{kind: Service, name: web}]}}",
     );
-    world.host.put_yaml(
+    federation.host.put_yaml(
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: IngressDNSRecord,
           metadata: {name: web, namespace: shop}, spec: {hosts: [web.example.com]}}",
     );
-    world
+    federation
 }
 
 async fn next(batches: &mut mpsc::Receiver<KubernetesBatch>) -> KubernetesBatch {
@@ -70,14 +70,14 @@ async fn is_without_crd(batches: &mut mpsc::Receiver<KubernetesBatch>) -> bool {
 #[case::without_the_api(vec![Fault::Status(404)], false)]
 #[tokio::test(start_paused = true)]
 async fn a_deletion_is_reported_after_its_crd_is_read(#[case] answers: Vec<Fault>, #[case] expected: bool) {
-    let (world, requests) = (world(), answers.len() as u64);
-    let (_handle, mut batches) = start(&world, Vec::new());
+    let (federation, requests) = (federation(), answers.len() as u64);
+    let (_handle, mut batches) = start(&federation, Vec::new());
     next(&mut batches).await;
     for answer in answers {
-        world.host.fail_times(CRDS, answer, 1);
+        federation.host.fail_times(CRDS, answer, 1);
     }
-    world.host.delete("trafficpolicies", "shop", "web");
-    assert_eq!((is_without_crd(&mut batches).await, world.host.requests(CRDS)), (expected, requests));
+    federation.host.delete("trafficpolicies", "shop", "web");
+    assert_eq!((is_without_crd(&mut batches).await, federation.host.requests(CRDS)), (expected, requests));
 }
 
 #[rstest]
@@ -89,16 +89,16 @@ async fn saved_objects_vanish_with_a_crd_that_is_gone_at_startup(
     #[case] group: &str,
     #[case] returns: bool,
 ) {
-    let world = world();
-    let first = next(&mut start(&world, Vec::new()).1).await;
+    let federation = federation();
+    let first = next(&mut start(&federation, Vec::new()).1).await;
     let saved = first.observations.into_iter().filter_map(|one| Some((one.key, one.object?))).collect();
-    world.host.delete(plural, "shop", "web");
-    world.host.fail(&format!("v1alpha1/{plural}"), Fault::Status(404));
-    world.host.fail(CRDS, not_found(&format!("{plural}.{group}")));
-    let (_handle, mut batches) = start(&world, saved);
+    federation.host.delete(plural, "shop", "web");
+    federation.host.fail(&format!("v1alpha1/{plural}"), Fault::Status(404));
+    federation.host.fail(CRDS, not_found(&format!("{plural}.{group}")));
+    let (_handle, mut batches) = start(&federation, saved);
     if returns {
         next(&mut batches).await;
-        world.host.mend();
+        federation.host.clear_faults();
     }
     assert!(is_without_crd(&mut batches).await);
 }

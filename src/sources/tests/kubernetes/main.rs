@@ -1,12 +1,12 @@
-//! Watches against API servers in this process, with every fault on demand.
+//! Tests of the watches and of discovery, against in-process API servers with fault injection.
 
 #![allow(deprecated, reason = "these tests cover the released interface too")]
 
 mod crds;
 mod discovery;
 mod faults;
+mod harness;
 mod health;
 mod host;
 mod members;
 mod traffic;
-mod world;

@@ -1,4 +1,4 @@
-//! Policies, drains and companions in watches.
+//! Tests the watches of policies and drains, and the auxiliary objects derived from watched objects.
 
 use mcdns_core::{
     check::Severity,
@@ -8,7 +8,7 @@ use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};
 use support::api_server::Fault;
 
-use crate::world::{SYSTEM, View, World, service};
+use crate::harness::{Federation, Observer, SYSTEM, service};
 
 const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
 const GLOBAL: &str = "web.shop.example.svc.example.com";
@@ -38,31 +38,31 @@ fn record(status: &Value) -> Value {
 }
 
 /// One record in two members, with a policy that leaves only 192.0.2.1.
-fn active_passive() -> World {
-    let world = World::new(&["us", "eu"]);
+fn active_passive() -> Federation {
+    let federation = Federation::new(&["us", "eu"]);
     let metadata = json!({"name": "example", "namespace": SYSTEM});
-    world.host.put(json!({"apiVersion": DNS, "kind": "Domain", "metadata": metadata, "domain": "example.com"}));
-    world.host.put(record(&json!({})));
-    world.host.put(policy(&prefer_us(), &active("us")));
-    world.member("us").put(service("web", "192.0.2.1"));
-    world.member("eu").put(service("web", "192.0.2.2"));
-    world
+    federation.host.put(json!({"apiVersion": DNS, "kind": "Domain", "metadata": metadata, "domain": "example.com"}));
+    federation.host.put(record(&json!({})));
+    federation.host.put(policy(&prefer_us(), &active("us")));
+    federation.member("us").put(service("web", "192.0.2.1"));
+    federation.member("eu").put(service("web", "192.0.2.2"));
+    federation
 }
 
 fn key(kind: ExtensionKind) -> ObjectKey {
     kind.host_key("shop", "web")
 }
 
-fn extension(view: &View, key: &ObjectKey) -> Option<Extension> {
-    Extension::from_fact(&view.objects.get(key)?.fact)
+fn extension(observer: &Observer, key: &ObjectKey) -> Option<Extension> {
+    Extension::from_fact(&observer.objects.get(key)?.fact)
 }
 
-fn restart(world: &World, view: View) -> View {
-    world.observe_after(view.objects.into_iter().collect())
+fn restart(federation: &Federation, observer: Observer) -> Observer {
+    federation.observe_with_state(observer.objects.into_iter().collect())
 }
 
-async fn until_answer(view: &mut View, expected: &[&str]) {
-    view.until("the answer", |view| view.progress.whole && view.addresses(GLOBAL) == expected).await;
+async fn until_answer(observer: &mut Observer, expected: &[&str]) {
+    observer.until("the answer", |observer| observer.progress.whole && observer.addresses(GLOBAL) == expected).await;
 }
 
 fn is_missing(report: &Report, name: &str) -> bool {
@@ -70,160 +70,161 @@ fn is_missing(report: &Report, name: &str) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_invalid_edit_keeps_the_policy_and_its_status_keeps_flowing() {
-    let world = active_passive();
-    let mut view = world.observe();
-    until_answer(&mut view, &["192.0.2.1"]).await;
+async fn an_invalid_edit_keeps_the_policy_and_status_updates_continue() {
+    let federation = active_passive();
+    let mut observer = federation.observe();
+    until_answer(&mut observer, &["192.0.2.1"]).await;
     let (spec, status) = (key(ExtensionKind::TrafficPolicy), key(ExtensionKind::PolicyStatus));
-    let (valid, first_status) = (view.objects[&spec].clone(), extension(&view, &status));
+    let (valid, first_status) = (observer.objects[&spec].clone(), extension(&observer, &status));
     assert!(valid.origin.is_none() && valid.uid.is_some() && first_status.is_some());
 
-    world.host.put(policy(&all_zero(), &active("eu")));
-    view.until("a new status", |view| extension(view, &status) != first_status).await;
-    view = restart(&world, view);
-    view.report("the refusal", |report| !report.findings.is_empty()).await;
-    until_answer(&mut view, &["192.0.2.1"]).await;
-    assert!(view.objects[&spec] == valid && view.has(&status));
-    let [refusal] = &view.handle.diagnostics()[..] else { panic!("{:?}", view.handle.diagnostics()) };
+    federation.host.put(policy(&all_zero(), &active("eu")));
+    observer.until("a new status", |observer| extension(observer, &status) != first_status).await;
+    observer = restart(&federation, observer);
+    observer.report("the refusal", |report| !report.findings.is_empty()).await;
+    until_answer(&mut observer, &["192.0.2.1"]).await;
+    assert!(observer.objects[&spec] == valid && observer.has(&status));
+    let [refusal] = &observer.handle.diagnostics()[..] else { panic!("{:?}", observer.handle.diagnostics()) };
     assert_eq!((refusal.key(), refusal.severity), (Some(&spec), Severity::Error));
     assert_eq!(refusal.message, "all weights are 0; the last valid version stays in force");
 
-    world.host.delete("trafficpolicies", "shop", "web");
-    view.until("both are gone", |view| !view.has(&spec) && !view.has(&status)).await;
-    assert_eq!(view.addresses(GLOBAL), ["192.0.2.1", "192.0.2.2"]);
+    federation.host.delete("trafficpolicies", "shop", "web");
+    observer.until("both are gone", |observer| !observer.has(&spec) && !observer.has(&status)).await;
+    assert_eq!(observer.addresses(GLOBAL), ["192.0.2.1", "192.0.2.2"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_recreated_policy_inherits_nothing() {
-    let world = active_passive();
-    let mut view = world.observe();
-    until_answer(&mut view, &["192.0.2.1"]).await;
-    let known = view.objects.clone().into_iter().collect();
-    drop(view);
-    world.host.delete("trafficpolicies", "shop", "web");
-    world.host.put(policy(&all_zero(), &json!({"records": "invalid"})));
-    let mut view = world.observe_after(known);
-    until_answer(&mut view, &["192.0.2.1", "192.0.2.2"]).await;
-    assert!(!view.has(&key(ExtensionKind::PolicyStatus)));
+    let federation = active_passive();
+    let mut observer = federation.observe();
+    until_answer(&mut observer, &["192.0.2.1"]).await;
+    let known = observer.objects.clone().into_iter().collect();
+    drop(observer);
+    federation.host.delete("trafficpolicies", "shop", "web");
+    federation.host.put(policy(&all_zero(), &json!({"records": "invalid"})));
+    let mut observer = federation.observe_with_state(known);
+    until_answer(&mut observer, &["192.0.2.1", "192.0.2.2"]).await;
+    assert!(!observer.has(&key(ExtensionKind::PolicyStatus)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_host_without_the_crds_or_the_rights_is_healthy_and_gains_policies_later() {
     let case = async |status| {
-        let world = active_passive();
-        world.host.fail("/apis/mcdns.io", Fault::Status(status));
-        let mut view = world.observe();
-        let progress = view.next().await.progress;
+        let federation = active_passive();
+        federation.host.fail("/apis/mcdns.io", Fault::Status(status));
+        let mut observer = federation.observe();
+        let progress = observer.next().await.progress;
         assert!(progress.host && progress.names && progress.whole, "{status}: {progress:?}");
-        until_answer(&mut view, &["192.0.2.1", "192.0.2.2"]).await;
+        until_answer(&mut observer, &["192.0.2.1", "192.0.2.2"]).await;
         let is_settled = |report: &Report| is_missing(report, "Drain") && !report.host.is_lost();
-        let report = view.report("nothing is stale", is_settled).await;
+        let report = observer.report("nothing is stale", is_settled).await;
         assert!(report.findings.is_empty() && !report.host.is_refused(), "{status}: {report:?}");
         assert!(report.host.kinds.iter().all(|kind| kind.errors == 0), "{status}: {report:?}");
-        world.host.mend();
-        until_answer(&mut view, &["192.0.2.1"]).await;
+        federation.host.clear_faults();
+        until_answer(&mut observer, &["192.0.2.1"]).await;
     };
     tokio::join!(case(403), case(404));
 }
 
 #[tokio::test(start_paused = true)]
-async fn policies_outlast_the_right_to_read_them_but_not_their_crd() {
-    let world = active_passive();
-    let mut view = world.observe();
-    until_answer(&mut view, &["192.0.2.1"]).await;
-    world.host.fail("/trafficpolicies", Fault::Status(403));
-    world.host.cut_watches();
+async fn policies_survive_a_lost_permission_but_not_a_deleted_crd() {
+    let federation = active_passive();
+    let mut observer = federation.observe();
+    until_answer(&mut observer, &["192.0.2.1"]).await;
+    federation.host.fail("/trafficpolicies", Fault::Status(403));
+    federation.host.cut_watches();
     for is_restarted in [false, true] {
         if is_restarted {
-            view = restart(&world, view);
+            observer = restart(&federation, observer);
         }
-        let report = view.report("a warning", |report| !report.findings.is_empty()).await;
+        let report = observer.report("a warning", |report| !report.findings.is_empty()).await;
         assert_eq!(report.findings[0].severity, Severity::Warning);
         assert!(report.findings[0].message.ends_with("the last known state stays"), "{:?}", report.findings);
-        until_answer(&mut view, &["192.0.2.1"]).await;
+        until_answer(&mut observer, &["192.0.2.1"]).await;
     }
-    world.host.mend();
-    world.host.fail("/trafficpolicies", Fault::Status(404));
-    until_answer(&mut view, &["192.0.2.1", "192.0.2.2"]).await;
+    federation.host.clear_faults();
+    federation.host.fail("/trafficpolicies", Fault::Status(404));
+    until_answer(&mut observer, &["192.0.2.1", "192.0.2.2"]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_served_before_policies_and_drains_are_listed() {
     let case = async |plural: &str| {
-        let world = active_passive();
-        world.host.fail(plural, Fault::Status(500));
-        let mut view = world.observe();
+        let federation = active_passive();
+        federation.host.fail(plural, Fault::Status(500));
+        let mut observer = federation.observe();
         // Six failures usually take longer than the first batch waits for other kinds.
-        view.report("several failures", |report| report.host.kinds.iter().any(|kind| kind.errors >= 6)).await;
-        assert_eq!(view.firsts, 0, "{plural}");
-        world.host.mend();
-        view.next().await;
-        assert_eq!(view.addresses(GLOBAL), ["192.0.2.1"], "{plural}");
+        observer.report("several failures", |report| report.host.kinds.iter().any(|kind| kind.errors >= 6)).await;
+        assert_eq!(observer.first_batches, 0, "{plural}");
+        federation.host.clear_faults();
+        observer.next().await;
+        assert_eq!(observer.addresses(GLOBAL), ["192.0.2.1"], "{plural}");
     };
     tokio::join!(case("/trafficpolicies"), case("/drains"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_starting_api_server_is_not_believed_to_have_no_policies() {
-    let world = active_passive();
-    world.host.fail("/apis", Fault::Status(403));
-    let mut view = world.observe();
-    view.report("it refuses everything", |report| is_missing(report, "TrafficPolicy") && report.host.is_refused())
+async fn refusals_of_a_starting_api_server_do_not_mean_that_no_policies_exist() {
+    let federation = active_passive();
+    federation.host.fail("/apis", Fault::Status(403));
+    let mut observer = federation.observe();
+    observer
+        .report("it refuses everything", |report| is_missing(report, "TrafficPolicy") && report.host.is_refused())
         .await;
-    world.host.mend();
-    view.next().await;
-    assert!(view.has(&key(ExtensionKind::TrafficPolicy)));
+    federation.host.clear_faults();
+    observer.next().await;
+    assert!(observer.has(&key(ExtensionKind::TrafficPolicy)));
 }
 
 #[tokio::test(start_paused = true)]
-async fn pools_stand_in_for_members_that_are_not_read() {
+async fn status_pools_substitute_for_unread_members() {
     let pool = |cluster: &str, ip: &str, ready: u32| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}, "readyEndpoints": ready});
     let (us, eu) = (pool("us", "192.0.2.1", 2), pool("eu", "192.0.2.2", 7));
     let web = RecordKey { kind: RecordKind::Service, name: NamespacedName::new("shop", "web") };
     for host_only in [true, false] {
-        let mut world = active_passive();
-        world.options.host_only = host_only;
-        world.host.put(policy(&json!({"weights": {"from": "ReadyEndpoints"}}), &json!({})));
-        world.host.put(record(&json!({"dns": [us, {"cluster": "eu", "loadBalancer": {}}], "pools": [us, eu]})));
-        world.member("eu").fail("/api", Fault::Status(403));
-        let mut view = world.observe();
-        view.next().await;
-        let pools = view.engine.record_pools(&web).expect("a record with a policy");
+        let mut federation = active_passive();
+        federation.options.host_only = host_only;
+        federation.host.put(policy(&json!({"weights": {"from": "ReadyEndpoints"}}), &json!({})));
+        federation.host.put(record(&json!({"dns": [us, {"cluster": "eu", "loadBalancer": {}}], "pools": [us, eu]})));
+        federation.member("eu").fail("/api", Fault::Status(403));
+        let mut observer = federation.observe();
+        observer.next().await;
+        let pools = observer.engine.record_pools(&web).expect("a record with a policy");
         let eu = pools.iter().find(|pool| &*pool.cluster == "eu").expect("a pool that status.dns lacks");
         assert_eq!((eu.items[0].ip.as_deref(), eu.ready_endpoints.total), (Some("192.0.2.2"), Some(7)));
-        assert_eq!(view.has(&web.pools_key()), host_only);
-        world.host.put(record(&json!({"dns": [us]})));
-        view.until("no pools", |view| !view.has(&web.pools_key())).await;
+        assert_eq!(observer.has(&web.pools_key()), host_only);
+        federation.host.put(record(&json!({"dns": [us]})));
+        observer.until("no pools", |observer| !observer.has(&web.pools_key())).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_companion_changes_only_with_its_content_and_goes_with_its_object() {
+async fn an_auxiliary_object_changes_only_with_its_content_and_is_deleted_with_its_parent() {
     let node = |name: &str, heartbeat: u32| {
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {"podCIDR": "10.1.0.0/24"},
             "status": {"conditions": [{"type": "Ready", "lastHeartbeatTime": heartbeat.to_string()}]}})
     };
     let networks = |name| ExtensionKind::NodeNetworks.key(Scope::Member("us".into()), "", name);
-    let world = World::new(&["us"]);
-    let us = world.member("us");
+    let federation = Federation::new(&["us"]);
+    let us = federation.member("us");
     us.put(node("a", 0));
-    let mut view = world.observe();
-    view.until("its networks", |view| view.has(&networks("a"))).await;
+    let mut observer = federation.observe();
+    observer.until("its networks", |observer| observer.has(&networks("a"))).await;
 
     us.put(node("a", 1));
     us.put(node("b", 0));
-    while !view.has(&networks("b")) {
-        let batch = view.next().await;
+    while !observer.has(&networks("b")) {
+        let batch = observer.next().await;
         let of_a = batch.observations.iter().find(|one| one.key.plain_name().0 == "a");
-        assert!(of_a.is_none(), "a heartbeat is no change: {of_a:?}");
+        assert!(of_a.is_none(), "a heartbeat is not a change: {of_a:?}");
     }
     let nodes = |report: &Report| report.members.get("us")?.kinds.last().map(|nodes| nodes.objects);
-    view.report("companions are not counted", |report| nodes(report) == Some(2)).await;
+    observer.report("auxiliary objects are not counted", |report| nodes(report) == Some(2)).await;
 
-    let known = view.objects.clone().into_iter().collect();
-    drop(view);
+    let known = observer.objects.clone().into_iter().collect();
+    drop(observer);
     us.delete("nodes", "", "a");
-    let mut view = world.observe_after(known);
-    view.until("it went while nobody watched", |view| !view.has(&networks("a"))).await;
-    assert!(view.has(&networks("b")) && view.has(&ObjectKey::member(&"us".into(), Kind::Node, "", "b")));
+    let mut observer = federation.observe_with_state(known);
+    observer.until("the deletion is detected after the restart", |observer| !observer.has(&networks("a"))).await;
+    assert!(observer.has(&networks("b")) && observer.has(&ObjectKey::member(&"us".into(), Kind::Node, "", "b")));
 }

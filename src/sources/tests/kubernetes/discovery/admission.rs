@@ -1,15 +1,15 @@
-//! The rules of a Domain, as they are written, against discovered names.
+//! Tests that the admission rules of a Domain apply to discovered names.
 
 use mcdns_core::{discovery::SourceKind, records::DeletionGuard};
 
-use super::files::Files;
+use super::fixture::Files;
 
 const OWN: &str = "a.shop.example.com";
 const FOREIGN: &str = "www.example.com";
 const RESERVED: &str = "web.bank.galactic.svc.us.example.com";
 const RULES: &str = "namespaceRules: [{namespace: '*', names: ['*.{namespace}.example.com']}]";
 
-/// An Ingress of the namespace `shop` asks for all three names. No edit of the Domain is held.
+/// An Ingress in the namespace `shop` claims all three names. The deletion guard is off.
 fn files() -> Files {
     let mut files = Files::new(&[SourceKind::Labels]);
     files.engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() });

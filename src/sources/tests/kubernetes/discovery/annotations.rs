@@ -7,7 +7,7 @@ use mcdns_core::{
 };
 use rstest::rstest;
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const WEB: &str = "members/ohio/web.yaml";
 const HOST: &str = "web.example.com";
@@ -60,7 +60,7 @@ pub(super) fn pods(is_headless: bool, ready: [bool; 2]) -> String {
     )
 }
 
-/// Has two nodes in `ohio`, of which only the first has a ready pod.
+/// Creates two nodes in `ohio`, of which only the first has a ready pod.
 fn cluster(is_headless: bool) -> Files {
     let mut files = Files::new(&[SourceKind::Annotations]);
     files.put("members/ohio/n1.yaml", &node(1, true));
@@ -201,7 +201,7 @@ fn a_bad_annotation_is_reported_and_removes_no_name(#[case] annotation: &str, #[
 }
 
 #[test]
-fn a_cluster_ip_service_is_told_to_use_an_internal_hostname() {
+fn a_cluster_ip_service_gets_advice_to_use_an_internal_hostname() {
     let mut files = cluster(false);
     files.put(WEB, &service("new/hostname: web.example.com", "clusterIP: 10.96.0.1"));
     assert_eq!(files.engine.record_keys().count(), 0);
@@ -243,7 +243,7 @@ fn the_selector_narrows_annotations_but_not_labels(#[case] sources: &[SourceKind
 #[rstest]
 #[case("new/hostname: web.example.com", true)]
 #[case("mcdns.io/ttl: '5'", true)]
-#[case::not_ours("new/hostname: web.example.org", false)]
+#[case::outside_zones("new/hostname: web.example.org", false)]
 fn an_annotation_among_the_labels_is_reported(#[case] label: &str, #[case] is_reported: bool) {
     let mut files = cluster(false);
     let labels = format!("labels: {{{}}}, annotations:", prefixed(label));

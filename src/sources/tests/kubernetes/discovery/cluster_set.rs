@@ -9,7 +9,7 @@ use mcdns_core::{
 use proptest::prelude::*;
 use rstest::rstest;
 
-use super::files::Files;
+use super::fixture::Files;
 
 /// Clients outside all clusters, and in `paris`.
 const OUTSIDE: &str = "203.0.113.1";
@@ -74,17 +74,17 @@ fn cordon(files: &mut Files, cluster: &str, is_cordoned: bool) {
 }
 
 /// Answers `NAME TYPE` for a client. The zone is left out of the name and of the data.
-fn ask_from(files: &Files, client: &str, question: &str) -> String {
+fn query_from(files: &Files, client: &str, question: &str) -> String {
     let (owner, record_type) = question.split_once(' ').expect("a name and a type");
-    let (mut asked, record_type) = (QueryName::new(), record_type.parse().expect("a type"));
-    asked.read(name(format!("{owner}.clusterset.local").trim_start_matches("@.")).as_wire());
-    let Some((zone, apex)) = files.engine.snapshot().find_zone(&asked, record_type) else { return "no zone".into() };
+    let (mut qname, record_type) = (QueryName::new(), record_type.parse().expect("a type"));
+    qname.read(name(format!("{owner}.clusterset.local").trim_start_matches("@.")).as_wire());
+    let Some((zone, apex)) = files.engine.snapshot().find_zone(&qname, record_type) else { return "no zone".into() };
     let cidr = "10.2.0.0/16".parse().expect("a network");
     let networks = vec![ClientNetwork { cidr, cluster: Some("paris".into()), region: None, availability_zone: None }];
     let clients = files.engine.client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
     let zone = zone.authoritative().expect("names");
-    let view = zone.seen_from(&clients, client.parse().expect("an address"), &asked, apex).expect("a view");
-    match view.lookup(&asked, apex, record_type) {
+    let view = zone.seen_from(&clients, client.parse().expect("an address"), &qname, apex).expect("a view");
+    match view.lookup(&qname, apex, record_type) {
         Outcome::Answer(rrset) => {
             let data: Vec<String> = rrset.data().map(|(_, data)| display_rdata(record_type, data)).collect();
             data.join(", ").replace(".clusterset.local.", "")
@@ -98,7 +98,7 @@ fn ask_from(files: &Files, client: &str, question: &str) -> String {
 #[track_caller]
 fn check(files: &Files, answers: &[(&str, &str)]) {
     for (question, answer) in answers {
-        assert_eq!(ask_from(files, OUTSIDE, question), *answer, "{question}");
+        assert_eq!(query_from(files, OUTSIDE, question), *answer, "{question}");
     }
 }
 
@@ -107,7 +107,7 @@ fn check_finding(files: &Files, part: &str) {
     assert!(files.findings().contains(part), "{}", files.findings());
 }
 
-/// With the questions of the three DNS conformance tests for such a service.
+/// Includes the queries of the three MCS DNS conformance tests for ClusterSetIP services.
 #[test]
 fn a_cluster_set_ip_has_addresses_and_ports_whatever_its_endpoints() {
     let mut files = ohio();
@@ -140,7 +140,7 @@ fn a_cluster_set_ip_has_addresses_and_ports_whatever_its_endpoints() {
     check(&files, &[("web.shop.svc A", "NXDOMAIN"), ("shop.svc A", "NXDOMAIN")]);
 }
 
-/// With the questions of the three DNS conformance tests for such a service.
+/// Includes the queries of the three MCS DNS conformance tests for headless services.
 #[test]
 fn a_headless_service_has_its_ready_endpoints_and_a_name_for_each() {
     let mut files = ohio();
@@ -179,22 +179,22 @@ fn a_headless_service_has_its_ready_endpoints_and_a_name_for_each() {
 }
 
 #[test]
-fn the_imports_of_two_clusters_are_never_united() {
+fn the_imports_of_two_clusters_are_never_merged() {
     let mut files = ohio();
     files.put("members/ohio/web.yaml", &web("10.42.0.1"));
-    assert_eq!(ask_from(&files, PARIS, "web.shop.svc A"), "NXDOMAIN");
-    assert_eq!(ask_from(&files, PARIS, "dns-version TXT"), "\"1.0.0\"");
+    assert_eq!(query_from(&files, PARIS, "web.shop.svc A"), "NXDOMAIN");
+    assert_eq!(query_from(&files, PARIS, "dns-version TXT"), "\"1.0.0\"");
     let generation = files.engine.snapshot().generation();
     files.put("members/paris/web.yaml", &web("10.42.0.2"));
-    assert_eq!(files.engine.snapshot().generation(), generation, "another view is no content of the zone");
-    assert_eq!([OUTSIDE, PARIS].map(|client| ask_from(&files, client, "web.shop.svc A")), ["10.42.0.1", "10.42.0.2"]);
+    assert_eq!(files.engine.snapshot().generation(), generation, "another view is not part of the zone");
+    assert_eq!([OUTSIDE, PARIS].map(|client| query_from(&files, client, "web.shop.svc A")), ["10.42.0.1", "10.42.0.2"]);
     let explanation = files.engine.explain(&name("web.shop.svc.clusterset.local"));
     assert!(explanation.verdict.ends_with("comes from ServiceImport shop/web in ohio"), "{explanation:?}");
     assert_eq!(explanation.hints, ["clients in paris get other records, from the ServiceImport there"]);
     let wanted = files.engine.wanted_name(&name("clusterset.local"), &explanation.name).expect("a name to publish");
     assert_eq!((wanted.ttl, &*wanted.reason), (5, "ServiceImport shop/web in ohio"));
     files.remove("members/ohio/web.yaml");
-    assert_eq!([OUTSIDE, PARIS].map(|client| ask_from(&files, client, "web.shop.svc A")), ["NXDOMAIN", "10.42.0.2"]);
+    assert_eq!([OUTSIDE, PARIS].map(|client| query_from(&files, client, "web.shop.svc A")), ["NXDOMAIN", "10.42.0.2"]);
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn a_lost_or_cordoned_exporter_leaves_while_another_remains(#[case] kind: &str, 
         files.put(&format!("members/{member}/db.yaml"), &objects.join("\n---\n"));
         set_ready(&mut files, exporter, "True");
     }
-    let answers = |files: &Files| [OUTSIDE, PARIS].map(|client| ask_from(files, client, "db.shop.svc A"));
+    let answers = |files: &Files| [OUTSIDE, PARIS].map(|client| query_from(files, client, "db.shop.svc A"));
     set_ready(&mut files, "b", "False");
     assert_eq!(answers(&files), ["10.97.0.1, 10.98.0.1"; 2], "during the grace period");
     files.wait(600);
@@ -273,7 +273,7 @@ fn a_cordon_overrides_the_local_preference_in_both_families_but_empties_no_view(
 }
 
 #[test]
-fn what_cannot_be_served_gives_a_finding_and_costs_nothing_else() {
+fn invalid_objects_get_findings_and_do_not_affect_other_names() {
     let mut files = ohio();
     files.put("members/ohio/web.yaml", &web(""));
     check(&files, &[("web.shop.svc SRV", "NXDOMAIN")]);
@@ -307,12 +307,12 @@ fn what_cannot_be_served_gives_a_finding_and_costs_nothing_else() {
 }
 
 #[test]
-fn an_rrset_that_fits_no_message_keeps_a_subset() {
+fn an_oversized_rrset_keeps_a_subset() {
     let mut files = ohio();
     files.put("members/ohio/db.yaml", &import("db", "type: Headless"));
     let endpoints: Vec<String> = (0..1500).map(|n| format!("{{addresses: [10.1.{}.{}]}}", n / 250, n % 250)).collect();
     files.put("members/ohio/1.yaml", &slice("db-1", "c1", &endpoints.join(", ")));
-    let count = |question| ask_from(&files, OUTSIDE, question).split(", ").count();
+    let count = |question| query_from(&files, OUTSIDE, question).split(", ").count();
     assert_eq!(count("db.shop.svc A"), 1500);
     assert!((1000..1500).contains(&count("db.shop.svc SRV")));
     check_finding(&files, "db.shop.svc.clusterset.local SRV lacks");
@@ -378,7 +378,7 @@ proptest! {
         for owner in ["svc", "db.shop.svc", "_pg._tcp.db.shop.svc", "db-0.c1.db.shop.svc", "db-1.c1.db.shop.svc"] {
             for (client, record_type) in [(OUTSIDE, "A"), (OUTSIDE, "SRV"), (PARIS, "A"), (PARIS, "SRV")] {
                 let question = format!("{owner} {record_type}");
-                prop_assert_eq!(ask_from(&changed, client, &question), ask_from(&fresh, client, &question));
+                prop_assert_eq!(query_from(&changed, client, &question), query_from(&fresh, client, &question));
             }
         }
     }

@@ -3,18 +3,18 @@
 use mcdns_core::discovery::SourceKind;
 use rstest::rstest;
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const FILE: &str = "members/ohio/web.yaml";
-/// The rows of both KubeFed and discovery read it.
+/// A Service that both KubeFed and discovery select.
 const SERVICE: &str = "{apiVersion: v1, kind: Service, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}},
     metadata: {name: web, namespace: shop, labels: {kubefed.io/managed: 'true', mcdns.io/publish: 'true'}}}";
 const ROUTE: &str = "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: web}, spec: {}}";
 
 #[track_caller]
-fn assert_told_once(files: &Files, words: &str) {
-    assert_eq!(files.findings().matches(words).count(), 1, "{}", files.findings());
+fn assert_reported_once(files: &Files, fragment: &str) {
+    assert_eq!(files.findings().matches(fragment).count(), 1, "{}", files.findings());
 }
 
 #[rstest]
@@ -30,7 +30,7 @@ fn assert_told_once(files: &Files, words: &str) {
 fn a_mistake_in_a_service_is_reported_once(
     #[case] right: &str,
     #[case] wrong: &str,
-    #[case] words: &str,
+    #[case] fragment: &str,
     #[case] is_answered: bool,
     #[values("kubefed.io/managed", "other")] label: &str,
 ) {
@@ -38,7 +38,7 @@ fn a_mistake_in_a_service_is_reported_once(
     files.put("members/ohio/slice.yaml", &slice("web", true));
     files.put(FILE, &service);
     files.put(FILE, &service.replace(right, wrong));
-    assert_told_once(&files, words);
+    assert_reported_once(&files, fragment);
     assert_eq!(files.addresses(GLOBAL).len(), usize::from(is_answered));
 }
 
@@ -54,15 +54,15 @@ fn an_object_that_has_no_effect_is_reported_once(
     #[case] source: SourceKind,
     #[case] path: &str,
     #[case] text: String,
-    #[case] words: &str,
+    #[case] fragment: &str,
 ) {
     let mut files = Files::new(&[source]);
     files.put(path, &text);
-    assert_told_once(&files, words);
+    assert_reported_once(&files, fragment);
 }
 
 #[test]
-fn objects_of_other_kinds_and_of_disabled_sources_are_no_mistakes() {
+fn other_kinds_and_disabled_sources_give_no_findings() {
     let mut files = Files::new(&[SourceKind::GatewayRoutes]);
     files.put(FILE, &ROUTE.replace("HTTP", "TCP"));
     files.put(

@@ -2,7 +2,7 @@
 
 use mcdns_core::discovery::SourceKind;
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 

@@ -4,7 +4,7 @@ use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;
 
 use super::{
-    files::{Files, answers, clients, slice},
+    fixture::{Files, answers, clients, slice},
     view_annotation::{VIEWS, annotated, views_with},
 };
 
@@ -115,7 +115,7 @@ fn an_export_needs_a_managed_cluster_a_valid_condition_and_a_ready_endpoint(#[va
 }
 
 #[rstest]
-fn an_import_stands_in_for_exports_that_are_not_read(#[values(ERIECANAL, FSM)] group: &str) {
+fn an_import_substitutes_for_unread_exports(#[values(ERIECANAL, FSM)] group: &str) {
     let mut files = Files::new(&[SourceKind::Flomesh]);
     files.put("host/c1.yaml", &cluster(group, "c1", "region: asia, zone: asia1, gatewayHost: 192.0.2.1", "True"));
     files.put("host/c2.yaml", &cluster(group, "c2", "region: default, zone: default, gatewayHost: 192.0.2.2", "True"));
@@ -260,7 +260,7 @@ fn an_invalid_policy_leaves_the_previous_one(#[case] balancing: &str, #[case] ta
 }
 
 #[test]
-fn an_import_does_not_expose_what_a_member_confines() {
+fn an_import_does_not_expose_a_service_outside_its_views() {
     let mut files = Files::with_views(&[SourceKind::Flomesh], &VIEWS);
     files.put(
         "host/unread.yaml",

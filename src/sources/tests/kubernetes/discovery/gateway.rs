@@ -10,7 +10,7 @@ use rstest::rstest;
 
 use super::{
     annotations::{self, prefixed},
-    files::{Files, slice},
+    fixture::{Files, slice},
 };
 
 const GATEWAY: &str = "members/ohio/gateway.yaml";
@@ -186,7 +186,7 @@ fn a_listener_set_has_the_addresses_of_its_gateway() {
 #[case::weight_zero("{name: up, weight: 0}", false)]
 #[case::external_name("{name: down}, {name: web}", true)]
 #[case::weight_elsewhere("{name: up, weight: 0}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
-#[case::other_kind_beside("{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
+#[case::with_other_kind("{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
 #[case::other_kind_unused(
     "{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport, weight: 0}",
     false
@@ -234,7 +234,7 @@ fn a_replaced_parent_serves_until_the_new_one_answers_or_grace_ends() {
     assert_eq!(published(&files), "a=.2");
     files.wait(1);
     assert_eq!(published(&files), "");
-    // A parent that never answers does not delay edits at the others.
+    // A parent that never writes a status does not delay edits for other parents.
     for (host, expected) in [("a", "a=.1"), ("b", "b=.1")] {
         files
             .put(ROUTE, &route(&format!("hostnames: [{host}.example.com]"), &format!("{EDGE}, {ghost}"), &[(EDGE, 2)]));
@@ -281,13 +281,13 @@ fn annotations_apply_if_their_source_is_enabled(#[case] more: &str, #[case] expe
         files.put(ROUTE, &annotated(&attached(EDGE, ""), &format!("old/hostname: b.example.com, {more}")));
         assert_eq!(published(&files), expected);
         for key in ["target", "hostname"] {
-            let words = format!("/{key}]: has no effect, because the source `annotations` is off");
-            assert_eq!(files.findings().contains(&words), sources.len() == 1, "{}", files.findings());
+            let fragment = format!("/{key}]: has no effect, because the source `annotations` is off");
+            assert_eq!(files.findings().contains(&fragment), sources.len() == 1, "{}", files.findings());
         }
     }
 }
 
-/// Versions of objects that depend on each other. None has a status that is behind, so history does not matter.
+/// Versions of interdependent objects. No status is stale, so the order of changes does not matter.
 fn versions() -> Vec<Vec<String>> {
     let selective = "allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {tier: public}}}}";
     let set = |host: &str| {
@@ -397,7 +397,7 @@ fn findings_name_the_annotation() {
 #[case::mesh("a.example.com", "{name: web, group: '', kind: Service}")]
 #[case::unsupported_parent("a.example.org", "{name: edge, kind: Door}")]
 #[case::missing_parent("a.example.org", "{name: other}")]
-fn the_routes_of_others_are_not_reported(#[case] host: &str, #[case] parent: &str) {
+fn unrelated_routes_are_not_reported(#[case] host: &str, #[case] parent: &str) {
     let mut files = with_gateway("");
     files.put(ROUTE, &route(&format!("hostnames: [{host}]"), parent, &[(parent, 2)]));
     files.put("members/ohio/next.yaml", &object("Gateway", "next", &listener("hostname: example.org"), ""));

@@ -1,8 +1,8 @@
-//! The deletion guard, for objects that give no name themselves.
+//! Tests the deletion guard for objects that names depend on, such as Gateways, Nodes and policies.
 
 use mcdns_core::discovery::SourceKind;
 
-use super::{annotations::node, files::Files};
+use super::{annotations::node, fixture::Files};
 
 const HOST: &str = "web0.example.com";
 

@@ -1,10 +1,11 @@
-//! The hops between an address and the application, and statuses that are cleared.
+//! Tests the readiness of proxies between a load balancer and the application, and the grace period for cleared
+//! statuses.
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;
 
 use super::{
-    files::{Files, slice},
+    fixture::{Files, slice},
     routers::{HOST, ISTIO, OPENSHIFT, TRAEFIK, octets},
 };
 
@@ -18,7 +19,7 @@ pub(super) const SERVICE: &str = "
  metadata: {name: web, namespace: shop, annotations: {external-dns.kubernetes.io/hostname: www.example.com}},
  spec: {type: LoadBalancer}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
 
-const WAKING_BACKEND: &str = "
+const SCALE_TO_ZERO_BACKEND: &str = "
 ---
 {apiVersion: v1, kind: Service,
  metadata: {name: web, namespace: shop, annotations: {mcdns.io/allow-without-endpoints: 'true'}}}";
@@ -37,8 +38,8 @@ pub(super) const PROXY: &str = "
 {apiVersion: v1, kind: Service, metadata: {name: proxy, namespace: shop},
  spec: {type: LoadBalancer, selector: {istio: edge}}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
 
-/// Has the objects in both members, with the address 192.0.2.2 in `paris`. All Services are ready.
-pub(super) fn world(objects: &str, views: &[&str]) -> Files {
+/// Creates the objects in both members, with the address 192.0.2.2 in `paris`. All Services are ready.
+pub(super) fn federation(objects: &str, views: &[&str]) -> Files {
     let sources = [SourceKind::ROUTES, &[SourceKind::Annotations, SourceKind::Labels]].concat();
     let mut files = Files::with_views(&sources, views);
     for (member, address) in [("ohio", "192.0.2.1"), ("paris", "192.0.2.2")] {
@@ -116,7 +117,7 @@ fn a_hop_that_is_down_removes_any_cluster_but_the_last(
     #[case] service: &str,
     #[case] why: &str,
 ) {
-    let mut files = world(&objects, &[]);
+    let mut files = federation(&objects, &[]);
     assert_eq!((&*octets(&files), &*files.findings()), ("1 2", ""));
     set_ready(&mut files, "ohio", service, false);
     assert_eq!((&*octets(&files), &*files.findings()), ("2", ""));
@@ -131,13 +132,13 @@ fn a_hop_that_is_down_removes_any_cluster_but_the_last(
 #[rstest]
 #[case(with_canary(10))]
 #[case(SERVICE.replace("annotations: {", "annotations: {mcdns.io/allow-without-endpoints: 'true', "))]
-#[case([INGRESS, WAKING_BACKEND].concat())]
-#[case([GATEWAY, WAKING_BACKEND].concat())]
+#[case([INGRESS, SCALE_TO_ZERO_BACKEND].concat())]
+#[case([GATEWAY, SCALE_TO_ZERO_BACKEND].concat())]
 #[case(annotate(&with_canary(0), "web", "mcdns.io/allow-without-endpoints: 'true'"))]
 #[case(annotate(&behind_ingress(HOST), "web", "mcdns.io/allow-without-endpoints: 'true'"))]
 #[case(annotate(&with_children(), "leaf", "mcdns.io/allow-without-endpoints: 'true'"))]
 fn a_cluster_stays_if_requests_can_still_be_served(#[case] objects: String) {
-    let mut files = world(&objects, &[]);
+    let mut files = federation(&objects, &[]);
     set_ready(&mut files, "ohio", "web", false);
     assert_eq!(octets(&files), "1 2");
 }
@@ -147,7 +148,7 @@ fn a_cluster_stays_if_requests_can_still_be_served(#[case] objects: String) {
 #[case("gateway.envoyproxy.io/owning-gateway-name: edge, gateway.envoyproxy.io/owning-gateway-namespace: shop", "2")]
 #[case("gateway.networking.k8s.io/gateway-name: other", "1 2")]
 fn an_ingress_is_followed_through_the_service_of_a_gateway(#[case] labels: &str, #[case] expected: &str) {
-    let mut files = world(&gateway_behind_ingress(labels), &[]);
+    let mut files = federation(&gateway_behind_ingress(labels), &[]);
     assert_eq!(octets(&files), "1 2");
     set_ready(&mut files, "ohio", "web", false);
     assert_eq!(octets(&files), expected);
@@ -174,7 +175,7 @@ fn the_ingress_of_a_record_object_keeps_a_cleared_status() {
 
 #[test]
 fn an_external_target_takes_over_from_the_last_cluster() {
-    let mut files = world(&[INGRESS, PROXY].concat(), &[]);
+    let mut files = federation(&[INGRESS, PROXY].concat(), &[]);
     let policy = "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
         spec: {targetRefs: [{kind: Ingress, name: web}], externalTargets: [{name: cdn, addresses: [192.0.2.9]}]}}";
     files.put("host/policy.yaml", policy);
@@ -186,7 +187,7 @@ fn an_external_target_takes_over_from_the_last_cluster() {
 
 #[test]
 fn a_hop_that_is_not_seen_removes_nothing() {
-    let mut files = world(&[TRAEFIK, PROXY].concat(), &[]);
+    let mut files = federation(&[TRAEFIK, PROXY].concat(), &[]);
     files.remove("members/ohio/proxy.yaml");
     files.put("members/paris/objects.yaml", &TRAEFIK.replace("192.0.2.1", "192.0.2.2"));
     files.wait(60);
@@ -203,7 +204,7 @@ fn a_load_balancer_needs_the_port_of_the_server(#[case] first: &str, #[case] sec
     let service = |port: &str| PROXY.replace("selector:", &format!("ports: [{{{port}}}], selector:"));
     let second = service(second).replace("proxy", "canary").replace("192.0.2.1", "192.0.2.9");
     let gateway = istio().replace("servers: [{", "servers: [{port: {number: 443}, ");
-    let files = world(&[gateway, service(first), second].concat(), &[]);
+    let files = federation(&[gateway, service(first), second].concat(), &[]);
     assert_eq!(octets(&files), expected);
     assert_eq!(files.findings().contains("does not have port 443"), first == "port: 80");
 }
@@ -215,7 +216,7 @@ fn a_load_balancer_needs_the_port_of_the_server(#[case] first: &str, #[case] sec
 #[case::service_of_a_gateway(istio() + PROXY, "{ip: 192.0.2.1}", "")]
 #[case::route(OPENSHIFT.to_owned(), "'True'", "Unknown")]
 fn a_cleared_status_stays_for_the_grace_period(#[case] objects: String, #[case] old: &str, #[case] new: &str) {
-    let mut files = world(&objects, &[]);
+    let mut files = federation(&objects, &[]);
     files.put("members/ohio/objects.yaml", &objects.replace(old, new));
     files.wait(1);
     assert_eq!(octets(&files), "1 2");
@@ -229,7 +230,7 @@ fn a_cleared_status_stays_for_the_grace_period(#[case] objects: String, #[case] 
 
 #[rstest]
 fn an_object_past_the_limit_is_refused(#[values(INGRESS, GATEWAY, ISTIO, OPENSHIFT)] objects: &str) {
-    let mut files = world(objects, &[]);
+    let mut files = federation(objects, &[]);
     let hosts = (0..5001).map(|number| format!("h{number}.example.com")).collect::<Vec<_>>().join(",");
     files.put("members/ohio/objects.yaml", &annotate(objects, "web", &format!("dns/hostname: '{hosts}'")));
     assert!(files.findings().contains("hosts, and the limit is 5000"), "{}", files.findings());

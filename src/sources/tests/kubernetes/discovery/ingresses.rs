@@ -1,10 +1,10 @@
-//! Which backends count for each name of an Ingress.
+//! Tests which backends decide the readiness of each Ingress host.
 
 use rstest::rstest;
 
 use super::{
-    files::{Files, answers, slice},
-    hops::{INGRESS, annotate, set_ready, world},
+    fixture::{Files, answers, slice},
+    hops::{INGRESS, annotate, federation, set_ready},
     routers::{HOST, octets},
 };
 
@@ -50,7 +50,7 @@ fn an_action_replaces_the_service_of_its_name(
     #[case] answer: &str,
     #[case] finding: &str,
 ) {
-    let mut files = world(&with_action(action, port), &[]);
+    let mut files = federation(&with_action(action, port), &[]);
     set_ready(&mut files, "ohio", "web", false);
     set_ready(&mut files, "paris", "canary", false);
     let findings = files.findings();
@@ -61,7 +61,7 @@ fn an_action_replaces_the_service_of_its_name(
 #[test]
 fn a_redirect_to_https_does_not_hide_the_default_backend() {
     let ingress = with_action(r#"{"type": "redirect", "redirectConfig": {"protocol": "HTTPS"}}"#, "use-annotation");
-    let mut files = world(&ingress.replace("spec: {", "spec: {defaultBackend: {service: {name: canary}}, "), &[]);
+    let mut files = federation(&ingress.replace("spec: {", "spec: {defaultBackend: {service: {name: canary}}, "), &[]);
     set_ready(&mut files, "ohio", "canary", false);
     assert_eq!(octets(&files), "2");
 }
@@ -70,7 +70,7 @@ fn a_redirect_to_https_does_not_hide_the_default_backend() {
 fn all_backends_count_only_if_no_ingress_has_a_rule_for_the_name() {
     let web = INGRESS.replace("spec: {", &format!("spec: {{tls: [{{hosts: [{HOST}, {ORIGIN}]}}], "));
     let other = web.replace("name: web", "name: canary").replace("host: www", "host: other");
-    let mut files = world(&format!("{web}\n---{other}"), &[]);
+    let mut files = federation(&format!("{web}\n---{other}"), &[]);
     for (service, expected) in [("web", ["2", "1 2"]), ("canary", ["2", "2"])] {
         set_ready(&mut files, "ohio", service, false);
         assert_eq!([HOST, ORIGIN].map(|name| answers(&files, name, 1)), expected);
@@ -81,7 +81,7 @@ fn all_backends_count_only_if_no_ingress_has_a_rule_for_the_name() {
 
 #[rstest]
 fn an_http_check_ends_the_note_about_failover(#[values(&[], &["inside", "outside"])] views: &[&str]) {
-    let mut files = world(&with_action(TO_ARN, "use-annotation"), views);
+    let mut files = federation(&with_action(TO_ARN, "use-annotation"), views);
     for (protocol, count) in [("TCP", 1), ("HTTP", 0)] {
         put_policy(&mut files, "Ingress", &format!("healthCheck: {{protocol: {protocol}, port: 80}}"));
         assert_eq!(

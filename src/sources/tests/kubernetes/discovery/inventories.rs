@@ -12,8 +12,8 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Resource};
 
-use super::files::Files;
-use crate::world::{SYSTEM, View, World, service};
+use super::fixture::Files;
+use crate::harness::{Federation, Observer, SYSTEM, service};
 
 const TOKEN: &str = "hunter2";
 
@@ -27,43 +27,47 @@ fn secret(name: &str, keys: &[(&str, &str)]) -> Value {
         "metadata": {"name": name, "namespace": "argocd", "labels": {"argocd.argoproj.io/secret-type": "cluster"}}})
 }
 
-/// A world in which the members `argocd` can be reached, but have no Secret yet.
-fn world(joined: &[&str], argocd: &[&str]) -> World {
-    let mut world = World::new(joined);
-    world.discovery.inventories.argocd_namespace = Some("argocd".into());
-    world.members.lock().expect("no panic").extend(argocd.iter().map(|&name| (name.to_owned(), ApiServer::member())));
-    world
+/// Creates a federation in which the members `argocd` are reachable, but have no Secret yet.
+fn federation(joined: &[&str], argocd: &[&str]) -> Federation {
+    let mut federation = Federation::new(joined);
+    federation.discovery.inventories.argocd_namespace = Some("argocd".into());
+    federation
+        .members
+        .lock()
+        .expect("no panic")
+        .extend(argocd.iter().map(|&name| (name.to_owned(), ApiServer::member())));
+    federation
 }
 
-fn has_service(view: &View, cluster: &str, namespace: &str) -> bool {
-    view.has(&ObjectKey::member(&cluster.into(), Kind::Service, namespace, "web"))
+fn has_service(observer: &Observer, cluster: &str, namespace: &str) -> bool {
+    observer.has(&ObjectKey::member(&cluster.into(), Kind::Service, namespace, "web"))
 }
 
 #[tokio::test]
 async fn a_secret_is_a_member_whose_credentials_rotate_without_a_list() {
-    let world = world(&[], &["prod-eu"]);
-    let (member, name) = (world.member("prod-eu"), ("name", "arn:aws:eks:eu-west-1:111122223333:cluster/Prod_EU"));
+    let federation = federation(&[], &["prod-eu"]);
+    let (member, name) = (federation.member("prod-eu"), ("name", "arn:aws:eks:eu-west-1:111122223333:cluster/Prod_EU"));
     member.put(service("web", "192.0.2.1"));
-    world.host.put(secret("one", &[name]));
+    federation.host.put(secret("one", &[name]));
     let mut elsewhere = secret("two", &[]);
     elsewhere["metadata"]["namespace"] = "shop".into();
-    world.host.put(elsewhere);
-    let mut view = world.observe();
-    view.until("it is read", |view| has_service(view, "prod-eu", "shop")).await;
-    assert_eq!(view.engine.clusters().count(), 1);
-    assert!(view.verdicts.is_empty() && view.handle.member_secrets().is_empty());
-    let stored = format!("{:?}", view.objects);
+    federation.host.put(elsewhere);
+    let mut observer = federation.observe();
+    observer.until("it is read", |observer| has_service(observer, "prod-eu", "shop")).await;
+    assert_eq!(observer.engine.clusters().count(), 1);
+    assert!(observer.verdicts.is_empty() && observer.handle.member_secrets().is_empty());
+    let stored = format!("{:?}", observer.objects);
     assert!(!stored.contains(TOKEN) && !stored.contains("one.example"), "{stored}");
 
-    world.host.put(secret("one", &[name, ("config", r#"{"bearerToken": "next"}"#)]));
+    federation.host.put(secret("one", &[name, ("config", r#"{"bearerToken": "next"}"#)]));
     // A watch checks the server's version before it resumes.
     let has_resumed = || member.requests("services?limit=1") > 0;
     let is_read = |report: &Report| report.members.get("prod-eu").is_some_and(|one| one.trouble().is_none());
-    let report = view.report("the watches resume", |report| has_resumed() && is_read(report)).await;
+    let report = observer.report("the watches resume", |report| has_resumed() && is_read(report)).await;
     assert!(report.members["prod-eu"].kinds.iter().all(|kind| kind.lists == 1));
 
-    world.host.delete("secrets", "argocd", "one");
-    view.until("it is gone", |view| view.cluster("prod-eu").is_none()).await;
+    federation.host.delete("secrets", "argocd", "one");
+    observer.until("it is gone", |observer| observer.cluster("prod-eu").is_none()).await;
 }
 
 #[tokio::test]
@@ -75,86 +79,90 @@ async fn commands_files_and_unlisted_servers_are_refused_without_quoting_the_sec
         (json!({"awsAuthConfig": {"clusterName": "prod"}}), "sources.eks.servers"),
         (json!({"tlsClientConfig": TOKEN}), "not the JSON"),
     ];
-    let world = world(&[], &[]);
+    let federation = federation(&[], &[]);
     for (index, (config, _)) in cases.iter().enumerate() {
-        world.host.put(secret(&format!("c{index}"), &[("config", &config.to_string())]));
+        federation.host.put(secret(&format!("c{index}"), &[("config", &config.to_string())]));
     }
-    let report = world.observe().report("a finding each", |report| report.findings.len() == cases.len()).await;
-    for (index, (_, words)) in cases.iter().enumerate() {
+    let report = federation.observe().report("a finding each", |report| report.findings.len() == cases.len()).await;
+    for (index, (_, fragment)) in cases.iter().enumerate() {
         let object = Some(format!("Secret argocd/c{index}"));
         let finding = report.findings.iter().find(|finding| finding.object == object).expect("a finding");
-        assert!(finding.message.contains(words) && !finding.message.contains(TOKEN), "{finding}");
+        assert!(finding.message.contains(fragment) && !finding.message.contains(TOKEN), "{finding}");
     }
 }
 
 #[tokio::test]
 async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
-    let world = world(&["us"], &["twin"]);
+    let federation = federation(&["us"], &["twin"]);
     for name in ["us", "twin"] {
-        let member = world.member(name);
+        let member = federation.member(name);
         member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
         member
             .put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": "same"}}));
         member.put(service("web", "192.0.2.1"));
     }
-    world.host.put(secret("twin", &[]));
-    world.host.put(secret("alias", &[("server", "https://us.example:6443/")]));
-    let mut view = world.observe();
+    federation.host.put(secret("twin", &[]));
+    federation.host.put(secret("alias", &[("server", "https://us.example:6443/")]));
+    let mut observer = federation.observe();
     let is_duplicate = |finding: &&mcdns_core::check::Finding| finding.message.contains("already the member us");
     let report =
-        view.report("both are recognised", |report| report.findings.iter().filter(is_duplicate).count() == 2).await;
+        observer.report("both are recognised", |report| report.findings.iter().filter(is_duplicate).count() == 2).await;
     assert_eq!(report.members.len(), 1);
-    world.host.delete("kubefedclusters", SYSTEM, "us");
-    view.until("the twin is read", |view| has_service(view, "twin", "shop")).await;
+    federation.host.delete("kubefedclusters", SYSTEM, "us");
+    observer.until("the twin is read", |observer| has_service(observer, "twin", "shop")).await;
 }
 
 #[tokio::test]
 async fn a_cluster_that_was_joined_twice_gets_a_finding() {
-    let world = crate::world::World::new(&["ohio-1", "ohio-2"]);
-    for member in ["ohio-1", "ohio-2"].map(|name| world.member(name)) {
+    let federation = crate::harness::Federation::new(&["ohio-1", "ohio-2"]);
+    for member in ["ohio-1", "ohio-2"].map(|name| federation.member(name)) {
         member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
         member.put_yaml("{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, uid: same}}");
     }
-    let mut view = world.observe();
+    let mut observer = federation.observe();
     let is_twin = |finding: &mcdns_core::check::Finding| finding.message.contains("the same cluster as ohio-1");
-    let report = view.report("the finding", |report| report.findings.iter().any(is_twin)).await;
+    let report = observer.report("the finding", |report| report.findings.iter().any(is_twin)).await;
     assert_eq!(report.members.len(), 2);
-    world.host.delete("kubefedclusters", SYSTEM, "ohio-2");
-    view.report("its end", |report| !report.findings.iter().any(is_twin)).await;
+    federation.host.delete("kubefedclusters", SYSTEM, "ohio-2");
+    observer.report("the finding is cleared", |report| !report.findings.iter().any(is_twin)).await;
 }
 
 #[tokio::test]
 async fn only_the_namespaces_of_a_secret_are_read() {
-    let world = world(&[], &["one"]);
-    let member = world.member("one");
+    let federation = federation(&[], &["one"]);
+    let member = federation.member("one");
     for namespace in ["shop", "blog", "bank"] {
         let mut object = service("web", "192.0.2.1");
         object["metadata"]["namespace"] = namespace.into();
         member.put(object);
     }
-    world.host.put(secret("one", &[("namespaces", "shop, blog")]));
-    let mut view = world.observe();
-    let read = |view: &View| ["shop", "blog", "bank"].map(|namespace| has_service(view, "one", namespace));
-    view.until("two namespaces", |view| read(view) == [true, true, false]).await;
+    federation.host.put(secret("one", &[("namespaces", "shop, blog")]));
+    let mut observer = federation.observe();
+    let read = |observer: &Observer| ["shop", "blog", "bank"].map(|namespace| has_service(observer, "one", namespace));
+    observer.until("two namespaces", |observer| read(observer) == [true, true, false]).await;
     assert_eq!((member.requests("/v1/services"), member.requests("/nodes")), (0, 0));
-    world.host.put(secret("one", &[("namespaces", "shop,bank")]));
-    view.until("the other two", |view| read(view) == [true, false, true]).await;
-    assert!(!view.gone.iter().any(|key| &*key.namespace == "shop"));
+    federation.host.put(secret("one", &[("namespaces", "shop,bank")]));
+    observer.until("the other two", |observer| read(observer) == [true, false, true]).await;
+    assert!(!observer.gone.iter().any(|key| &*key.namespace == "shop"));
 }
 
 #[tokio::test]
 async fn the_host_is_read_over_its_own_connection_without_credentials() {
-    let world = world(&[], &["host", "in-cluster"]);
-    let mut host = crate::world::cluster("host");
+    let federation = federation(&[], &["host", "in-cluster"]);
+    let mut host = crate::harness::cluster("host");
     host["metadata"]["annotations"] = json!({"mcdns.io/in-cluster": "true"});
-    world.host.put(host);
-    world.host.put(secret("in-cluster", &[("server", "https://kubernetes.default.svc"), ("config", "")]));
+    federation.host.put(host);
+    federation.host.put(secret("in-cluster", &[("server", "https://kubernetes.default.svc"), ("config", "")]));
     for name in ["host", "in-cluster"] {
-        world.member(name).put(service("web", "192.0.2.1"));
+        federation.member(name).put(service("web", "192.0.2.1"));
     }
-    let mut view = world.observe();
-    view.until("both are read", |view| ["host", "in-cluster"].iter().all(|name| has_service(view, name, "shop"))).await;
-    assert_eq!((world.host.requests("/secrets/"), view.handle.member_secrets().len()), (0, 0));
+    let mut observer = federation.observe();
+    observer
+        .until("both are read", |observer| {
+            ["host", "in-cluster"].iter().all(|name| has_service(observer, name, "shop"))
+        })
+        .await;
+    assert_eq!((federation.host.requests("/secrets/"), observer.handle.member_secrets().len()), (0, 0));
 }
 
 #[test]

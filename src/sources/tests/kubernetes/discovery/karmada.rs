@@ -8,8 +8,8 @@ use mcdns_core::{
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource};
 
-use super::files::{Files, slice};
-use crate::world::{SYSTEM, View, World};
+use super::fixture::{Files, slice};
+use crate::harness::{Federation, Observer, SYSTEM};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const BOTH: [&str; 2] = ["192.0.2.1", "192.0.2.2"];
@@ -278,51 +278,54 @@ fn a_kubefedcluster_takes_precedence_but_a_remedy_still_applies() {
 }
 
 /// A host that is the Karmada API server, with the objects of [`karmada`] and a server for each member.
-fn watched(members: KarmadaMembers) -> World {
-    let mut world = World::new(&[]);
-    world.discovery.sources = [SourceKind::Karmada].into();
-    world.discovery.domain = "galactic".into();
-    world.discovery.inventories.karmada_members = members;
+fn watched(members: KarmadaMembers) -> Federation {
+    let mut federation = Federation::new(&[]);
+    federation.discovery.sources = [SourceKind::Karmada].into();
+    federation.discovery.domain = "galactic".into();
+    federation.discovery.inventories.karmada_members = members;
     for (api_version, kind, plural) in [
         ("cluster.karmada.io/v1alpha1", "Cluster", "clusters"),
         ("work.karmada.io/v1alpha2", "ResourceBinding", "resourcebindings"),
     ] {
-        world.host.add_resource(Resource { api_version, kind, plural });
+        federation.host.add_resource(Resource { api_version, kind, plural });
     }
-    world.host.put(json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "Domain",
+    federation.host.put(json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "Domain",
         "metadata": {"name": "galactic", "namespace": SYSTEM}, "domain": "example.com"}));
     for name in ["k1", "k2"] {
-        world.members.lock().expect("no panic").insert(name.to_owned(), ApiServer::member());
-        world.host.put(cluster(name, true, &[]));
-        world.host.put(json!({"apiVersion": "v1", "kind": "Secret",
+        federation.members.lock().expect("no panic").insert(name.to_owned(), ApiServer::member());
+        federation.host.put(cluster(name, true, &[]));
+        federation.host.put(json!({"apiVersion": "v1", "kind": "Secret",
             "metadata": {"name": name, "namespace": "karmada-cluster"}, "data": {"token": "Zmlyc3Q="}}));
     }
-    world.host.put(web(&[]));
-    world
+    federation.host.put(web(&[]));
+    federation
 }
 
-fn has(view: &View, addresses: &[&str]) -> bool {
-    view.addresses(GLOBAL) == addresses
+fn has(observer: &Observer, addresses: &[&str]) -> bool {
+    observer.addresses(GLOBAL) == addresses
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas() {
-    let world = watched(KarmadaMembers::Auto);
-    world.host.put(replicas("web", [1, 1], &[]));
-    world.member("k1").put(service(&json!({}), BOTH[0]));
-    world.member("k1").put_yaml(&slice("web", false));
-    let mut view = world.observe();
-    view.until("k1 has no endpoint", |view| has(view, &[BOTH[1]])).await;
-    assert!(view.verdicts.is_empty() && view.handle.member_secrets().is_empty(), "there is no KubeFedCluster to write");
-    let known = view.objects.clone().into_iter().collect();
-    drop(view);
+    let federation = watched(KarmadaMembers::Auto);
+    federation.host.put(replicas("web", [1, 1], &[]));
+    federation.member("k1").put(service(&json!({}), BOTH[0]));
+    federation.member("k1").put_yaml(&slice("web", false));
+    let mut observer = federation.observe();
+    observer.until("k1 has no endpoint", |observer| has(observer, &[BOTH[1]])).await;
+    assert!(
+        observer.verdicts.is_empty() && observer.handle.member_secrets().is_empty(),
+        "there is no KubeFedCluster to write"
+    );
+    let known = observer.objects.clone().into_iter().collect();
+    drop(observer);
 
-    world.member("k1").set_readyz(Some((503, "no route to the member")));
-    let mut view = world.observe_after(known);
-    view.until("the replicas count", |view| has(view, &BOTH)).await;
-    assert_eq!(view.cluster("k1").map(Health::of), Some(Health::Ready));
-    assert_eq!(view.gone, []);
-    let diagnostics = view.handle.diagnostics();
+    federation.member("k1").set_readyz(Some((503, "no route to the member")));
+    let mut observer = federation.observe_with_state(known);
+    observer.until("the replicas count", |observer| has(observer, &BOTH)).await;
+    assert_eq!(observer.cluster("k1").map(Health::of), Some(Health::Ready));
+    assert_eq!(observer.gone, []);
+    let diagnostics = observer.handle.diagnostics();
     let entry = ExtensionKind::KarmadaCluster.host_key("", "k1");
     let finding = diagnostics.iter().find(|one| one.key() == Some(&entry)).expect("a finding");
     assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
@@ -330,23 +333,25 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
 
 #[tokio::test(start_paused = true)]
 async fn replicas_count_while_the_slices_of_a_member_are_unread() {
-    let world = watched(KarmadaMembers::Auto);
-    world.host.put(replicas("web", [1, 1], &[]));
-    world.member("k1").put(service(&json!({}), "192.0.2.11"));
-    world.member("k1").fail("/endpointslices", Fault::Hang);
-    let mut view = world.observe();
-    view.until("the address of the member's Service", |view| has(view, &["192.0.2.11", BOTH[1]])).await;
+    let federation = watched(KarmadaMembers::Auto);
+    federation.host.put(replicas("web", [1, 1], &[]));
+    federation.member("k1").put(service(&json!({}), "192.0.2.11"));
+    federation.member("k1").fail("/endpointslices", Fault::Hang);
+    let mut observer = federation.observe();
+    observer.until("the address of the member's Service", |observer| has(observer, &["192.0.2.11", BOTH[1]])).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn members_need_not_be_read_and_leave_with_their_source() {
-    let mut world = watched(KarmadaMembers::None);
-    let mut view = world.observe();
-    view.until("both addresses", |view| has(view, &BOTH)).await;
-    assert_eq!((world.member("k1").requests(""), world.host.requests("karmada-cluster")), (0, 0));
+    let mut federation = watched(KarmadaMembers::None);
+    let mut observer = federation.observe();
+    observer.until("both addresses", |observer| has(observer, &BOTH)).await;
+    assert_eq!((federation.member("k1").requests(""), federation.host.requests("karmada-cluster")), (0, 0));
 
-    let known = view.objects.clone().into_iter().collect();
-    world.discovery.sources.clear();
-    let mut view = world.observe_after(known);
-    view.until("the clusters are gone", |view| view.cluster("k1").is_none() && view.cluster("k2").is_none()).await;
+    let known = observer.objects.clone().into_iter().collect();
+    federation.discovery.sources.clear();
+    let mut observer = federation.observe_with_state(known);
+    observer
+        .until("the clusters are gone", |observer| observer.cluster("k1").is_none() && observer.cluster("k2").is_none())
+        .await;
 }

@@ -2,7 +2,7 @@
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 
@@ -65,10 +65,11 @@ fn a_service_without_a_load_balancer_needs_external_ips() {
     let mut files = Files::new(&[SourceKind::Labels]);
     files.put("members/ohio/slice.yaml", &slice("web", true));
     let with = |spec: &str| service("").replace("type: LoadBalancer", spec).replace("{ip: }", "");
-    for (spec, words) in [("", "a ClusterIP"), ("clusterIP: None", "a headless"), ("type: NodePort", "a NodePort")] {
+    for (spec, fragment) in [("", "a ClusterIP"), ("clusterIP: None", "a headless"), ("type: NodePort", "a NodePort")] {
         files.put("members/ohio/web.yaml", &with(spec));
-        let expected =
-            format!("{words} Service has no external address\n  help: use type LoadBalancer, or set spec.externalIPs");
+        let expected = format!(
+            "{fragment} Service has no external address\n  help: use type LoadBalancer, or set spec.externalIPs"
+        );
         assert!(files.findings().contains(&expected), "{}", files.findings());
     }
     files.put("members/ohio/web.yaml", &with("externalIPs: [192.0.2.7]"));

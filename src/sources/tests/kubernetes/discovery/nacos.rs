@@ -1,4 +1,4 @@
-//! The source `nacos`, from its facts on. The end-to-end tests read a real server.
+//! The source `nacos`, from parsed services to answers. The end-to-end tests read a real server.
 
 use mcdns_core::{
     discovery::{NacosFact, NacosInstance, SourceKind},
@@ -6,7 +6,7 @@ use mcdns_core::{
 };
 use proptest::prelude::*;
 
-use super::files::{Files, answers, slice};
+use super::fixture::{Files, answers, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 

@@ -1,12 +1,12 @@
-//! Targets that are names of mcdns itself.
+//! Tests targets that are names in the zones that mcdns serves.
 
 use mcdns_core::dns::{OwnerName, display_rdata};
 use proptest::prelude::*;
 use rstest::rstest;
 
 use super::{
-    files::Files,
-    hops::{GATEWAY, INGRESS, PROXY, annotate, explanation, set_ready, world},
+    fixture::Files,
+    hops::{GATEWAY, INGRESS, PROXY, annotate, explanation, federation, set_ready},
     routers::{HOST, TRAEFIK, octets},
 };
 
@@ -36,8 +36,8 @@ fn put_endpoint(files: &mut Files, name: &str, kind: &str, target: &str) {
 #[case(route("proxy.shop.galactic.svc.example.com"))]
 #[case(annotate(GATEWAY, "edge", "dns/target: lb.example.com"))]
 #[case(annotate(INGRESS, "web", "dns/target: lb.example.com"))]
-fn a_target_stands_for_its_load_balancer_in_the_same_cluster(#[case] route: String) {
-    let mut files = world(&(route + &proxy("")), &[]);
+fn a_target_resolves_to_its_load_balancer_in_the_same_cluster(#[case] route: String) {
+    let mut files = federation(&(route + &proxy("")), &[]);
     put_endpoint(&mut files, "alias", "CNAME", TARGET);
     assert_eq!((&*octets(&files), &*files.findings()), ("1 2", ""));
     assert_eq!(files.engine.host_names().count(), 0);
@@ -52,7 +52,7 @@ fn a_target_stands_for_its_load_balancer_in_the_same_cluster(#[case] route: Stri
 
 #[test]
 fn a_drain_of_the_target_moves_its_routes() {
-    let mut files = world(&(route(TARGET) + &proxy("")), &[]);
+    let mut files = federation(&(route(TARGET) + &proxy("")), &[]);
     let drain = "{apiVersion: mcdns.io/v1alpha1, kind: Drain, spec: {cluster: ohio, records: [Service/shop/proxy]},
         metadata: {name: ohio, namespace: kube-federation-system}}";
     files.put("host/drain.yaml", drain);
@@ -62,7 +62,7 @@ fn a_drain_of_the_target_moves_its_routes() {
 
 #[test]
 fn a_cluster_without_the_workload_gets_the_global_answer() {
-    let mut files = world(&proxy(""), &[]);
+    let mut files = federation(&proxy(""), &[]);
     files.put("members/ohio/objects.yaml", &route(TARGET));
     files.wait(60);
     assert_eq!(octets(&files), "2");
@@ -74,7 +74,7 @@ fn a_cluster_without_the_workload_gets_the_global_answer() {
 #[case("mcdns.io/view: private", ["10.0.0.1", ""])]
 fn a_target_is_resolved_in_each_view(#[case] annotation: &str, #[case] expected: [&str; 2]) {
     let proxy = proxy(annotation).replace("[{ip:", "[{ip: 10.0.0.1}, {ip:");
-    let files = world(&(route(TARGET) + &proxy), &["private", "public"]);
+    let files = federation(&(route(TARGET) + &proxy), &["private", "public"]);
     assert_eq!(in_each_view(&files), expected);
     assert_eq!((files.engine.host_names().count(), &*files.findings()), (0, ""));
 }
@@ -91,7 +91,7 @@ fn in_each_view(files: &Files) -> Vec<String> {
 
 #[test]
 fn a_cluster_with_the_target_in_another_view_does_not_borrow_a_load_balancer() {
-    let mut files = world(&(route(TARGET) + &proxy("")), &["private", "public"]);
+    let mut files = federation(&(route(TARGET) + &proxy("")), &["private", "public"]);
     let internal = proxy("").replace("proxy", "canary").replace("192.0.2.1", "10.0.0.1");
     files.put("members/ohio/objects.yaml", &(route(TARGET) + &internal));
     assert_eq!(in_each_view(&files), ["10.0.0.1", "192.0.2.2"]);
@@ -104,7 +104,7 @@ fn a_cluster_with_the_target_in_another_view_does_not_borrow_a_load_balancer() {
 
 #[test]
 fn the_deletion_of_a_target_of_many_routes_is_held() {
-    let mut files = world(&route(TARGET), &[]);
+    let mut files = federation(&route(TARGET), &[]);
     let routes: Vec<_> = (0..20)
         .map(|number| route(TARGET).replace("www", &format!("h{number}")).replacen("web", &format!("r{number}"), 1))
         .collect();
@@ -118,7 +118,7 @@ fn the_deletion_of_a_target_of_many_routes_is_held() {
 
 #[test]
 fn a_loop_is_reported_until_it_is_broken() {
-    let mut files = world(&route("alias.example.com"), &[]);
+    let mut files = federation(&route("alias.example.com"), &[]);
     put_endpoint(&mut files, "alias", "CNAME", HOST);
     assert!(files.findings().contains("alias.example.com leads back to itself"), "{}", files.findings());
     put_endpoint(&mut files, "alias", "A", "192.0.2.9");
@@ -132,7 +132,7 @@ proptest! {
     fn changes_of_chained_targets_equal_a_full_computation(
         steps in prop::collection::vec(("ohio|paris", "[a-d]", r"[a-d]\.example\.com|192\.0\.2\.[1-4]", any::<bool>()), 1..14),
     ) {
-        let mut files = world(PROXY, &[]);
+        let mut files = federation(PROXY, &[]);
         for (member, name, target, is_ready) in &steps {
             set_ready(&mut files, member, name, *is_ready);
             files.put(&format!("members/{member}/route-{name}.yaml"), &route(target).replace("www", name).replace("web", name));

@@ -8,7 +8,7 @@ use mcdns_core::{
     records::SimulatedOutcome,
 };
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const LABELS: &str = "labels: {mcdns.io/publish: 'true'}";

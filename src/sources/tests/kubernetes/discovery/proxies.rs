@@ -7,8 +7,8 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{
-    files::{Files, slice},
-    hops::{GATEWAY, INGRESS, PROXY, annotate, istio, set_ready, world},
+    fixture::{Files, slice},
+    hops::{GATEWAY, INGRESS, PROXY, annotate, federation, istio, set_ready},
     routers::{HOST, OPENSHIFT, TRAEFIK, octets},
     views::{at, resolve},
 };
@@ -33,9 +33,9 @@ fn inner(route: &str, proxy: &str) -> String {
     [route, proxy].concat().replace("192.0.2.1", "10.96.0.1")
 }
 
-/// Like [`world`], with only the private addresses in the view `internal`.
+/// Like [`federation`], with only the private addresses in the view `internal`.
 fn with_views(objects: &str) -> Files {
-    let mut files = world(objects, &[]);
+    let mut files = federation(objects, &[]);
     files.restart(&super::views::views());
     files
 }
@@ -55,7 +55,7 @@ fn expect(files: &Files, answer: &str) {
 #[case(GATEWAY.replace("port: 80", "port: 8000"), "80", "1883")]
 #[case(GATEWAY.replace("http, port: 80", "web, port: 8000"), "80", "8000")]
 fn only_a_service_with_the_port_of_a_route_is_its_proxy(#[case] route: String, #[case] own: &str, #[case] other: &str) {
-    let mut files = world(&format!("{route}{}{}", balancer("proxy", own), balancer("canary", other)), &[]);
+    let mut files = federation(&format!("{route}{}{}", balancer("proxy", own), balancer("canary", other)), &[]);
     set_ready(&mut files, "ohio", "proxy", false);
     set_ready(&mut files, "paris", "canary", false);
     expect(&files, "2");
@@ -75,7 +75,7 @@ fn a_chain_has_the_outer_addresses_and_the_inner_readiness(
     #[case] front: &str,
     #[values("older", "younger")] name: &str,
 ) {
-    let mut files = world(&(behind + &outer(front, name)), &[]);
+    let mut files = federation(&(behind + &outer(front, name)), &[]);
     for service in ["web", "proxy"] {
         expect(&files, "1 2");
         set_ready(&mut files, "ohio", service, false);
@@ -101,7 +101,7 @@ fn the_outer_ingress_may_be_in_the_namespace_of_the_proxy(#[values("older", "you
 
 #[rstest]
 fn another_namespace_cannot_put_itself_in_front(#[values(CLUSTER_IP, PROXY)] proxy: &str) {
-    let mut files = world(&inner(INGRESS, proxy), &[]);
+    let mut files = federation(&inner(INGRESS, proxy), &[]);
     let rival = outer(GATEWAY, "alb").replace("shop", "team").replace("name: proxy", "name: proxy, namespace: shop");
     files.put("members/ohio/rival.yaml", &rival);
     assert_eq!(octets(&files), "10.96.0.1");
@@ -110,8 +110,8 @@ fn another_namespace_cannot_put_itself_in_front(#[values(CLUSTER_IP, PROXY)] pro
 }
 
 #[test]
-fn a_chain_whose_objects_report_one_address_is_said_not_to_fail_over() {
-    let mut files = world(&[INGRESS, CLUSTER_IP, &outer(INGRESS, "alb")].concat(), &[]);
+fn a_chain_with_one_address_is_reported_as_unable_to_fail_over() {
+    let mut files = federation(&[INGRESS, CLUSTER_IP, &outer(INGRESS, "alb")].concat(), &[]);
     expect(&files, "1 2");
     set_ready(&mut files, "ohio", "web", false);
     let findings = files.findings();
@@ -120,7 +120,7 @@ fn a_chain_whose_objects_report_one_address_is_said_not_to_fail_over() {
 
 #[test]
 fn another_namespace_cannot_put_itself_behind() {
-    let mut files = world(&(outer(INGRESS, "alb") + CLUSTER_IP), &[]);
+    let mut files = federation(&(outer(INGRESS, "alb") + CLUSTER_IP), &[]);
     files.put("members/ohio/rival.yaml", &inner(TRAEFIK, "").replace("shop", "team"));
     assert_eq!(octets(&files), "1 2");
 }
@@ -130,7 +130,7 @@ fn another_namespace_cannot_put_itself_behind() {
 #[case::no_outer_for_a_load_balancer([INGRESS, PROXY].concat(), "1 2")]
 #[case::cluster_ip_unknown(inner(INGRESS, "") + &outer(INGRESS, "younger"), "1 2")]
 fn an_incomplete_chain_publishes_no_cluster_ip(#[case] in_ohio: String, #[case] expected: &str) {
-    let mut files = world(&(inner(INGRESS, CLUSTER_IP) + &outer(INGRESS, "younger")), &[]);
+    let mut files = federation(&(inner(INGRESS, CLUSTER_IP) + &outer(INGRESS, "younger")), &[]);
     files.put("members/ohio/objects.yaml", &in_ohio);
     assert_eq!(octets(&files), expected);
     set_ready(&mut files, "ohio", "web", false);
@@ -150,14 +150,14 @@ fn a_view_without_the_outer_addresses_gets_the_inner_load_balancer(#[case] behin
 
 #[test]
 fn a_chain_is_joined_from_a_report() {
-    let mut reader = world(&(inner(INGRESS, CLUSTER_IP) + &outer(INGRESS, "younger")), &[]);
+    let mut reader = federation(&(inner(INGRESS, CLUSTER_IP) + &outer(INGRESS, "younger")), &[]);
     set_ready(&mut reader, "ohio", "web", false);
     reader.restart_without_origins();
     let entry = |key| reader.engine.report_entry(&key).map(|entry| (key, entry));
     let shard: Shard = reader.engine.exporters().into_iter().filter_map(entry).collect();
     let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredIngress };
-    let mut files = world(PROXY, &[]);
+    let mut files = federation(PROXY, &[]);
     files.engine.substitute(Substitution {
         report,
         lists: ["ohio", "paris"].map(list).into(),

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 
 use super::{
-    files::{Files, slice},
+    fixture::{Files, slice},
     hops::annotate,
     views::resolve,
 };
@@ -41,7 +41,7 @@ pub(super) const TRAEFIK: &str = "
  metadata: {name: web, namespace: shop, annotations: {external-dns.kubernetes.io/target: 192.0.2.1}},
  spec: {routes: [{match: 'Host(`www.example.com`)', services: [{name: web}]}]}}";
 
-/// Has the objects in `ohio`, and a ready backend in both members.
+/// Creates the objects in `ohio`, and a ready backend in both members.
 fn files(objects: &str) -> Files {
     let mut files = Files::new(SourceKind::ROUTES);
     for member in ["ohio", "paris"] {
@@ -56,21 +56,22 @@ pub(super) fn octets(files: &Files) -> String {
     files.addresses(HOST).join(" ").replace("192.0.2.", "")
 }
 
-/// Like [`octets`], and says if they stay only because no cluster has a ready endpoint.
+/// Like [`octets`], with the suffix ` idle` if no cluster has a ready endpoint.
 fn state(files: &Files) -> String {
     let is_idle = files.findings().lines().any(|line| line.contains(HOST) && line.contains("keeps its addresses"));
     octets(files) + if is_idle { " idle" } else { "" }
 }
 
-/// Makes and undoes each edit, and checks the octets and some words of the findings. `dns/` is the prefix of external-dns.
+/// Applies and reverts each edit, and checks the octets and a substring of the findings. `dns/` is the prefix of
+/// external-dns.
 fn check(objects: &str, edits: &[(&str, &str, &str, &str)]) {
     let mut files = files(objects);
-    for &(old, new, expected, words) in edits {
+    for &(old, new, expected, fragment) in edits {
         assert_eq!((&*octets(&files), &*files.findings()), ("1", ""), "before {new}");
         assert!(objects.contains(old), "{old}");
         files.put(FILE, &objects.replacen(old, &new.replace("dns/", "external-dns.kubernetes.io/"), 1));
         assert_eq!(state(&files), expected, "{new}: {}", files.findings());
-        assert!(files.findings().contains(words), "{new}: {}", files.findings());
+        assert!(files.findings().contains(fragment), "{new}: {}", files.findings());
         files.put(FILE, objects);
         files.wait(3600);
     }
@@ -173,7 +174,7 @@ fn a_route_leads_to_the_first_router_that_admits_it() {
 }
 
 #[test]
-fn a_stale_router_is_passed_over_and_a_router_can_be_chosen() {
+fn a_stale_router_is_skipped_and_a_router_can_be_chosen() {
     let first = "ingress: [{host: www.example.com, routerName: old, routerCanonicalHostname: old.test,
         conditions: [{type: Admitted, status: 'True'}]}, ";
     let objects = OPENSHIFT.replace("ingress: [", first);
@@ -281,7 +282,7 @@ fn endpoints_shared_hosts_policies_and_drains_apply(#[case] kind: &str, #[case] 
 }
 
 #[rstest]
-fn the_loss_of_what_many_virtual_services_need_is_held(#[values(1, 2, 3)] lost: usize) {
+fn deleting_a_dependency_of_many_virtual_services_is_held(#[values(1, 2, 3)] lost: usize) {
     let (mut files, mut objects) = (files(ISTIO), ISTIO.split("---").collect::<Vec<_>>());
     let route = |number| objects[0].replace("name: web", &format!("name: web-{number}"));
     files.put("members/ohio/more.yaml", &(0..12).map(route).collect::<Vec<_>>().join("---"));

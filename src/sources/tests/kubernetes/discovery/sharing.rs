@@ -1,4 +1,4 @@
-//! Routes and Ingresses that divide one host, and the endpoints behind it.
+//! Tests routes and Ingresses that share one host name, and the endpoints behind it.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use proptest::prelude::*;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use super::files::{Files, answers};
+use super::fixture::{Files, answers};
 
 const HOST: &str = "www.example.com";
 const MEMBERS: [&str; 2] = ["ohio", "paris"];
 const PREFER_PARIS: &str = "failover: {tiers: [{clusters: [paris]}]}";
 
 /// The load balancer `edge` has 192.0.2.1 in `ohio` and 192.0.2.2 in `paris`; `side` has 192.0.2.11 and 192.0.2.12.
-struct World {
+struct SharedHost {
     files: Files,
     kind: &'static str,
 }
@@ -33,13 +33,13 @@ fn metadata(name: &str) -> Value {
     json!({"name": name, "namespace": namespace})
 }
 
-impl World {
+impl SharedHost {
     fn new(kind: &'static str) -> Self {
         Self::with(kind, if kind == "Ingress" { SourceKind::Labels } else { SourceKind::GatewayRoutes })
     }
 
     fn with(kind: &'static str, source: SourceKind) -> Self {
-        let mut world = Self { files: Files::new(&[source]), kind };
+        let mut shared = Self { files: Files::new(&[source]), kind };
         for (member, name) in MEMBERS.into_iter().flat_map(|member| [(member, "edge"), (member, "side")]) {
             let gateway = json!({
                 "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
@@ -53,9 +53,9 @@ impl World {
                     "conditions": [{"type": "Programmed", "status": "True"}],
                 },
             });
-            world.put(member, name, &gateway);
+            shared.put(member, name, &gateway);
         }
-        world
+        shared
     }
 
     fn put(&mut self, member: &str, name: &str, object: &Value) {
@@ -136,38 +136,38 @@ fn a_redirect_never_decides_health(
     #[values("HTTPRoute", "Ingress")] kind: &'static str,
     #[values("shop/redirect", "infra/redirect")] redirect: &str,
 ) {
-    let mut world = World::new(kind);
-    world.add(&MEMBERS, redirect, 1, "edge", None);
-    world.expect("1 2", "");
-    world.pods("shop/web", [1, 0]);
+    let mut shared = SharedHost::new(kind);
+    shared.add(&MEMBERS, redirect, 1, "edge", None);
+    shared.expect("1 2", "");
+    shared.pods("shop/web", [1, 0]);
     for member in MEMBERS {
-        world.add(&[member], "shop/web", 2, "edge", Some("web"));
-        world.expect("1", "");
+        shared.add(&[member], "shop/web", 2, "edge", Some("web"));
+        shared.expect("1", "");
     }
-    world.policy("shop/web", PREFER_PARIS);
-    world.pods("shop/web", [1, 1]);
-    world.expect("2", "");
+    shared.policy("shop/web", PREFER_PARIS);
+    shared.pods("shop/web", [1, 1]);
+    shared.expect("2", "");
 }
 
 #[rstest]
 fn backends_are_pooled_and_each_service_counts_once(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
-    let mut world = World::new(kind);
-    world.pods("shop/web", [1, 9]);
-    world.add(&MEMBERS, "shop/web", 2, "edge", Some("web"));
-    world.policy("shop/web", "weights: {from: ReadyEndpoints}");
-    world.expect("1: 10%, 2: 90%", "");
-    world.pods("shop/docs", [0, 0]);
-    world.add(&["ohio"], "shop/docs", 1, "edge", Some("docs"));
-    world.add(&["ohio"], "shop/again", 3, "edge", Some("web"));
-    world.expect("1: 10%, 2: 90%", "");
-    world.pods("blog/web", [8, 0]);
-    world.add(&MEMBERS, "blog/web", 4, "edge", Some("web"));
-    world.expect("1: 50%, 2: 50%", "cannot fail over from paris");
+    let mut shared = SharedHost::new(kind);
+    shared.pods("shop/web", [1, 9]);
+    shared.add(&MEMBERS, "shop/web", 2, "edge", Some("web"));
+    shared.policy("shop/web", "weights: {from: ReadyEndpoints}");
+    shared.expect("1: 10%, 2: 90%", "");
+    shared.pods("shop/docs", [0, 0]);
+    shared.add(&["ohio"], "shop/docs", 1, "edge", Some("docs"));
+    shared.add(&["ohio"], "shop/again", 3, "edge", Some("web"));
+    shared.expect("1: 10%, 2: 90%", "");
+    shared.pods("blog/web", [8, 0]);
+    shared.add(&MEMBERS, "blog/web", 4, "edge", Some("web"));
+    shared.expect("1: 50%, 2: 50%", "cannot fail over from paris");
 
     let drain = Drain { namespaces: vec!["blog".into()], ..Drain::new("ohio".into()) };
-    assert_eq!(world.files.engine.simulator().simulate_drain(&"ohio".into(), &drain).names.len(), 1);
-    world.drain("cluster: ohio, namespaces: [blog]");
-    assert_eq!(answers(&world.files, HOST, 1), "2");
+    assert_eq!(shared.files.engine.simulator().simulate_drain(&"ohio".into(), &drain).names.len(), 1);
+    shared.drain("cluster: ohio, namespaces: [blog]");
+    assert_eq!(answers(&shared.files, HOST, 1), "2");
 }
 
 #[rstest]
@@ -175,63 +175,63 @@ fn another_namespace_adds_no_address(
     #[values("HTTPRoute", "Ingress")] kind: &'static str,
     #[values(None, Some("web"))] backend: Option<&str>,
 ) {
-    let mut world = World::new(kind);
-    world.pods("shop/web", [1, 1]);
-    world.pods("blog/web", [1, 1]);
-    world.add(&["ohio"], "shop/web", 1, "edge", backend);
-    world.add(&MEMBERS, "blog/web", 2, "side", Some("web"));
-    world.expect("1", "www.example.com belongs to");
-    world.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
-    world.expect("1", "does not get the addresses of this object in paris");
-    world.pods("blog/web", [0, 0]);
-    world.expect("1", "");
-    world.policy("blog/web", "externalTargets: [{name: vm, addresses: [192.0.2.9]}]");
-    world.expect("1", "only namespace shop may add addresses");
+    let mut shared = SharedHost::new(kind);
+    shared.pods("shop/web", [1, 1]);
+    shared.pods("blog/web", [1, 1]);
+    shared.add(&["ohio"], "shop/web", 1, "edge", backend);
+    shared.add(&MEMBERS, "blog/web", 2, "side", Some("web"));
+    shared.expect("1", "www.example.com belongs to");
+    shared.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
+    shared.expect("1", "does not get the addresses of this object in paris");
+    shared.pods("blog/web", [0, 0]);
+    shared.expect("1", "");
+    shared.policy("blog/web", "externalTargets: [{name: vm, addresses: [192.0.2.9]}]");
+    shared.expect("1", "only namespace shop may add addresses");
 }
 
 #[test]
 fn another_namespace_takes_over_no_policy() {
-    let mut world = World::new("HTTPRoute");
+    let mut shared = SharedHost::new("HTTPRoute");
     for (name, day) in [("shop/web", 1), ("blog/web", 2)] {
-        world.pods(name, [1, 1]);
-        world.add(&MEMBERS, name, day, "edge", Some("web"));
+        shared.pods(name, [1, 1]);
+        shared.add(&MEMBERS, name, day, "edge", Some("web"));
     }
-    world.policy("blog/web", PREFER_PARIS);
-    world.expect("1 2", "the policy has no effect on HTTPRoute blog/web");
+    shared.policy("blog/web", PREFER_PARIS);
+    shared.expect("1 2", "the policy has no effect on HTTPRoute blog/web");
 }
 
 #[test]
 fn only_admitted_objects_behind_the_same_load_balancer_count() {
-    let mut world = World::with("Ingress", SourceKind::Annotations);
-    world.pods("shop/web", [0, 1]);
-    world.pods("blog/web", [1, 1]);
-    world.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
-    let mut pretender = world.object("ohio", "blog/web", 2, "side", Some("web"));
+    let mut shared = SharedHost::with("Ingress", SourceKind::Annotations);
+    shared.pods("shop/web", [0, 1]);
+    shared.pods("blog/web", [1, 1]);
+    shared.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
+    let mut pretender = shared.object("ohio", "blog/web", 2, "side", Some("web"));
     pretender["metadata"]["annotations"] = json!({"external-dns.kubernetes.io/target": "192.0.2.1"});
-    world.put("ohio", "blog/web", &pretender);
-    world.expect("2", "belongs to");
-    world.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
-    world.expect("1 2", "cannot fail over from ohio");
-    world.files.put(
+    shared.put("ohio", "blog/web", &pretender);
+    shared.expect("2", "belongs to");
+    shared.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
+    shared.expect("1 2", "cannot fail over from ohio");
+    shared.files.put(
         "host/domain.yaml",
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, nameServer: 192.0.2.53,
           allowedNamespaces: [shop], metadata: {name: galactic, namespace: kube-federation-system}}",
     );
-    world.expect("2", "namespace-not-allowed");
+    shared.expect("2", "namespace-not-allowed");
 }
 
 #[test]
 fn another_load_balancer_answers_only_if_the_first_is_idle_everywhere() {
-    let mut world = World::new("HTTPRoute");
-    world.add(&MEMBERS, "shop/old", 1, "edge", Some("old"));
-    world.add(&MEMBERS, "shop/new", 2, "side", None);
-    world.expect("1 2", "belongs to");
-    world.add(&MEMBERS, "shop/new", 2, "side", Some("new"));
-    world.pods("shop/new", [1, 1]);
-    world.policy("shop/old", "ttl: 10");
-    world.expect("11 12", "no-targets");
-    world.pods("shop/old", [0, 1]);
-    world.expect("2", "belongs to");
+    let mut shared = SharedHost::new("HTTPRoute");
+    shared.add(&MEMBERS, "shop/old", 1, "edge", Some("old"));
+    shared.add(&MEMBERS, "shop/new", 2, "side", None);
+    shared.expect("1 2", "belongs to");
+    shared.add(&MEMBERS, "shop/new", 2, "side", Some("new"));
+    shared.pods("shop/new", [1, 1]);
+    shared.policy("shop/old", "ttl: 10");
+    shared.expect("11 12", "no-targets");
+    shared.pods("shop/old", [0, 1]);
+    shared.expect("2", "belongs to");
 }
 
 #[rstest]
@@ -240,113 +240,113 @@ fn another_load_balancer_answers_only_if_the_first_is_idle_everywhere() {
 #[case("Ingress", "nginx.ingress.kubernetes.io/permanent-redirect", "https://example.org")]
 #[case("Ingress", "alb.ingress.kubernetes.io/actions.web", r#"{"type": "forward"}"#)]
 fn some_hosts_need_no_endpoint(#[case] kind: &'static str, #[case] key: &str, #[case] value: &str) {
-    let mut world = World::new(kind);
-    world.pods("shop/web", [0, 0]);
-    let mut object = world.object("ohio", "shop/web", 1, "edge", Some("web"));
-    world.put("ohio", "shop/web", &object);
-    world.expect("1", "no-targets");
+    let mut shared = SharedHost::new(kind);
+    shared.pods("shop/web", [0, 0]);
+    let mut object = shared.object("ohio", "shop/web", 1, "edge", Some("web"));
+    shared.put("ohio", "shop/web", &object);
+    shared.expect("1", "no-targets");
     object["metadata"]["annotations"] = json!({key: value});
-    world.put("ohio", "shop/web", &object);
-    world.expect("1", "");
+    shared.put("ohio", "shop/web", &object);
+    shared.expect("1", "");
 }
 
 #[test]
 fn an_ingress_leaves_the_cluster_that_lacks_its_service() {
-    let mut world = World::new("Ingress");
-    world.pods("shop/web", [1, 1]);
-    world.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
-    world.files.remove("members/ohio/shop/web-slice.json");
-    world.expect("2", "Service web has no EndpointSlice");
+    let mut shared = SharedHost::new("Ingress");
+    shared.pods("shop/web", [1, 1]);
+    shared.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
+    shared.files.remove("members/ohio/shop/web-slice.json");
+    shared.expect("2", "Service web has no EndpointSlice");
 }
 
 #[rstest]
-fn an_acme_solver_is_no_backend(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
-    let mut world = World::new(kind);
-    world.pods("shop/web", [0, 1]);
-    world.pods("shop/solver", [1, 0]);
-    world.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
-    let mut solver = world.object("ohio", "shop/solver", 2, "edge", Some("solver"));
+fn an_acme_solver_is_not_a_backend(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
+    let mut shared = SharedHost::new(kind);
+    shared.pods("shop/web", [0, 1]);
+    shared.pods("shop/solver", [1, 0]);
+    shared.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
+    let mut solver = shared.object("ohio", "shop/solver", 2, "edge", Some("solver"));
     solver["metadata"]["labels"]["acme.cert-manager.io/http01-solver"] = json!("true");
-    world.put("ohio", "shop/solver", &solver);
-    world.expect("2", "");
+    shared.put("ohio", "shop/solver", &solver);
+    shared.expect("2", "");
 }
 
 /// The older `docs` is only in `ohio`, and `web` is in these members.
-fn divided(kind: &'static str, members: &[&str]) -> World {
-    let mut world = World::new(kind);
-    world.pods("shop/web", [1, 1]);
-    world.add(&["ohio"], "shop/docs", 1, "edge", Some("web"));
-    world.add(members, "shop/web", 2, "edge", Some("web"));
-    world
+fn with_two_objects(kind: &'static str, members: &[&str]) -> SharedHost {
+    let mut shared = SharedHost::new(kind);
+    shared.pods("shop/web", [1, 1]);
+    shared.add(&["ohio"], "shop/docs", 1, "edge", Some("web"));
+    shared.add(members, "shop/web", 2, "edge", Some("web"));
+    shared
 }
 
 #[test]
 fn a_host_outlives_the_load_balancer_that_joined_its_objects() {
-    divided("HTTPRoute", &["paris"]).expect("1 2", "");
-    let mut world = divided("Ingress", &MEMBERS);
-    world.policy("shop/docs", "failover: {tiers: [{clusters: [ohio]}]}");
+    with_two_objects("HTTPRoute", &["paris"]).expect("1 2", "");
+    let mut shared = with_two_objects("Ingress", &MEMBERS);
+    shared.policy("shop/docs", "failover: {tiers: [{clusters: [ohio]}]}");
     for (name, day) in [("shop/docs", 1), ("shop/web", 2)] {
-        let mut object = world.object("ohio", name, day, "edge", Some("web"));
+        let mut object = shared.object("ohio", name, day, "edge", Some("web"));
         object["status"] = json!({});
-        world.put("ohio", name, &object);
+        shared.put("ohio", name, &object);
     }
-    world.files.wait(3600);
-    world.expect("2", "");
+    shared.files.wait(3600);
+    shared.expect("2", "");
 }
 
 #[rstest]
 #[case("cluster: ohio", "9")]
 #[case("cluster: vm, records: [docs]", "1")]
 fn a_drain_uses_the_policy_of_the_host(#[case] drain: &str, #[case] expected: &str) {
-    let mut world = divided("HTTPRoute", &["ohio"]);
-    world.policy("shop/web", "externalTargets: [{name: vm, addresses: [192.0.2.9]}]");
-    world.drain(drain);
-    world.expect(expected, "");
+    let mut shared = with_two_objects("HTTPRoute", &["ohio"]);
+    shared.policy("shop/web", "externalTargets: [{name: vm, addresses: [192.0.2.9]}]");
+    shared.drain(drain);
+    shared.expect(expected, "");
 }
 
 #[test]
-fn the_dnsendpoint_of_a_former_lead_follows_the_host_while_a_list_is_unknown() {
-    let (mut world, name) = (divided("HTTPRoute", &MEMBERS), "mcdns.httproute.shop.docs");
-    let engine = &mut world.files.engine;
+fn the_dnsendpoint_of_a_former_owner_follows_the_host_while_a_list_is_unknown() {
+    let (mut shared, name) = (with_two_objects("HTTPRoute", &MEMBERS), "mcdns.httproute.shop.docs");
+    let engine = &mut shared.files.engine;
     let mut published = engine.endpoints_of(&engine.records_written_to(name)[0]).expect("a record");
     published[0].targets.push("192.0.2.3".to_owned());
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::GrpcRoute }].into();
     engine.substitute(Substitution { unknown, ..Substitution::default() });
-    world.policy("shop/web", "");
-    world.pods("shop/web", [0, 1]);
-    assert!(world.files.engine.amends_endpoint(name));
-    assert_eq!(world.files.engine.amend_endpoint(name, &published)[0].targets, ["192.0.2.2", "192.0.2.3"]);
+    shared.policy("shop/web", "");
+    shared.pods("shop/web", [0, 1]);
+    assert!(shared.files.engine.amends_endpoint(name));
+    assert_eq!(shared.files.engine.amend_endpoint(name, &published)[0].targets, ["192.0.2.2", "192.0.2.3"]);
 }
 
 #[rstest]
 #[case("/docs", "only the default backend is ready")]
 #[case("/", "no-targets")]
 fn the_default_backend_counts_if_it_gets_requests(#[case] path: &str, #[case] finding: &str) {
-    let mut world = World::new("Ingress");
-    world.pods("shop/docs", [0, 0]);
-    world.pods("shop/web", [1, 1]);
-    let mut object = world.object("ohio", "shop/web", 1, "edge", Some("docs"));
+    let mut shared = SharedHost::new("Ingress");
+    shared.pods("shop/docs", [0, 0]);
+    shared.pods("shop/web", [1, 1]);
+    let mut object = shared.object("ohio", "shop/web", 1, "edge", Some("docs"));
     object["spec"]["rules"][0]["http"]["paths"][0]["path"] = json!(path);
     object["spec"]["defaultBackend"] = json!({"service": {"name": "web"}});
-    world.put("ohio", "shop/web", &object);
-    world.expect("1", finding);
+    shared.put("ohio", "shop/web", &object);
+    shared.expect("1", finding);
 }
 
-/// Sets the object with this number in a member, or else its pods or its policy.
-fn change(world: &mut World, (object, what): (usize, usize), value: u8) {
+/// Changes an object: `aspect` 0 and 1 select its copy in a member, 2 its pods, and 3 its policy.
+fn change(shared: &mut SharedHost, (object, aspect): (usize, usize), value: u8) {
     let name = ["shop/a", "blog/b", "shop/c", "infra/d"][object];
     let service = name.split('/').nth(1).filter(|_| value != 0);
-    match what {
+    match aspect {
         0 | 1 if value == 3 => {
-            world.put(
-                MEMBERS[what],
+            shared.put(
+                MEMBERS[aspect],
                 name,
                 &json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata(name)}),
             );
         }
-        0 | 1 => world.add(&[MEMBERS[what]], name, object + 1, if value == 1 { "side" } else { "edge" }, service),
-        2 => world.pods(name, [value & 1, value >> 1]),
-        _ => world.policy(name, &format!("weights: {{clusters: {{ohio: {}, paris: 1}}}}", value & 1)),
+        0 | 1 => shared.add(&[MEMBERS[aspect]], name, object + 1, if value == 1 { "side" } else { "edge" }, service),
+        2 => shared.pods(name, [value & 1, value >> 1]),
+        _ => shared.policy(name, &format!("weights: {{clusters: {{ohio: {}, paris: 1}}}}", value & 1)),
     }
 }
 
@@ -357,7 +357,7 @@ proptest! {
     fn any_order_of_changes_gives_the_result_of_a_rebuild(
         changes in prop::collection::vec(((0..4_usize, 0..4_usize), 0..6_u8), 1..30),
     ) {
-        let [mut incremental, mut rebuilt] = ["HTTPRoute"; 2].map(World::new);
+        let [mut incremental, mut rebuilt] = ["HTTPRoute"; 2].map(SharedHost::new);
         for &(key, value) in &changes {
             change(&mut incremental, key, value);
         }

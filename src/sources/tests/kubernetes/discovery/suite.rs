@@ -1,7 +1,7 @@
-//! The cases that every source must pass, on API servers in this process. Time jumps to the next timer.
+//! The cases that every discovery source must pass, against in-process API servers with a paused clock.
 //!
-//! Each case runs once for each [`Fixture`]. A record of KubeFed in both members stands for the other answers, which no
-//! fault may remove.
+//! Each case runs once for each [`Fixture`]. An unrelated ServiceDNSRecord with targets in both members checks that no
+//! fault removes other answers.
 
 mod failover;
 mod fixtures;
@@ -26,7 +26,7 @@ use self::fixtures::{
     ANNOTATED_SERVICE, ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, ISTIO, KARMADA, LABELS, OPENSHIFT,
     SERVICE_EXPORTS, TRAEFIK, UNREADY_BINDING, UNREADY_SLICE,
 };
-use crate::world::{SYSTEM, View, World, service};
+use crate::harness::{Federation, Observer, SYSTEM, service};
 
 const FIRST: &str = "192.0.2.1";
 const SECOND: &str = "192.0.2.2";
@@ -58,87 +58,91 @@ run!(load_balancers: no_ready_pod, replaced_load_balancer
 async fn no_ready_pod(clusters: Clusters) {
     let running = clusters.start_with_name().await;
     clusters.server().put_yaml(if clusters.fixture.is_in_host { UNREADY_BINDING } else { UNREADY_SLICE });
-    for mut view in [running, clusters.start().await] {
-        until_problem(&mut view, "no endpoint is ready").await;
+    for mut observer in [running, clusters.start().await] {
+        until_problem(&mut observer, "no endpoint is ready").await;
         let name = OwnerName::parse(&clusters.name("web")).expect("a name");
-        let explanation = format!("{:?}", view.engine.explain(&name));
+        let explanation = format!("{:?}", observer.engine.explain(&name));
         let is_route = mcdns_core::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
         assert!(
             explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "none of 2 endpoints" }),
             "{explanation}"
         );
-        clusters.assert_stays(&view, "web");
+        clusters.assert_stays(&observer, "web");
     }
 }
 
 async fn replaced_load_balancer(clusters: Clusters) {
-    let mut view = clusters.start_with_name().await;
+    let mut observer = clusters.start_with_name().await;
     clusters.put("web", "new.lb.test");
-    until_problem(&mut view, "because new.lb.test does not resolve").await;
-    clusters.assert_stays(&view, "web");
+    until_problem(&mut observer, "because new.lb.test does not resolve").await;
+    clusters.assert_stays(&observer, "web");
 }
 
 async fn add_change_delete(clusters: Clusters) {
-    let mut view = clusters.start().await;
-    assert!(view.progress.names && view.progress.whole && view.progress.unread.is_empty(), "{:?}", view.progress);
+    let mut observer = clusters.start().await;
+    assert!(
+        observer.progress.names && observer.progress.whole && observer.progress.unread.is_empty(),
+        "{:?}",
+        observer.progress
+    );
     for address in [FIRST, SECOND] {
         clusters.put("web", address);
-        clusters.until_answer(&mut view, "web", &[address]).await;
+        clusters.until_answer(&mut observer, "web", &[address]).await;
     }
-    clusters.assert_nothing_lost(&view);
+    clusters.assert_nothing_lost(&observer);
     clusters.delete("web");
-    clusters.until_answer(&mut view, "web", &[]).await;
+    clusters.until_answer(&mut observer, "web", &[]).await;
 }
 
 async fn outage(clusters: Clusters) {
-    let mut view = clusters.start_with_name().await;
-    clusters.go_down(&mut view).await;
-    clusters.assert_stays(&view, "web");
+    let mut observer = clusters.start_with_name().await;
+    clusters.go_down(&mut observer).await;
+    clusters.assert_stays(&observer, "web");
     clusters.put("web", SECOND);
-    clusters.server().mend();
-    clusters.until_answer(&mut view, "web", &[SECOND]).await;
+    clusters.server().clear_faults();
+    clusters.until_answer(&mut observer, "web", &[SECOND]).await;
 }
 
 async fn comes_back_empty(clusters: Clusters) {
     let names = clusters.put_many();
-    let mut view = clusters.start().await;
-    clusters.go_down(&mut view).await;
+    let mut observer = clusters.start().await;
+    clusters.go_down(&mut observer).await;
     for name in &names {
         clusters.delete(name);
     }
     clusters.server().compact();
-    clusters.server().mend();
-    until_problem(&mut view, "error[held]").await;
+    clusters.server().clear_faults();
+    until_problem(&mut observer, "error[held]").await;
     for name in &names {
-        clusters.assert_stays(&view, name);
+        clusters.assert_stays(&observer, name);
     }
 }
 
 async fn malformed_object(clusters: Clusters) {
-    let mut view = clusters.start_with_name().await;
+    let mut observer = clusters.start_with_name().await;
     let mut object = clusters.server().object(clusters.fixture.resource.plural, "shop", "web").expect("an object");
     object[clusters.fixture.parsed_field] = json!(7);
     clusters.server().put(object);
-    until_problem(&mut view, "the last valid version stays in force").await;
+    until_problem(&mut observer, "the last valid version stays in force").await;
     clusters.put("next", FIRST);
-    clusters.until_answer(&mut view, "next", &[FIRST]).await;
-    clusters.assert_stays(&view, "web");
+    clusters.until_answer(&mut observer, "next", &[FIRST]).await;
+    clusters.assert_stays(&observer, "web");
 }
 
 async fn missing_permission(clusters: Clusters) {
     const FINDING: &str = "cannot be read for discovery: not allowed";
-    let mut view = clusters.start_with_name().await;
+    let mut observer = clusters.start_with_name().await;
     let resource = &clusters.fixture.resource;
     clusters.fail(&format!("{}/{}?", resource.api_version, resource.plural), Fault::Status(403));
-    until_problem(&mut view, FINDING).await;
-    clusters.assert_stays(&view, "web");
+    until_problem(&mut observer, FINDING).await;
+    clusters.assert_stays(&observer, "web");
 
     // A replica that starts now answers, but does not claim to know all names.
     let mut new = clusters.start().await;
-    let is_complete = |view: &View| view.progress.whole && view.progress.unread.is_empty();
+    let is_complete = |observer: &Observer| observer.progress.whole && observer.progress.unread.is_empty();
     assert!(new.progress.names && !is_complete(&new), "{:?}", new.progress);
     until_problem(&mut new, FINDING).await;
-    clusters.server().mend();
+    clusters.server().clear_faults();
     new.until("everything is read", is_complete).await;
     clusters.until_answer(&mut new, "web", &[FIRST]).await;
 }
@@ -146,13 +150,13 @@ async fn missing_permission(clusters: Clusters) {
 async fn disabled(mut clusters: Clusters) {
     clusters.put_many();
     let known = known(&clusters.start_with_name().await);
-    clusters.world.discovery = DiscoveryOptions::default();
-    let mut view = clusters.world.observe_after(known);
-    view.next().await;
-    let mut kinds = view.objects.keys().filter_map(ObjectKey::extension_kind);
-    assert!(!kinds.any(mcdns_core::model::ExtensionKind::is_discovered), "{:?}", view.objects.keys());
-    assert!(view.addresses(&clusters.name("web")).is_empty());
-    let report = view.report("members are watched", |report| report.members.len() == 2).await;
+    clusters.federation.discovery = DiscoveryOptions::default();
+    let mut observer = clusters.federation.observe_with_state(known);
+    observer.next().await;
+    let mut kinds = observer.objects.keys().filter_map(ObjectKey::extension_kind);
+    assert!(!kinds.any(mcdns_core::model::ExtensionKind::is_discovered), "{:?}", observer.objects.keys());
+    assert!(observer.addresses(&clusters.name("web")).is_empty());
+    let report = observer.report("members are watched", |report| report.members.len() == 2).await;
     let watches = report.members.values().chain([&report.host]).flat_map(|cluster| &cluster.kinds);
     assert_eq!(watches.filter(|kind| kind.name.starts_with("discovery/")).count(), 0);
 }
@@ -160,25 +164,29 @@ async fn disabled(mut clusters: Clusters) {
 async fn crd_installed_late(clusters: Clusters) {
     let resource = &clusters.fixture.resource;
     clusters.server().remove_resource(resource);
-    let mut view = clusters.start().await;
-    assert!(view.progress.names && view.progress.whole && view.progress.unread.is_empty(), "{:?}", view.progress);
-    let problems = until_problem(&mut view, &format!("{}.", resource.plural)).await;
+    let mut observer = clusters.start().await;
+    assert!(
+        observer.progress.names && observer.progress.whole && observer.progress.unread.is_empty(),
+        "{:?}",
+        observer.progress
+    );
+    let problems = until_problem(&mut observer, &format!("{}.", resource.plural)).await;
     assert!(problems.contains("info[unreadable]") && !problems.contains("error[unreadable]"), "{problems}");
     clusters.server().add_resource(resource.clone());
     clusters.put("web", FIRST);
-    clusters.until_answer(&mut view, "web", &[FIRST]).await;
-    clusters.assert_nothing_lost(&view);
+    clusters.until_answer(&mut observer, "web", &[FIRST]).await;
+    clusters.assert_nothing_lost(&observer);
 }
 
 async fn crd_removed(clusters: Clusters) {
-    let (mut view, resource) = (clusters.start_with_name().await, &clusters.fixture.resource);
+    let (mut observer, resource) = (clusters.start_with_name().await, &clusters.fixture.resource);
     let finding = format!("no longer serves {}.", resource.plural);
     clusters.server().remove_resource(resource);
-    until_problem(&mut view, &finding).await;
-    clusters.assert_stays(&view, "web");
+    until_problem(&mut observer, &finding).await;
+    clusters.assert_stays(&observer, "web");
 
-    let mut restarted = clusters.world.observe_after(known(&view));
-    restarted.clock = view.clock;
+    let mut restarted = clusters.federation.observe_with_state(known(&observer));
+    restarted.clock = observer.clock;
     until_problem(&mut restarted, &finding).await;
     clusters.assert_stays(&restarted, "web");
     clusters.server().add_resource(resource.clone());
@@ -191,24 +199,24 @@ async fn a_start_waits_for_a_silent_member_but_not_for_ever() {
     clusters.put("web", FIRST);
     clusters.server().fail("/httproutes", Fault::Hang);
     let began = tokio::time::Instant::now();
-    let mut view = clusters.start().await;
+    let mut observer = clusters.start().await;
     assert!(began.elapsed() >= Duration::from_secs(15), "{:?}", began.elapsed());
-    assert!(view.progress.names);
-    assert_eq!(view.progress.unread, ["ohio".into()].into());
-    clusters.server().mend();
-    clusters.until_answer(&mut view, "web", &[FIRST]).await;
+    assert!(observer.progress.names);
+    assert_eq!(observer.progress.unread, ["ohio".into()].into());
+    clusters.server().clear_faults();
+    clusters.until_answer(&mut observer, "web", &[FIRST]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn each_watch_has_a_name_of_its_own_and_a_disabled_source_makes_no_request() {
     let mut clusters = Clusters::new(LABELS);
-    let view = clusters.start().await;
+    let observer = clusters.start().await;
     let ohio = clusters.server();
     assert_eq!(ohio.requests("mcdns.io/publish=true"), 1, "the backends of an Ingress need no label");
     assert_eq!(ohio.requests("k8s.io/v1alpha") + ohio.requests("gateway.") + ohio.requests("multicluster."), 0);
-    drop(view);
+    drop(observer);
     let all = [ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK];
-    clusters.world.discovery.sources.extend(all.map(|fixture| fixture.source));
+    clusters.federation.discovery.sources.extend(all.map(|fixture| fixture.source));
     let report = clusters.start().await.report("members are watched", |report| report.members.len() == 2).await;
     for cluster in report.members.values().chain([&report.host]) {
         let names: BTreeSet<&String> = cluster.kinds.iter().map(|kind| &kind.name).collect();
@@ -218,64 +226,64 @@ async fn each_watch_has_a_name_of_its_own_and_a_disabled_source_makes_no_request
 
 /// A host with the members `ohio` and `paris`, and one enabled source.
 struct Clusters {
-    world: World,
+    federation: Federation,
     fixture: Fixture,
 }
 
 impl Clusters {
     fn new(fixture: Fixture) -> Self {
-        let mut world = World::new(&["ohio", "paris"]);
-        world.options.health.period = Duration::from_secs(1);
+        let mut federation = Federation::new(&["ohio", "paris"]);
+        federation.options.health.period = Duration::from_secs(1);
         let zone = OwnerName::parse("clusterset.local").expect("a name");
         let cluster_set = ClusterSetOptions { zone, cluster: "ohio".into() };
-        world.discovery = DiscoveryOptions {
+        federation.discovery = DiscoveryOptions {
             sources: [fixture.source].into(),
             domain: "galactic".into(),
             cluster_set: (fixture.source == CLUSTER_SET.source).then_some(cluster_set),
             ..DiscoveryOptions::default()
         };
-        world.discovery.inventories.karmada_members = KarmadaMembers::None;
+        federation.discovery.inventories.karmada_members = KarmadaMembers::None;
         let api_version = "multiclusterdns.kubefed.io/v1alpha1";
-        world.host.put(json!({"apiVersion": api_version, "kind": "Domain", "domain": "example.com",
+        federation.host.put(json!({"apiVersion": api_version, "kind": "Domain", "domain": "example.com",
             "nameServer": "192.0.2.53", "metadata": {"name": "galactic", "namespace": SYSTEM}}));
-        world.host.put(json!({"apiVersion": api_version, "kind": "ServiceDNSRecord",
+        federation.host.put(json!({"apiVersion": api_version, "kind": "ServiceDNSRecord",
             "metadata": {"name": "other", "namespace": "shop"},
             "spec": {"domainRef": "galactic", "allowServiceWithoutEndpoints": true}}));
         for (member, address) in [("ohio", "198.51.100.1"), ("paris", "198.51.100.2")] {
-            world.member(member).put(service("other", address));
+            federation.member(member).put(service("other", address));
         }
-        for server in [world.host.clone(), world.member("ohio"), world.member("paris")] {
+        for server in [federation.host.clone(), federation.member("ohio"), federation.member("paris")] {
             for resource in fixture.other_resources.iter().chain([&fixture.resource]) {
                 server.add_resource(resource.clone());
             }
         }
-        Self { world, fixture }
+        Self { federation, fixture }
     }
 
     /// The API server that has the fixture's main objects.
     fn server(&self) -> ApiServer {
-        if self.fixture.is_in_host { self.world.host.clone() } else { self.world.member("ohio") }
+        if self.fixture.is_in_host { self.federation.host.clone() } else { self.federation.member("ohio") }
     }
 
     /// Starts a replica without state, and takes its first batch.
-    async fn start(&self) -> View {
-        let mut view = self.world.observe();
-        view.clock = Some(SystemTime::now().into());
-        view.next().await;
-        view
+    async fn start(&self) -> Observer {
+        let mut observer = self.federation.observe();
+        observer.clock = Some(SystemTime::now().into());
+        observer.next().await;
+        observer
     }
 
     /// Like [`Self::start`], with the name `web`, which the first batch must bring.
-    async fn start_with_name(&self) -> View {
+    async fn start_with_name(&self) -> Observer {
         self.put("web", FIRST);
-        let view = self.start().await;
-        self.assert_stays(&view, "web");
-        view
+        let observer = self.start().await;
+        self.assert_stays(&observer, "web");
+        observer
     }
 
     /// Writes the objects that give a name this address.
     fn put(&self, name: &str, address: &str) {
-        let (host, member) = (self.world.host.clone(), self.world.member("ohio"));
+        let (host, member) = (self.federation.host.clone(), self.federation.member("ohio"));
         for (server, templates) in [(host, self.fixture.in_host), (member, self.fixture.in_member)] {
             for template in templates {
                 server.put_yaml(&template.replace("NAME", name).replace("ADDRESS", address));
@@ -300,59 +308,60 @@ impl Clusters {
     }
 
     /// Makes the server fail, and waits until that is reported.
-    async fn go_down(&self, view: &mut View) {
+    async fn go_down(&self, observer: &mut Observer) {
         self.fail("", Fault::Status(503));
-        until_problem(view, if self.fixture.is_in_host { "answers 503" } else { "[cluster-unready]" }).await;
+        until_problem(observer, if self.fixture.is_in_host { "answers 503" } else { "[cluster-unready]" }).await;
     }
 
     fn name(&self, name: &str) -> String {
         format!("{name}.{}", self.fixture.suffix)
     }
 
-    async fn until_answer(&self, view: &mut View, name: &str, addresses: &[&str]) {
+    async fn until_answer(&self, observer: &mut Observer, name: &str, addresses: &[&str]) {
         let name = self.name(name);
-        let holds = until(view, |view| view.addresses(&name) == addresses).await;
-        assert!(holds, "{name} has {:?}, not {addresses:?}\n{}", view.addresses(&name), problems(view));
+        let holds = until(observer, |observer| observer.addresses(&name) == addresses).await;
+        assert!(holds, "{name} has {:?}, not {addresses:?}\n{}", observer.addresses(&name), problems(observer));
     }
 
     #[track_caller]
-    fn assert_stays(&self, view: &View, name: &str) {
-        assert_eq!(view.addresses(&self.name(name)), [FIRST], "{}", problems(view));
-        self.assert_nothing_lost(view);
+    fn assert_stays(&self, observer: &Observer, name: &str) {
+        assert_eq!(observer.addresses(&self.name(name)), [FIRST], "{}", problems(observer));
+        self.assert_nothing_lost(observer);
     }
 
     #[track_caller]
-    fn assert_nothing_lost(&self, view: &View) {
-        let other = view.addresses("other.shop.galactic.svc.example.com");
-        assert_eq!(other, ["198.51.100.1", "198.51.100.2"], "{:?}: {}", self.fixture.source, problems(view));
-        assert_eq!(view.gone, []);
+    fn assert_nothing_lost(&self, observer: &Observer) {
+        let other = observer.addresses("other.shop.galactic.svc.example.com");
+        assert_eq!(other, ["198.51.100.1", "198.51.100.2"], "{:?}: {}", self.fixture.source, problems(observer));
+        assert_eq!(observer.gone, []);
     }
 }
 
-/// What a state directory would have.
-fn known(view: &View) -> Vec<(ObjectKey, Arc<Object>)> {
-    view.objects.clone().into_iter().collect()
+/// Returns the objects that a state directory would hold.
+fn known(observer: &Observer) -> Vec<(ObjectKey, Arc<Object>)> {
+    observer.objects.clone().into_iter().collect()
 }
 
-/// All findings, and what readiness says about the host.
-fn problems(view: &View) -> String {
-    let findings = view.handle.diagnostics().into_iter().chain(view.engine.diagnostics());
-    let host = view.handle.reports().borrow().host.trouble();
+/// Returns all findings, and the host's watch error, if any.
+fn problems(observer: &Observer) -> String {
+    let findings = observer.handle.diagnostics().into_iter().chain(observer.engine.diagnostics());
+    let host = observer.handle.reports().borrow().host.trouble();
     findings.map(|one| one.finding.to_string()).chain(host).collect::<Vec<_>>().join("\n")
 }
 
-/// Waits until the problems contain these words, and returns them.
-async fn until_problem(view: &mut View, words: &str) -> String {
-    let holds = until(view, |view| problems(view).contains(words)).await;
-    assert!(holds, "`{words}` is not in:\n{}", problems(view));
-    problems(view)
+/// Waits until the problems contain `fragment`, and returns them.
+async fn until_problem(observer: &mut Observer, fragment: &str) -> String {
+    let holds = until(observer, |observer| problems(observer).contains(fragment)).await;
+    assert!(holds, "`{fragment}` is not in:\n{}", problems(observer));
+    problems(observer)
 }
 
-/// Takes batches until something holds; false if it does not within two minutes. Findings change without a batch.
-async fn until(view: &mut View, holds: impl Fn(&View) -> bool) -> bool {
+/// Applies batches until the condition holds; false after two minutes. It polls, because findings change without a
+/// batch.
+async fn until(observer: &mut Observer, holds: impl Fn(&Observer) -> bool) -> bool {
     let deadline = tokio::time::Instant::now() + Duration::from_mins(2);
-    while !holds(view) && tokio::time::Instant::now() < deadline {
-        drop(tokio::time::timeout(Duration::from_millis(500), view.next()).await);
+    while !holds(observer) && tokio::time::Instant::now() < deadline {
+        drop(tokio::time::timeout(Duration::from_millis(500), observer.next()).await);
     }
-    holds(view)
+    holds(observer)
 }

@@ -4,7 +4,7 @@ use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;
 
 use super::{
-    files::{Files, slice},
+    fixture::{Files, slice},
     routers::{ISTIO, OPENSHIFT, TRAEFIK},
 };
 
@@ -97,10 +97,10 @@ fn a_binding_stays_confined_after_its_template_is_deleted() {
 #[case("name: edge", "annotations: {mcdns.io/view: internal}", "move it to the routes")]
 #[case("name: web", "labels: {mcdns.io/view: internal}", "move it under `annotations`")]
 #[case("name: web", "annotations: {mcdns.io/views: internal}", "did you mean `mcdns.io/view`?")]
-fn a_misplaced_annotation_is_reported(#[case] object: &str, #[case] added: &str, #[case] words: &str) {
+fn a_misplaced_annotation_is_reported(#[case] object: &str, #[case] added: &str, #[case] fragment: &str) {
     let mut files = Files::new(&[SourceKind::Istio]);
     files.put(MEMBER, &ISTIO.replacen(object, &format!("{object}, {added}"), 1));
-    assert!(files.findings().contains(words), "{}", files.findings());
+    assert!(files.findings().contains(fragment), "{}", files.findings());
 }
 
 #[test]

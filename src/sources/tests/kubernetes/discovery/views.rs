@@ -17,7 +17,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use super::files::{Files, slice};
+use super::fixture::{Files, slice};
 
 const HOST: &str = "www.example.com";
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
@@ -32,7 +32,7 @@ pub(super) fn views() -> [View; 2] {
     })
 }
 
-fn world() -> Files {
+fn federation() -> Files {
     let mut files = Files::new(&[SourceKind::Labels, SourceKind::Annotations]);
     files.restart(&views());
     files
@@ -42,7 +42,7 @@ fn owner(name: &str) -> OwnerName {
     OwnerName::parse(name).expect("a name")
 }
 
-/// Puts `MEMBER/KIND/NAMESPACE/NAME`, which asks for [`HOST`]. Without creation times, the first name wins.
+/// Writes `MEMBER/KIND/NAMESPACE/NAME`, which claims [`HOST`]. Without creation times, the first name wins.
 fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
     let [member, kind, namespace, name] = path.split('/').collect::<Vec<_>>()[..] else { unreachable!("{path}") };
     let items: Vec<Value> = targets.split_whitespace().map(|target| json!({"hostname": target})).collect();
@@ -106,7 +106,7 @@ fn assert_finding(files: &Files, text: &str, is_expected: bool) {
 
 #[rstest]
 fn an_internal_and_a_public_object_share_a_host(#[values("Service", "Ingress")] kind: &str) {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, &format!("ohio/{kind}/shop/a"), "10.0.0.1 fd00::1", "");
     put(&mut files, &format!("ohio/{kind}/shop/b"), "192.0.2.1 2001:db8::1", "");
     assert_eq!(at(&files, HOST), ["10.0.0.1 fd00::1", "192.0.2.1 2001:db8::1"]);
@@ -118,7 +118,7 @@ fn an_internal_and_a_public_object_share_a_host(#[values("Service", "Ingress")] 
 
 #[rstest]
 fn another_namespace_gets_a_view_only_if_the_owner_is_confined(#[values("Service", "Ingress")] kind: &str) {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, &format!("ohio/{kind}/shop/web"), "192.0.2.1", "");
     put(&mut files, &format!("ohio/{kind}/tenant/web"), "10.0.0.1", "internal");
     assert_eq!(at(&files, HOST), ["", "192.0.2.1"]);
@@ -130,7 +130,7 @@ fn another_namespace_gets_a_view_only_if_the_owner_is_confined(#[values("Service
 
 #[test]
 fn levels_fall_back_within_a_view_and_do_not_exist_outside_it() {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, "paris/Service/shop/web", "10.0.0.2", "");
     assert_eq!(at(&files, IN_EU), ["10.0.0.2", ""]);
     let explanation = files.engine.in_view(Some("public")).expect("a view").explain(&owner(GLOBAL));
@@ -142,7 +142,7 @@ fn levels_fall_back_within_a_view_and_do_not_exist_outside_it() {
 
 #[test]
 fn a_misspelt_view_exposes_nothing_and_is_reported() {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, "ohio/Service/shop/web", "10.0.0.1 192.0.2.1", "internl");
     assert_eq!(at(&files, GLOBAL), ["", ""]);
     assert_finding(&files, "serve.views has no view `internl`", true);
@@ -153,8 +153,8 @@ fn a_misspelt_view_exposes_nothing_and_is_reported() {
 }
 
 #[rstest]
-fn a_host_name_is_in_no_view_and_absent_from_none_until_it_resolves(#[values("Service", "Ingress")] kind: &str) {
-    let mut files = world();
+fn an_unresolved_host_name_is_unsettled_in_every_view(#[values("Service", "Ingress")] kind: &str) {
+    let mut files = federation();
     put(&mut files, &format!("ohio/{kind}/shop/a"), "inner.lb.test", "");
     put(&mut files, &format!("ohio/{kind}/shop/b"), "outer.lb.test", "");
     assert_eq!(at(&files, HOST), ["unsettled", "unsettled"]);
@@ -171,7 +171,7 @@ fn a_host_name_is_in_no_view_and_absent_from_none_until_it_resolves(#[values("Se
 
 #[test]
 fn each_view_fails_over_and_back_by_itself() {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, "ohio/Service/shop/web", "10.0.0.1 192.0.2.1", "");
     put(&mut files, "paris/Service/shop/web", "10.0.0.2 192.0.2.2", "");
     put_policy(
@@ -198,7 +198,7 @@ fn each_view_fails_over_and_back_by_itself() {
 
 #[test]
 fn a_drain_is_blocked_by_the_last_pool_of_one_view() {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, "ohio/Service/shop/web", "10.0.0.1 192.0.2.1", "");
     put(&mut files, "paris/Service/shop/web", "10.0.0.2", "");
     put_host(&mut files, "mcdns.io", "Drain", "", "cluster: ohio");
@@ -263,7 +263,7 @@ fn all_names_of_an_import_follow_its_addresses() {
 
 #[test]
 fn a_view_lists_its_own_name_servers_or_else_all() {
-    let mut files = world();
+    let mut files = federation();
     for (second, expected) in [("192.0.2.2", ["", "192.0.2.2"]), ("10.0.0.2", ["10.0.0.2"; 2])] {
         let servers = [("a.example.com", "10.0.0.1"), ("b.example.com", second)].map(|(name, address)| NameServer {
             name: owner(name),
@@ -288,7 +288,7 @@ fn a_view_lists_its_own_name_servers_or_else_all() {
 #[case("shop", "cdn.test.")]
 #[case("other", "")]
 fn a_dns_endpoint_of_the_same_namespace_fills_the_other_view(#[case] namespace: &str, #[case] public: &str) {
-    let mut files = world();
+    let mut files = federation();
     put(&mut files, &format!("ohio/Service/{namespace}/web"), "10.0.0.1", "");
     let entries = format!("endpoints: [{{dnsName: {HOST}, recordType: CNAME, targets: [cdn.test]}}]");
     put_host(&mut files, "externaldns.k8s.io", "DNSEndpoint", "public", &entries);
@@ -330,7 +330,7 @@ proptest! {
             1..10,
         ),
     ) {
-        let mut files = world();
+        let mut files = federation();
         put_policy(&mut files, "failover: {tiers: [{clusters: [paris]}]}");
         for (path, targets, view) in &steps {
             put(&mut files, path, targets, view);

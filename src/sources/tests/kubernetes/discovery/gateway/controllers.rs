@@ -1,4 +1,4 @@
-//! The forms of status in `controllers.yaml`.
+//! Tests the statuses that real Gateway controllers write, from the cases in `controllers.yaml`.
 
 use serde_json::{Value, json};
 

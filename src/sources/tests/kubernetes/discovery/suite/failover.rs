@@ -1,7 +1,7 @@
-//! If every Pod of an application is unready in one of two clusters, each of its names leaves that cluster, or a finding
-//! says that it cannot fail over and why. Unrelated Services change nothing.
+//! If every Pod of an application is unready in one of two clusters, each of its names leaves that cluster, or a
+//! finding says that it cannot fail over and why. Unrelated Services change nothing.
 //!
-//! Every layout of a source is tried, in random surroundings.
+//! Every layout of a source is tested in a random environment.
 
 use mcdns_core::discovery::SourceKind;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
@@ -9,7 +9,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 
 use super::{
-    super::files::Files,
+    super::fixture::Files,
     FIRST, SECOND,
     layouts::{self, Layout, binding},
 };
@@ -17,11 +17,11 @@ use super::{
 const MEMBERS: [(&str, &str); 2] = [("ohio", FIRST), ("paris", SECOND)];
 
 #[derive(Debug)]
-struct Surroundings {
+struct Environment {
     /// The index of the member whose Pods become unready.
     failing: usize,
     pods: usize,
-    /// Whether the proxy has a Service, unlike that of a cloud.
+    /// Whether the proxy has a Service, which a cloud load balancer does not.
     has_proxy: bool,
     /// Whether the Services have `publishNotReadyAddresses`.
     publishes_unready: bool,
@@ -36,12 +36,12 @@ struct Unrelated {
     is_ready: [bool; 2],
 }
 
-fn surroundings() -> impl Strategy<Value = Surroundings> {
+fn environments() -> impl Strategy<Value = Environment> {
     let listeners = vec![("ADDRESS", "TCP", 1883), ("ADDRESS", "UDP", 53), ("198.51.100.9", "TCP", 443)];
     let unrelated = (prop::sample::select(listeners), prop::sample::select(vec!["shop", "other"]), any::<[bool; 2]>())
         .prop_map(|(listener, namespace, is_ready)| Unrelated { listener, namespace, is_ready });
     (0..2_usize, 1..4_usize, any::<[bool; 2]>(), prop::collection::vec(unrelated, 1..4)).prop_map(
-        |(failing, pods, [has_proxy, publishes_unready], unrelated)| Surroundings {
+        |(failing, pods, [has_proxy, publishes_unready], unrelated)| Environment {
             failing,
             pods,
             has_proxy,
@@ -67,13 +67,13 @@ fn each_name_leaves_a_cluster_without_ready_pods_or_says_why_not(
     #[case] sources: &[SourceKind],
     #[case] all: Vec<Layout>,
 ) {
-    let (mut runner, strategy) = (TestRunner::default(), surroundings());
+    let (mut runner, strategy) = (TestRunner::default(), environments());
     for layout in all.iter().cycle().take(all.len().max(16)) {
         check(sources, layout, &strategy.new_tree(&mut runner).expect("a value").current());
     }
 }
 
-fn check(sources: &[SourceKind], layout: &Layout, around: &Surroundings) {
+fn check(sources: &[SourceKind], layout: &Layout, environment: &Environment) {
     let mut files = Files::new(sources);
     if !layout.in_host.is_empty() {
         files.put("host/application.yaml", &layout.in_host.join("\n---\n"));
@@ -81,20 +81,20 @@ fn check(sources: &[SourceKind], layout: &Layout, around: &Surroundings) {
     put_in_members(&mut files, "application", |_| {
         let ports = json!([{"name": "http", "port": 80}, {"name": "https", "port": 443}]);
         let proxy = load_balancer("edge", "proxy", "ADDRESS", &ports, true);
-        let proxy = (around.has_proxy || sources == [SourceKind::Istio]).then_some(proxy);
+        let proxy = (environment.has_proxy || sources == [SourceKind::Istio]).then_some(proxy);
         let others = [layouts::OUTSIDE.to_owned(), slice("shop", "retired", 1, true)];
         layout.in_members.iter().cloned().chain(proxy).chain(others).collect()
     });
-    let states = [None, Some(around.failing), None];
+    let states = [None, Some(environment.failing), None];
     let observe = |files: &mut Files| {
         states.map(|failing| {
-            put_pods(files, sources, around, failing);
+            put_pods(files, sources, environment, failing);
             (layout.names.iter().map(|name| files.addresses(name)).collect::<Vec<_>>(), files.findings())
         })
     };
     let alone = observe(&mut files);
     for (failing, (answers, findings)) in states.into_iter().zip(&alone) {
-        let context = format!("failing: {failing:?}\n{findings}{layout:#?}\n{around:?}");
+        let context = format!("failing: {failing:?}\n{findings}{layout:#?}\n{environment:?}");
         let left = failing.filter(|_| layout.why_kept.is_empty());
         let expected = left.map_or(vec![FIRST, SECOND], |index| vec![MEMBERS[1 - index].1]);
         assert_eq!(*answers, vec![expected; layout.names.len()], "{context}");
@@ -113,14 +113,14 @@ fn check(sources: &[SourceKind], layout: &Layout, around: &Surroundings) {
         }
     }
     put_in_members(&mut files, "unrelated", |index| {
-        let services = around.unrelated.iter().enumerate().map(|(number, one)| {
+        let services = environment.unrelated.iter().enumerate().map(|(number, one)| {
             let (address, protocol, port) = one.listener;
             let ports = json!([{"protocol": protocol, "port": port}]);
             load_balancer(one.namespace, &format!("unrelated-{number}"), address, &ports, one.is_ready[index])
         });
         services.collect()
     });
-    assert_eq!(observe(&mut files), alone, "{layout:#?}\n{around:?}");
+    assert_eq!(observe(&mut files), alone, "{layout:#?}\n{environment:?}");
 }
 
 /// Writes the objects for each member's index, with its `ADDRESS`.
@@ -132,8 +132,8 @@ fn put_in_members(files: &mut Files, name: &str, objects: impl Fn(usize) -> Vec<
 }
 
 /// Writes the Pods of the application, as Karmada reports them or as the members have them.
-fn put_pods(files: &mut Files, sources: &[SourceKind], around: &Surroundings, failing: Option<usize>) {
-    let (services, pods) = (["web", "green"], around.pods);
+fn put_pods(files: &mut Files, sources: &[SourceKind], environment: &Environment, failing: Option<usize>) {
+    let (services, pods) = (["web", "green"], environment.pods);
     if sources.contains(&SourceKind::Karmada) {
         let statuses =
             [0, 1].map(|index| json!({"replicas": pods, "readyReplicas": pods * usize::from(failing != Some(index))}));
@@ -143,7 +143,7 @@ fn put_pods(files: &mut Files, sources: &[SourceKind], around: &Surroundings, fa
         );
     } else {
         // KubeFed promises to publish a record object whenever the Service publishes an address.
-        let condition = if around.publishes_unready && !sources.is_empty() { "serving" } else { "ready" };
+        let condition = if environment.publishes_unready && !sources.is_empty() { "serving" } else { "ready" };
         put_in_members(files, "pods", |index| {
             services.map(|name| slice("shop", name, pods, failing != Some(index)).replace("ready", condition)).into()
         });

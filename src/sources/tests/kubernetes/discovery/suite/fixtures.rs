@@ -6,13 +6,14 @@ use support::api_server::Resource;
 /// One source. In its objects, `NAME` and `ADDRESS` are replaced.
 pub(super) struct Fixture {
     pub(super) source: SourceKind,
-    /// What follows `NAME` in the DNS name.
+    /// The DNS suffix after `NAME`.
     pub(super) suffix: &'static str,
-    /// The resource of the main object `shop/NAME`, which the faults hit. The name goes with that object.
+    /// The resource of the main object `shop/NAME`, into which faults are injected. Deleting that object removes the
+    /// name.
     pub(super) resource: Resource,
     /// Whether the main object is in the host.
     pub(super) is_in_host: bool,
-    /// A top-level field that is read of the main object.
+    /// A top-level field of the main object that the source parses.
     pub(super) parsed_field: &'static str,
     /// Further CRDs that the objects need.
     pub(super) other_resources: &'static [Resource],

@@ -1,4 +1,4 @@
-//! For each source, the combinations of a way to ask for a name and a way to reach a backend.
+//! For each source, the combinations of a way to declare a name and a way to reference a backend.
 //!
 //! The Services `web` and `green` have the Pods of the application. `retired` is always ready, but gets no requests.
 
@@ -16,39 +16,40 @@ pub(super) struct Layout {
     pub(super) why_kept: &'static str,
 }
 
-/// The text for `ASK` in an object, an annotation, and the resulting names.
-type Ask = (&'static str, &'static str, &'static [&'static str]);
+/// The text for `HOSTS` in an object, an annotation, and the resulting names.
+type HostCase = (&'static str, &'static str, &'static [&'static str]);
 /// The text for `BACKEND` in an object, an annotation, and [`Layout::why_kept`].
-type Reach = (&'static str, &'static str, &'static str);
+type BackendCase = (&'static str, &'static str, &'static str);
 
 const WWW: &str = "www.example.com";
 const ORIGIN: &str = "origin.example.com";
 const WILDCARD: &str = "*.example.com";
 const LEVELS: &[&str] = &["web.shop.galactic.svc.example.com"];
 const HOSTNAME: &str = "external-dns.kubernetes.io/hostname: origin.example.com,";
-const WAKES: &str = "mcdns.io/allow-without-endpoints: 'true',";
-const WAKES_WHY: &str = "allow-without-endpoints is set";
+const ALLOW_IDLE: &str = "mcdns.io/allow-without-endpoints: 'true',";
+const ALLOW_IDLE_REASON: &str = "allow-without-endpoints is set";
 
 pub(super) const OUTSIDE: &str = "{apiVersion: v1, kind: Service, metadata: {name: outside, namespace: shop},
     spec: {type: ExternalName, externalName: web.shop.svc.cluster.local}}";
 
-const SERVICE: &str = "{apiVersion: v1, kind: Service, METADATA, spec: {type: LoadBalancer, BACKEND ASK},
+const SERVICE: &str = "{apiVersion: v1, kind: Service, METADATA, spec: {type: LoadBalancer, BACKEND HOSTS},
     status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}";
-const SERVICE_REACHES: &[Reach] = &[("selector: {app: web},", "", ""), ("selector: {app: web},", WAKES, WAKES_WHY)];
+const SERVICE_BACKENDS: &[BackendCase] =
+    &[("selector: {app: web},", "", ""), ("selector: {app: web},", ALLOW_IDLE, ALLOW_IDLE_REASON)];
 
-const INGRESS: &str = "{apiVersion: networking.k8s.io/v1, kind: Ingress, METADATA, spec: {ASK},
+const INGRESS: &str = "{apiVersion: networking.k8s.io/v1, kind: Ingress, METADATA, spec: {HOSTS},
     status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}";
-const RULE_ASKS: &[Ask] = &[
+const RULE_HOSTS: &[HostCase] = &[
     ("rules: [{host: www.example.com, PATHS}]", "", &[WWW]),
     ("rules: [{host: '*.example.com', PATHS}]", "", &[WILDCARD]),
     ("rules: [{host: www.example.com, PATHS}, {host: origin.example.com}]", "", &[WWW, ORIGIN]),
     ("rules: [{host: www.example.com}], defaultBackend: BACKEND", "", &[WWW]),
 ];
-const TLS_ASKS: &[Ask] = &[
+const TLS_HOSTS: &[HostCase] = &[
     ("rules: [{host: www.example.com, PATHS}], tls: [{hosts: [origin.example.com]}]", "", &[WWW, ORIGIN]),
     ("rules: [{host: '*.example.com', PATHS}], tls: [{hosts: [www.example.com]}]", "", &[WILDCARD, WWW]),
 ];
-const ANNOTATION_ASKS: &[Ask] = &[
+const ANNOTATION_HOSTS: &[HostCase] = &[
     ("rules: [{host: www.example.com, PATHS}], tls: [{hosts: ['*.example.com']}]", HOSTNAME, &[WWW, ORIGIN, WILDCARD]),
     ("rules: [{PATHS}]", HOSTNAME, &[ORIGIN]),
     ("defaultBackend: BACKEND", HOSTNAME, &[ORIGIN]),
@@ -60,7 +61,7 @@ const ANNOTATION_ASKS: &[Ask] = &[
     ),
 ];
 const ACTION: &str = "{service: {name: split, port: {name: use-annotation}}}";
-const INGRESS_REACHES: &[Reach] = &[
+const INGRESS_BACKENDS: &[BackendCase] = &[
     ("{service: {name: web, port: {number: 80}}}", "", ""),
     (
         ACTION,
@@ -82,54 +83,56 @@ const INGRESS_REACHES: &[Reach] = &[
         "a target group",
     ),
     ("{resource: {kind: Upstream, name: web}}", "", "a resource"),
-    ("{service: {name: web}}", WAKES, WAKES_WHY),
+    ("{service: {name: web}}", ALLOW_IDLE, ALLOW_IDLE_REASON),
 ];
-/// Backends of an Ingress that only its member can tell apart.
-const MEMBER_REACHES: &[Reach] = &[
+/// Ingress backends that can be classified only by reading the member.
+const MEMBER_BACKENDS: &[BackendCase] = &[
     ("{service: {name: outside}}", "", "ExternalName"),
     ("{service: {name: placeholder}}", "", "no backend has an EndpointSlice"),
 ];
 
-fn combine(objects: &[&str], asks: &[Ask], reaches: &[Reach]) -> Vec<Layout> {
-    let layout = |&(ask, asking, names): &Ask, &(backend, reaching, why_kept): &Reach| {
+fn combine(objects: &[&str], host_cases: &[HostCase], backend_cases: &[BackendCase]) -> Vec<Layout> {
+    let layout = |&(hosts, host_annotation, names): &HostCase,
+                  &(backend, backend_annotation, why_kept): &BackendCase| {
         let metadata = format!(
-            "metadata: {{name: web, namespace: shop, annotations: {{{asking} {reaching}}},
+            "metadata: {{name: web, namespace: shop, annotations: {{{host_annotation} {backend_annotation}}},
               labels: {{mcdns.io/publish: 'true', kubefed.io/managed: 'true'}}}}"
         );
-        let ask = ask.replace("PATHS", "http: {paths: [{path: /, backend: BACKEND}]}");
-        let fill = |text: &&str| text.replace("ASK", &ask).replace("BACKEND", backend).replace("METADATA", &metadata);
+        let hosts = hosts.replace("PATHS", "http: {paths: [{path: /, backend: BACKEND}]}");
+        let fill =
+            |text: &&str| text.replace("HOSTS", &hosts).replace("BACKEND", backend).replace("METADATA", &metadata);
         Layout { in_host: Vec::new(), in_members: objects.iter().map(fill).collect(), names: names.into(), why_kept }
     };
-    asks.iter().flat_map(|ask| reaches.iter().map(move |reach| layout(ask, reach))).collect()
+    host_cases.iter().flat_map(|hosts| backend_cases.iter().map(move |backend| layout(hosts, backend))).collect()
 }
 
 pub(super) fn services() -> Vec<Layout> {
-    combine(&[SERVICE], &[("", "", LEVELS), ("externalIPs: [ADDRESS]", "", LEVELS)], SERVICE_REACHES)
+    combine(&[SERVICE], &[("", "", LEVELS), ("externalIPs: [ADDRESS]", "", LEVELS)], SERVICE_BACKENDS)
 }
 
 pub(super) fn annotated_services() -> Vec<Layout> {
     let target = "external-dns.kubernetes.io/target: ADDRESS,";
-    let asks: &[Ask] = &[
+    let host_cases: &[HostCase] = &[
         ("", HOSTNAME, &[ORIGIN]),
         ("", "external-dns.kubernetes.io/hostname: '*.example.com',", &[WILDCARD]),
         ("clusterIP: ADDRESS", "external-dns.kubernetes.io/internal-hostname: www.example.com,", &[WWW]),
     ];
-    let reaches = [SERVICE_REACHES, &[("selector: {app: web},", target, ""), ("", target, "selects no Pods")]];
-    combine(&[SERVICE], asks, &reaches.concat())
+    let backend_cases = [SERVICE_BACKENDS, &[("selector: {app: web},", target, ""), ("", target, "selects no Pods")]];
+    combine(&[SERVICE], host_cases, &backend_cases.concat())
 }
 
 pub(super) fn labelled_ingresses() -> Vec<Layout> {
-    combine(&[INGRESS], &[RULE_ASKS, TLS_ASKS].concat(), &[INGRESS_REACHES, MEMBER_REACHES].concat())
+    combine(&[INGRESS], &[RULE_HOSTS, TLS_HOSTS].concat(), &[INGRESS_BACKENDS, MEMBER_BACKENDS].concat())
 }
 
 pub(super) fn annotated_ingresses() -> Vec<Layout> {
-    let asks = [RULE_ASKS, TLS_ASKS, ANNOTATION_ASKS].concat();
-    [combine(&[INGRESS], &asks, &[INGRESS_REACHES, MEMBER_REACHES].concat()), ambiguous_ingresses()].concat()
+    let host_cases = [RULE_HOSTS, TLS_HOSTS, ANNOTATION_HOSTS].concat();
+    [combine(&[INGRESS], &host_cases, &[INGRESS_BACKENDS, MEMBER_BACKENDS].concat()), ambiguous_ingresses()].concat()
 }
 
 /// Ingresses that do not show whether `web` gets the requests for a name. `retired` is an error page or a proxy here.
 fn ambiguous_ingresses() -> Vec<Layout> {
-    let default: &[Ask] = &[
+    let default: &[HostCase] = &[
         ("rules: [{host: www.example.com, PATHS}], defaultBackend: {service: {name: retired}}", HOSTNAME, &[ORIGIN]),
         (
             "rules: [{host: www.example.com, http: {paths: [{path: /shop, backend: BACKEND}]}}],
@@ -146,7 +149,7 @@ fn ambiguous_ingresses() -> Vec<Layout> {
             "metadata": {"name": "web", "namespace": "shop"}, "spec": {"rules": [rule]},
             "status": {"loadBalancer": {"ingress": [{"ip": address}]}}});
         let outer = INGRESS.replace("METADATA", "metadata: {name: front, namespace: shop}");
-        combine(&[&outer, proxy, &inner.to_string()], &RULE_ASKS[..1], &[("{service: {name: retired}}", "", why)])
+        combine(&[&outer, proxy, &inner.to_string()], &RULE_HOSTS[..1], &[("{service: {name: retired}}", "", why)])
     };
     [
         combine(&[INGRESS], default, &[("{service: {name: web}}", "", "default backend")]),
@@ -169,7 +172,7 @@ pub(super) fn record_objects() -> Vec<Layout> {
         why_kept,
         ..services().remove(0)
     });
-    let ingresses = combine(&[INGRESS], RULE_ASKS, &INGRESS_REACHES[..4]).into_iter().map(|one| Layout {
+    let ingresses = combine(&[INGRESS], RULE_HOSTS, &INGRESS_BACKENDS[..4]).into_iter().map(|one| Layout {
         in_host: record("IngressDNSRecord", json!({"hosts": one.names})),
         why_kept: "an IngressDNSRecord",
         ..one
@@ -184,7 +187,7 @@ pub(super) fn exports(fixture: &Fixture) -> Vec<Layout> {
         [("ohio", FIRST), ("paris", SECOND)]
             .map(|(name, address)| text.replace("ohio", name).replace("ADDRESS", address))
     });
-    let layouts = combine(&[SERVICE, &export], &[("", "", LEVELS)], SERVICE_REACHES);
+    let layouts = combine(&[SERVICE, &export], &[("", "", LEVELS)], SERVICE_BACKENDS);
     layouts.into_iter().map(|one| Layout { in_host: in_host.clone().collect(), ..one }).collect()
 }
 
@@ -193,18 +196,18 @@ pub(super) fn gateway_routes() -> Vec<Layout> {
         spec: {listeners: [{name: http, port: 80, protocol: HTTP, hostname: '*.example.com'}]},
         status: {addresses: [{value: ADDRESS}], conditions: [{type: Programmed, status: 'True'}]}}";
     let route = "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, METADATA,
-        spec: {hostnames: [ASK], parentRefs: [{name: edge}], rules: [{backendRefs: [BACKEND]}]},
+        spec: {hostnames: [HOSTS], parentRefs: [{name: edge}], rules: [{backendRefs: [BACKEND]}]},
         status: {parents: [{parentRef: {name: edge}, conditions: [{type: Accepted, status: 'True'}]}]}}";
     let import = ("{group: multicluster.x-k8s.io, kind: ServiceImport, name: web}", "", "another kind");
-    let asks: &[Ask] = &[(WWW, "", &[WWW]), (WWW, HOSTNAME, &[WWW, ORIGIN]), ("", "", &[WILDCARD])];
-    combine(&[gateway, route], asks, &[ROUTE_REACHES, &[import]].concat())
+    let host_cases: &[HostCase] = &[(WWW, "", &[WWW]), (WWW, HOSTNAME, &[WWW, ORIGIN]), ("", "", &[WILDCARD])];
+    combine(&[gateway, route], host_cases, &[ROUTE_BACKENDS, &[import]].concat())
 }
 
-const ROUTE_REACHES: &[Reach] = &[
+const ROUTE_BACKENDS: &[BackendCase] = &[
     ("{name: web}", "", ""),
     ("{name: web, weight: 7}, {name: green, weight: 3}, {name: retired, weight: 0}", "", ""),
     ("{name: web}, {name: outside}", "", "ExternalName"),
-    ("{name: web}", WAKES, WAKES_WHY),
+    ("{name: web}", ALLOW_IDLE, ALLOW_IDLE_REASON),
 ];
 
 pub(super) fn virtual_services() -> Vec<Layout> {
@@ -213,8 +216,8 @@ pub(super) fn virtual_services() -> Vec<Layout> {
     let delegate =
         "{apiVersion: networking.istio.io/v1, kind: VirtualService, metadata: {name: inner, namespace: shop},
         spec: {http: [{route: [{destination: {host: web}}]}]}}";
-    let route = "{apiVersion: networking.istio.io/v1, kind: VirtualService, METADATA, spec: {gateways: [edge], ASK}}";
-    let asks: &[Ask] = &[
+    let route = "{apiVersion: networking.istio.io/v1, kind: VirtualService, METADATA, spec: {gateways: [edge], HOSTS}}";
+    let host_cases: &[HostCase] = &[
         ("hosts: [www.example.com], http: [{BACKEND}]", HOSTNAME, &[WWW, ORIGIN]),
         ("hosts: ['*.example.com'], http: [{match: [{authority: {prefix: www.}}], BACKEND}]", "", &[WILDCARD]),
         (
@@ -224,50 +227,50 @@ pub(super) fn virtual_services() -> Vec<Layout> {
             &[WWW, ORIGIN],
         ),
     ];
-    let reaches = [
+    let backend_cases = [
         ("route: [{destination: {host: web.shop.svc.cluster.local}}]", "", ""),
         ("route: [{destination: {host: web}, weight: 100}, {destination: {host: retired}}]", "", ""),
         ("delegate: {name: inner}", "", ""),
         ("route: [{destination: {host: web.global}}]", "", "a host outside"),
-        ("route: [{destination: {host: web}}]", WAKES, WAKES_WHY),
+        ("route: [{destination: {host: web}}]", ALLOW_IDLE, ALLOW_IDLE_REASON),
     ];
-    combine(&[gateway, delegate, route], asks, &reaches)
+    combine(&[gateway, delegate, route], host_cases, &backend_cases)
 }
 
 pub(super) fn openshift_routes() -> Vec<Layout> {
     let route = "{apiVersion: route.openshift.io/v1, kind: Route, METADATA,
         spec: {to: {name: green}, alternateBackends: [BACKEND]},
-        status: {ingress: [{host: www.example.com, routerCanonicalHostname: ADDRESS, wildcardPolicy: ASK,
+        status: {ingress: [{host: www.example.com, routerCanonicalHostname: ADDRESS, wildcardPolicy: HOSTS,
           conditions: [{type: Admitted, status: 'True'}]}]}}";
-    combine(&[route], &[("None", HOSTNAME, &[WWW, ORIGIN]), ("Subdomain", "", &[WWW, WILDCARD])], ROUTE_REACHES)
+    combine(&[route], &[("None", HOSTNAME, &[WWW, ORIGIN]), ("Subdomain", "", &[WWW, WILDCARD])], ROUTE_BACKENDS)
 }
 
 pub(super) fn ingress_routes() -> Vec<Layout> {
     let annotations =
         "external-dns.kubernetes.io/target: ADDRESS, external-dns.kubernetes.io/hostname: origin.example.com,";
-    let route = "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute, METADATA, spec: {routes: [{ASK}]}}";
+    let route = "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute, METADATA, spec: {routes: [{HOSTS}]}}";
     let child = "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute, metadata: {name: child, namespace: shop},
         spec: {parentRefs: [{name: web}], routes: [{match: 'PathPrefix(`/`)', services: [BACKEND]}]}}";
-    let asks: &[Ask] = &[
+    let host_cases: &[HostCase] = &[
         ("match: 'Host(`www.example.com`)', services: [BACKEND]", annotations, &[WWW, ORIGIN]),
         ("match: 'HostRegexp(`.+`)', services: [BACKEND]", annotations, &[ORIGIN]),
         ("match: 'Host(`www.example.com`)'", annotations, &[WWW, ORIGIN]),
     ];
     let split = ("{name: split, kind: TraefikService}", "", "TraefikService");
-    combine(&[route, child], asks, &[ROUTE_REACHES, &[split]].concat())
+    combine(&[route, child], host_cases, &[ROUTE_BACKENDS, &[split]].concat())
 }
 
 /// Only Karmada has the objects.
 pub(super) fn karmada_templates() -> Vec<Layout> {
     let unknown = ("{service: {name: rollout}}", "", "Deployment or StatefulSet");
-    let ingresses = combine(&[INGRESS], RULE_ASKS, &[INGRESS_REACHES, &[unknown]].concat());
+    let ingresses = combine(&[INGRESS], RULE_HOSTS, &[INGRESS_BACKENDS, &[unknown]].concat());
     let all = [propagate("v1", "Service", services()), propagate("networking.k8s.io/v1", "Ingress", ingresses)];
     all.into_iter().flatten().map(|one| Layout { in_members: Vec::new(), ..one }).collect()
 }
 
-/// The copies in the members ask for further names.
+/// The copies in the members declare additional names.
 pub(super) fn karmada_copies() -> Vec<Layout> {
-    let ingresses = combine(&[INGRESS], &[TLS_ASKS, ANNOTATION_ASKS].concat(), INGRESS_REACHES);
+    let ingresses = combine(&[INGRESS], &[TLS_HOSTS, ANNOTATION_HOSTS].concat(), INGRESS_BACKENDS);
     propagate("networking.k8s.io/v1", "Ingress", ingresses)
 }
 

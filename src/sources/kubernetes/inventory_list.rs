@@ -1,4 +1,4 @@
-//! The clusters of other inventories, listed once for commands.
+//! Lists the clusters of non-KubeFed inventories once, for CLI commands.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,15 +10,15 @@ use mcdns_model::{
 };
 
 use super::{
-    ask::{self, Form},
-    fault::Fault,
+    error::ApiError,
+    request::{self, ResponseFormat},
     resource::{self, Subscription, escape},
     wire,
 };
-use crate::objects::{ResourceType, discovery_resources, one::read_listed};
+use crate::objects::{ResourceType, api_object::read_listed, discovery_resources};
 
 /// Time limit for a list.
-const LIST_TIME: Duration = Duration::from_secs(10);
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest list, in octets.
 const MAX_LIST: u64 = 128 << 20;
 
@@ -40,11 +40,13 @@ pub async fn add_inventories(
     let mut findings = Vec::new();
     for subscription in &resources {
         let row = subscription.0;
-        if let Err(fault) =
+        if let Err(failure) =
             list(if row.is_in_karmada() { karmada } else { host }, subscription, observations, &mut findings).await
         {
-            let finding =
-                Diagnostic::new(Reason::InventoryUnreadable, format!("{}; its clusters are left out", fault.message()));
+            let finding = Diagnostic::new(
+                Reason::InventoryUnreadable,
+                format!("{}; its clusters are left out", failure.message()),
+            );
             let subject = if row.is_in_karmada() { ObjectRef::KarmadaResource } else { ObjectRef::HostResource };
             findings.push(finding.with_subject(subject(row.resource_name().into())));
         }
@@ -66,19 +68,19 @@ async fn list(
     (row, resource): &Subscription,
     observations: &mut Vec<Observation>,
     findings: &mut Vec<Diagnostic>,
-) -> Result<(), Fault> {
-    for path in &resource.choices {
+) -> Result<(), ApiError> {
+    for path in &resource.paths {
         let path = format!("{path}?labelSelector={}", escape(&resource.labels));
-        let text = match ask::whole(client, &path, Form::Objects, LIST_TIME, MAX_LIST).await {
-            Err(Fault::NotFound) => continue,
+        let text = match request::get_body(client, &path, ResponseFormat::Objects, LIST_TIMEOUT, MAX_LIST).await {
+            Err(ApiError::NotFound) => continue,
             text => text?,
         };
         for item in wire::page(&text)?.items {
-            let (objects, problems) = read_listed(item, row).map_err(Fault::Garbage)?;
+            let (objects, problems) = read_listed(item, row).map_err(ApiError::Malformed)?;
             observations.extend(objects);
             findings.extend(problems);
         }
         return Ok(());
     }
-    Err(Fault::NotFound)
+    Err(ApiError::NotFound)
 }

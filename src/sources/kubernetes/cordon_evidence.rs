@@ -1,4 +1,4 @@
-//! Collects the evidence by which linked sites tell an edit of a cordon annotation from a restore.
+//! Collects the evidence by which linked sites distinguish an edit of a cordon annotation from a restored backup.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use serde_json::Value;
 
 /// The last reported state of the inventory entries of one watch.
 #[derive(Debug, Default)]
-pub(super) struct Witness {
+pub(super) struct CordonTracker {
     seen: BTreeMap<ObjectKey, Sighting>,
 }
 
-impl Witness {
-    /// A list begins, so changes may have been missed.
+impl CordonTracker {
+    /// Resets the state when a list begins, because changes may have been missed.
     pub(super) fn begin_list(&mut self) {
         self.seen.clear();
     }
@@ -22,8 +22,9 @@ impl Witness {
         self.seen.remove(key);
     }
 
-    /// Takes an object with its resource version and its text. Returns `None` unless it has news about a cordon.
-    pub(super) fn see(
+    /// Records an inventory entry. Returns its cordon state and the evidence, if the entry is new or its cordon has
+    /// changed.
+    pub(super) fn observe(
         &mut self,
         key: &ObjectKey,
         object: &Object,
@@ -48,12 +49,12 @@ impl Witness {
         };
         let evidence = match before {
             Some(before) => {
-                // The time of a manager also moves with its other fields.
+                // A field manager's timestamp also advances when its other fields change.
                 before.written = before.written.max(seen.written);
                 seen.written = before.written;
                 (before.cordoned != seen.cordoned).then_some(Evidence::Watched)?
             }
-            // A restore keeps the managed fields of the backup, or dates them like the object.
+            // A restore keeps the managed fields of the backup, or gives them the object's creation time.
             None if seen.restore.is_some() && last_write(metadata, true) > time(&metadata["creationTimestamp"]) => {
                 Evidence::AfterRestore
             }
@@ -64,7 +65,7 @@ impl Witness {
     }
 }
 
-/// The latest time of the managers of the cordon annotation, or of all managers.
+/// Returns the latest write time among the field managers; with `of_cordon`, only those of the cordon annotation.
 fn last_write(metadata: &Value, of_cordon: bool) -> Option<i64> {
     let has_cordon = |one: &Value| one["fieldsV1"]["f:metadata"]["f:annotations"]["f:mcdns.io/cordon"].is_object();
     let managers = metadata["managedFields"].as_array()?.iter().filter(|one| !of_cordon || has_cordon(one));
@@ -83,15 +84,15 @@ mod tests {
 
     use super::*;
 
-    fn see(witness: &mut Witness, cordoned: bool, restore: Option<&str>, text: &str) -> Option<Evidence> {
+    fn observe(cordons: &mut CordonTracker, cordoned: bool, restore: Option<&str>, text: &str) -> Option<Evidence> {
         let labels = restore.map(|name| (RESTORE_LABEL.to_owned(), name.to_owned())).into_iter().collect();
         let object = Object::new(Resource::Cluster(ClusterFact { labels, cordoned, ..ClusterFact::default() }.into()));
-        Some(witness.see(&ObjectKey::host(ResourceKind::Cluster, "system", "c1"), &object, "7", text)?.1)
+        Some(cordons.observe(&ObjectKey::host(ResourceKind::Cluster, "system", "c1"), &object, "7", text)?.1)
     }
 
     #[test]
     fn a_change_is_watched_unless_a_list_or_a_new_restore_brings_it() {
-        let mut witness = Witness::default();
+        let mut cordons = CordonTracker::default();
         for (cordoned, restore, expected) in [
             (false, None, Some(Evidence::Found)),
             (false, None, None),
@@ -100,10 +101,10 @@ mod tests {
             (true, Some("monday"), Some(Evidence::Watched)),
             (false, None, Some(Evidence::Watched)),
         ] {
-            assert_eq!(see(&mut witness, cordoned, restore, ""), expected);
+            assert_eq!(observe(&mut cordons, cordoned, restore, ""), expected);
         }
-        witness.begin_list();
-        assert_eq!(see(&mut witness, true, None, ""), Some(Evidence::Found));
+        cordons.begin_list();
+        assert_eq!(observe(&mut cordons, true, None, ""), Some(Evidence::Found));
     }
 
     #[test]
@@ -118,7 +119,7 @@ mod tests {
                 {"manager": manager, "time": format!("{year}-01-01T00:00:00Z"), "fieldsV1": fields},
                 {"manager": "mcdns", "time": "2022-01-01T00:00:00Z", "fieldsV1": {"f:status": {}}},
             ]}});
-            assert_eq!(see(&mut Witness::default(), true, Some("monday"), &text.to_string()), Some(expected));
+            assert_eq!(observe(&mut CordonTracker::default(), true, Some("monday"), &text.to_string()), Some(expected));
         }
     }
 }

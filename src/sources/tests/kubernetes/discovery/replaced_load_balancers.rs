@@ -1,11 +1,11 @@
-//! Load balancers whose successors do not resolve yet.
+//! Tests the replacement of a load balancer by another whose host name does not resolve yet.
 
 use mcdns_core::dns::OwnerName;
 use rstest::rstest;
 
 use super::{
-    files::{Files, slice},
-    hops::{INGRESS, SERVICE, world},
+    fixture::{Files, slice},
+    hops::{INGRESS, SERVICE, federation},
     routers::{HOST, octets},
     views::{at, resolve},
 };
@@ -27,7 +27,7 @@ fn is_unsettled(files: &Files, name: &str) -> bool {
 
 #[rstest]
 fn another_cluster_takes_over_after_the_grace_period(#[values(SERVICE, INGRESS)] objects: &str) {
-    let mut files = world(objects, &[]);
+    let mut files = federation(objects, &[]);
     files.put("members/ohio/objects.yaml", &objects.replace("{ip: 192.0.2.1}", ""));
     put(&mut files, "ohio", objects, NEW);
     resolve(&mut files, NEW, &[]);
@@ -43,7 +43,7 @@ fn another_cluster_takes_over_after_the_grace_period(#[values(SERVICE, INGRESS)]
 #[case::the_new_one_resolves(NEW, &["192.0.2.3"], "3")]
 #[case::the_old_one_is_deleted(OLD, &[], "")]
 fn the_last_load_balancer_stays_until(#[case] host: &str, #[case] addresses: &[&str], #[case] expected: &str) {
-    let mut files = world(INGRESS, &[]);
+    let mut files = federation(INGRESS, &[]);
     resolve(&mut files, OLD, &["192.0.2.9"]);
     for (member, target) in [("ohio", OLD), ("paris", OLD), ("ohio", NEW), ("paris", NEW)] {
         put(&mut files, member, INGRESS, target);
@@ -59,7 +59,7 @@ fn the_last_load_balancer_stays_until(#[case] host: &str, #[case] addresses: &[&
 
 #[test]
 fn each_view_keeps_its_own_addresses_and_no_restart_deletes_the_name() {
-    let mut files = world(INGRESS, &["internal", "public"]);
+    let mut files = federation(INGRESS, &["internal", "public"]);
     put(&mut files, "paris", INGRESS, "10.0.0.2");
     put(&mut files, "ohio", INGRESS, NEW);
     resolve(&mut files, NEW, &[]);
@@ -75,8 +75,8 @@ fn each_view_keeps_its_own_addresses_and_no_restart_deletes_the_name() {
 }
 
 #[test]
-fn a_service_that_is_no_load_balancer_any_longer_leaves_at_once() {
-    let mut files = world(SERVICE, &[]);
+fn a_service_that_stops_being_a_load_balancer_is_removed_at_once() {
+    let mut files = federation(SERVICE, &[]);
     files
         .put("members/ohio/objects.yaml", &SERVICE.replace("{ip: 192.0.2.1}", "").replace("LoadBalancer", "ClusterIP"));
     assert_eq!(octets(&files), "2");

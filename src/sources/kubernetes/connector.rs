@@ -6,9 +6,9 @@
 //!     └─ a fifth of the token's life is over ──► TokenRequest ──► a token that only this replica has
 //! ```
 //!
-//! The holder of the lease replaces the tokens in Secrets before that. Where it cannot, because the host is down for
-//! instance, every replica goes on with a token of its own: otherwise members would be lost one after the other, although
-//! they are well. The token in the Secret counts again as soon as it is another one that has not run out.
+//! The leader normally renews the tokens in Secrets before that point. If it cannot, for example because the host is
+//! down, each replica requests its own token, so that healthy members are not lost as their tokens expire. A replica
+//! returns to the Secret as soon as that holds a new, unexpired token.
 
 use std::{
     sync::{Arc, PoisonError},
@@ -29,19 +29,19 @@ use tokio::sync::{Notify, watch};
 use super::{
     MemberClient,
     aggregator::{Message, Sender},
-    ask::{self, Form},
     eks,
-    fault::{Fault, Server},
-    member::Common,
-    member_client::{self, Access, CONNECT_TIME},
-    member_spec::{Reach, Route},
+    error::{ApiError, Server},
+    member::MemberContext,
+    member_client::{self, BuiltClient, CONNECT_TIMEOUT},
+    member_spec::{ConnectionSettings, Route},
+    request::{self, ResponseFormat},
     resource::escape,
-    watch::{Link, jittered},
+    watch::{Session, jittered},
 };
 
 /// Time limit for reading a Secret.
-const SECRET_TIME: Duration = Duration::from_secs(10);
-/// Largest answer with a Secret, in octets: Kubernetes allows 1 MiB, which base64 enlarges.
+const SECRET_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum size of a Secret response, in octets: Kubernetes allows 1 MiB, which base64 enlarges.
 const MAX_SECRET: u64 = 4 << 20;
 /// How often a Secret is reread if its changes are watched.
 const SECRET_PERIOD: Duration = Duration::from_mins(10);
@@ -50,38 +50,38 @@ const SECRET_POLL: Duration = Duration::from_secs(30);
 /// Delays while a Secret is unreadable or invalid, before jitter.
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: SECRET_POLL };
 /// Time limit for requesting a token.
-const TOKEN_TIME: Duration = Duration::from_secs(5);
-/// Largest answer with a token, in octets.
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum size of a TokenRequest response, in octets.
 const MAX_TOKEN: u64 = 256 << 10;
 /// Pause between two requests for a token.
 const TOKEN_PAUSE: Duration = Duration::from_mins(5);
-/// How long after a start the replacement of tokens is left to the holder of the lease.
-const HOLDERS_TURN: Duration = Duration::from_secs(20);
+/// How long after start-up token renewal is left to the leader.
+const LEADER_GRACE: Duration = Duration::from_secs(20);
 
 /// Keeps the client of a member up to date with its inventory entry and Secret.
-pub(super) struct Keeper {
+pub(super) struct Connector {
     name: ClusterName,
-    common: Arc<Common>,
-    link: Arc<watch::Sender<Link>>,
+    common: Arc<MemberContext>,
+    session: Arc<watch::Sender<Session>>,
     sender: Sender,
-    /// Of what the client was made from.
+    /// Digest of the current client's settings and credentials.
     digest: Option<u64>,
     /// The settings that the client was made from.
-    reach: Option<Reach>,
+    settings: Option<ConnectionSettings>,
     /// Namespace, name and content of the Secret as last read.
     secret: Option<(String, Value)>,
-    /// A token that only this replica has, and the one in the Secret that it replaces.
+    /// The Secret's overdue token, and this replica's replacement for it.
     own_token: Option<(Value, IssuedToken)>,
-    /// When a token of its own may be needed; `None` where the Secret has none that can be replaced.
+    /// When the token's renewal becomes overdue; `None` if it is not renewable.
     overdue: Option<jiff::Timestamp>,
-    /// When one may be requested.
+    /// The earliest time for the next TokenRequest.
     request_at: Instant,
     iam: eks::Tokens,
-    /// The server that was asked for its identity and has answered.
+    /// Digest of the server whose UID lookup has completed.
     identified: Option<u64>,
 }
 
-/// Wakes the keeper of a member.
+/// Notifications for the connector and the prober of a member.
 #[derive(Default)]
 pub(super) struct Signals {
     /// Its Secret has changed.
@@ -92,53 +92,53 @@ pub(super) struct Signals {
     pub(super) renew_health: Notify,
 }
 
-impl Keeper {
+impl Connector {
     pub(super) fn new(
         name: &ClusterName,
-        common: &Arc<Common>,
-        link: &Arc<watch::Sender<Link>>,
+        common: &Arc<MemberContext>,
+        session: &Arc<watch::Sender<Session>>,
         sender: &Sender,
     ) -> Self {
         Self {
             name: Arc::clone(name),
             common: Arc::clone(common),
-            link: Arc::clone(link),
+            session: Arc::clone(session),
             sender: sender.clone(),
             digest: None,
-            reach: None,
+            settings: None,
             secret: None,
             own_token: None,
             overdue: None,
-            request_at: Instant::now() + HOLDERS_TURN,
+            request_at: Instant::now() + LEADER_GRACE,
             iam: eks::Tokens::default(),
             identified: None,
         }
     }
 
     /// Runs until the member is dropped.
-    pub(super) async fn run(mut self, mut reaches: watch::Receiver<Reach>, signals: Arc<Signals>) {
+    pub(super) async fn run(mut self, mut updates: watch::Receiver<ConnectionSettings>, signals: Arc<Signals>) {
         let mut after_failure = BACKOFF.first;
         loop {
-            let reach = reaches.borrow_and_update().clone();
-            let found = self.look(&reach).await;
-            let Link { client, server, .. } = self.link.borrow().clone();
+            let settings = updates.borrow_and_update().clone();
+            let result = self.refresh(&settings).await;
+            let Session { client, server, .. } = self.session.borrow().clone();
             let is_identified = match client {
                 Some(client) => self.identify(&client, server).await,
                 None => true,
             };
-            let is_watched = reach.inventory != Some(Inventory::Karmada) && self.common.secrets.is_synced();
-            let pause = match &found {
+            let is_watched = settings.inventory != Some(Inventory::Karmada) && self.common.secrets.is_synced();
+            let pause = match &result {
                 Ok(()) if is_watched && is_identified => SECRET_PERIOD,
                 Ok(()) => SECRET_POLL,
                 Err(_) => after_failure,
             };
-            after_failure = if found.is_ok() { BACKOFF.first } else { BACKOFF.after(after_failure) };
+            after_failure = if result.is_ok() { BACKOFF.first } else { BACKOFF.after(after_failure) };
             let pause = pause.min(self.until_overdue()).min(self.iam.until_due(SystemTime::now()).max(BACKOFF.first));
-            let misconfigured = match found {
+            let misconfigured = match result {
                 Ok(()) => Some(None),
-                Err(Trouble::Wrong(why)) => Some(Some(why)),
-                Err(Trouble::Unread(fault)) => {
-                    let (cluster, reason) = (&*self.name, fault.reason());
+                Err(ConnectError::Misconfigured(why)) => Some(Some(why)),
+                Err(ConnectError::SecretUnreadable(failure)) => {
+                    let (cluster, reason) = (&*self.name, failure.reason());
                     tracing::debug!(
                         cluster,
                         reason,
@@ -153,7 +153,7 @@ impl Keeper {
                 return;
             }
             tokio::select! {
-                changed = reaches.changed() => if changed.is_err() { return },
+                changed = updates.changed() => if changed.is_err() { return },
                 () = signals.secret_changed.notified() => {}
                 () = signals.refused.notified() => self.iam.refuse(SystemTime::now()),
                 () = tokio::time::sleep(jittered(pause)) => {}
@@ -162,34 +162,34 @@ impl Keeper {
     }
 
     /// Replaces the client if anything about it has changed.
-    async fn look(&mut self, reach: &Reach) -> Result<(), Trouble> {
-        let borrowed = match reach.route {
-            Route::Host => Some(Access::of_host(&self.common.host)),
-            Route::KarmadaProxy => Some(Access::through_karmada(&self.common.karmada, &self.name)),
+    async fn refresh(&mut self, settings: &ConnectionSettings) -> Result<(), ConnectError> {
+        let borrowed = match settings.route {
+            Route::Host => Some(BuiltClient::of_host(&self.common.host)),
+            Route::KarmadaProxy => Some(BuiltClient::through_karmada(&self.common.karmada, &self.name)),
             Route::Direct | Route::None => None,
         };
         if let Some(access) = borrowed {
-            (self.reach, self.overdue, self.iam) = (None, None, eks::Tokens::default());
+            (self.settings, self.overdue, self.iam) = (None, None, eks::Tokens::default());
             return if self.digest == Some(access.digest) { Ok(()) } else { self.switch_to(access, None).await };
         }
-        if reach.secret_ref.name.is_empty() {
-            let is_joined = reach.inventory.is_none() && !reach.is_site;
-            let advice = if is_joined { "join it again with `mcdns join NAME`" } else { reach.advice() };
-            return Err(Trouble::Wrong(format!("spec.secretRef.name is missing; {advice}")));
+        if settings.secret_ref.name.is_empty() {
+            let is_joined = settings.inventory.is_none() && !settings.is_site;
+            let advice = if is_joined { "join it again with `mcdns join NAME`" } else { settings.advice() };
+            return Err(ConnectError::Misconfigured(format!("spec.secretRef.name is missing; {advice}")));
         }
-        let name = &format!("{}/{}", self.namespace(reach), reach.secret_ref.name);
-        let read = self.read(reach).await.map(|secret| self.secret = Some((name.clone(), secret)));
-        // One that cannot be read now, for whatever reason, is used as it was.
+        let name = &format!("{}/{}", self.namespace(settings), settings.secret_ref.name);
+        let read = self.read(settings).await.map(|secret| self.secret = Some((name.clone(), secret)));
+        // If the Secret cannot be read, its last known content is used.
         if let Some((_, secret)) = self.secret.clone().filter(|(known, _)| known == name) {
-            // The tokens of other inventories are theirs to renew.
-            if reach.inventory.is_some() {
-                return self.connect(reach, secret).await.and(read);
+            // Other inventories renew their own tokens.
+            if settings.inventory.is_some() {
+                return self.connect(settings, secret).await.and(read);
             }
             let validity = Validity::of_secret(&secret);
-            let secret = self.with_valid_token(reach, secret).await;
-            // A token that the member refuses for certain is no reason to give up its client, which may have a better one.
-            if self.reach.as_ref() != Some(reach) || !has_run_out(&secret) {
-                self.connect(reach, secret).await?;
+            let secret = self.with_valid_token(settings, secret).await;
+            // An expired token must not replace the current client, whose token may still be valid.
+            if self.settings.as_ref() != Some(settings) || !has_expired(&secret) {
+                self.connect(settings, secret).await?;
             }
             let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
             if let Some(member) = clients.get_mut(&self.name) {
@@ -200,52 +200,55 @@ impl Keeper {
     }
 
     /// The namespace of the Secret.
-    fn namespace<'a>(&'a self, reach: &'a Reach) -> &'a str {
-        reach.secret_ref.namespace.as_ref().unwrap_or(&self.common.namespace)
+    fn namespace<'a>(&'a self, settings: &'a ConnectionSettings) -> &'a str {
+        settings.secret_ref.namespace.as_ref().unwrap_or(&self.common.namespace)
     }
 
     /// Reads the Secret.
-    async fn read(&self, reach: &Reach) -> Result<Value, Trouble> {
-        let (namespace, name) = (self.namespace(reach), &reach.secret_ref.name);
-        let server = if reach.inventory == Some(Inventory::Karmada) { &self.common.karmada } else { &self.common.host };
+    async fn read(&self, settings: &ConnectionSettings) -> Result<Value, ConnectError> {
+        let (namespace, name) = (self.namespace(settings), &settings.secret_ref.name);
+        let server =
+            if settings.inventory == Some(Inventory::Karmada) { &self.common.karmada } else { &self.common.host };
         let path = format!("/api/v1/namespaces/{}/secrets/{}", escape(namespace), escape(name));
-        let text = ask::whole(server, &path, Form::Objects, SECRET_TIME, MAX_SECRET).await;
-        let text = text.map_err(|fault| match fault {
-            Fault::NotFound => {
-                Trouble::Wrong(format!("Secret {namespace}/{name} does not exist; create it, or {}", reach.advice()))
-            }
-            Fault::Forbidden(_) => {
+        let text = request::get_body(server, &path, ResponseFormat::Objects, SECRET_TIMEOUT, MAX_SECRET).await;
+        let text = text.map_err(|failure| match failure {
+            ApiError::NotFound => ConnectError::Misconfigured(format!(
+                "Secret {namespace}/{name} does not exist; create it, or {}",
+                settings.advice()
+            )),
+            ApiError::Forbidden(_) => {
                 let help = "let the service account of mcdns get Secrets in that namespace";
-                Trouble::Wrong(format!("mcdns is not allowed to read Secret {namespace}/{name}; {help}"))
+                ConnectError::Misconfigured(format!("mcdns is not allowed to read Secret {namespace}/{name}; {help}"))
             }
-            fault => Trouble::Unread(fault),
+            failure => ConnectError::SecretUnreadable(failure),
         })?;
         // The parser's error message could quote a secret.
         let secret: Result<Value, _> = serde_json::from_slice(&text);
         secret.ok().filter(|secret| secret["kind"] == "Secret").ok_or_else(not_a_secret)
     }
 
-    /// Makes a client, unless the current one was made from the same.
-    async fn connect(&mut self, reach: &Reach, secret: Value) -> Result<(), Trouble> {
+    /// Creates a client, unless the settings and credentials are unchanged.
+    async fn connect(&mut self, settings: &ConnectionSettings, secret: Value) -> Result<(), ConnectError> {
         let secret: Secret = serde_json::from_value(secret).map_err(|_| not_a_secret())?;
-        let plan = member_client::plan(reach, &secret, self.namespace(reach), &self.common.inventories);
-        let mut plan = plan.map_err(Trouble::Wrong)?;
-        match plan.eks.clone() {
-            Some(request) => plan.set_token(self.iam.get(&request).await.map_err(Trouble::Wrong)?),
+        let config = member_client::configure(settings, &secret, self.namespace(settings), &self.common.inventories);
+        let mut config = config.map_err(ConnectError::Misconfigured)?;
+        match config.eks.clone() {
+            Some(request) => config.set_token(self.iam.get(&request).await.map_err(ConnectError::Misconfigured)?),
             None => self.iam = eks::Tokens::default(),
         }
-        self.reach = Some(reach.clone());
-        if self.digest == Some(plan.digest) {
+        self.settings = Some(settings.clone());
+        if self.digest == Some(config.digest) {
             return Ok(());
         }
-        let renewed = (reach.inventory.is_none() && plan.eks.is_none()).then(|| reach.secret_ref.name.clone());
-        self.switch_to(member_client::make(plan).map_err(Trouble::Wrong)?, renewed).await
+        let renewed = (settings.inventory.is_none() && config.eks.is_none()).then(|| settings.secret_ref.name.clone());
+        self.switch_to(member_client::build(config).map_err(ConnectError::Misconfigured)?, renewed).await
     }
 
     /// Hands a new client to the watches and probes. `secret` is the Secret whose token mcdns renews.
-    async fn switch_to(&mut self, mut access: Access, secret: Option<String>) -> Result<(), Trouble> {
+    async fn switch_to(&mut self, mut access: BuiltClient, secret: Option<String>) -> Result<(), ConnectError> {
         if let Some(connect) = &self.common.connect {
-            access.client = connect(&self.name).ok_or_else(|| Trouble::Wrong("nobody knows it".to_owned()))?;
+            access.client = connect(&self.name)
+                .ok_or_else(|| ConnectError::Misconfigured("no client is provided for this member".to_owned()))?;
         }
         // A duplicate is recognised before anything is read from it.
         self.identify(&access.client, access.server).await;
@@ -255,18 +258,18 @@ impl Keeper {
         if self.digest.replace(access.digest).is_some() {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");
         }
-        self.link.send_modify(|link| {
-            *link = Link { client: Some(access.client), server: access.server, epoch: link.epoch + 1 }
+        self.session.send_modify(|session| {
+            *session = Session { client: Some(access.client), server: access.server, epoch: session.epoch + 1 }
         });
         Ok(())
     }
 
-    /// Reports the UID of `kube-system`, by which clusters of Argo CD are recognised. False if it must be asked again.
+    /// Reports the `kube-system` UID, which identifies Argo CD clusters. Returns false if the lookup must be retried.
     async fn identify(&mut self, client: &Client, server: u64) -> bool {
         if self.common.inventories.argocd_namespace.is_none() || self.identified == Some(server) {
             return true;
         }
-        match super::health::identity(client, CONNECT_TIME).await {
+        match super::health::identity(client, CONNECT_TIMEOUT).await {
             Ok(Some(uid)) => {
                 self.sender.message(Message::Identified(self.sender.id(), uid)).await;
             }
@@ -277,22 +280,22 @@ impl Keeper {
         true
     }
 
-    /// The Secret, with a token of this replica in place of one that nobody has replaced in time.
-    async fn with_valid_token(&mut self, reach: &Reach, mut secret: Value) -> Value {
+    /// Returns the Secret, with this replica's own token substituted if the stored token's renewal is overdue.
+    async fn with_valid_token(&mut self, settings: &ConnectionSettings, mut secret: Value) -> Value {
         let written = secret["data"]["token"].clone();
-        let is_another = |replaced: &Value| *replaced != written && !has_run_out(&secret);
-        self.own_token.take_if(|(replaced, _)| is_another(replaced));
+        let is_renewed = |replaced: &Value| *replaced != written && !has_expired(&secret);
+        self.own_token.take_if(|(replaced, _)| is_renewed(replaced));
         if let Some((_, own)) = &self.own_token {
             own.put_into(&mut secret);
         }
-        // Only the cluster that it is for may be asked.
-        let client = self.link.borrow().client.clone().filter(|_| self.reach.as_ref() == Some(reach));
+        // After a settings change, the current client may belong to a different cluster.
+        let client = self.session.borrow().client.clone().filter(|_| self.settings.as_ref() == Some(settings));
         if let Ok(Some(token)) = MemberToken::of_secret(&secret)
             && until(token.overdue()).is_zero()
             && self.request_at <= Instant::now()
             && let Some(client) = client
         {
-            // Twenty attempts in the time that is left, or fewer.
+            // At most twenty attempts in the token's remaining lifetime.
             self.request_at = Instant::now() + TOKEN_PAUSE.max(until(token.expires) / 20);
             let cluster = &*self.name;
             match request(&client, &token).await {
@@ -304,14 +307,16 @@ impl Keeper {
                     next.put_into(&mut secret);
                     self.own_token = Some((written, next));
                 }
-                Err(error) => tracing::warn!(cluster, error, "a member issued no new token; the old one is used on"),
+                Err(error) => {
+                    tracing::warn!(cluster, error, "a member issued no new token; the old token stays in use")
+                }
             }
         }
         self.overdue = MemberToken::of_secret(&secret).ok().flatten().map(|token| token.overdue());
         secret
     }
 
-    /// How long until a token of its own may be needed.
+    /// Returns the time until this replica may need to request its own token.
     fn until_overdue(&self) -> Duration {
         let pause = self.request_at.saturating_duration_since(Instant::now()).max(BACKOFF.first);
         self.overdue.map_or(Duration::MAX, until).max(pause)
@@ -322,16 +327,16 @@ impl Keeper {
 async fn request(client: &Client, token: &MemberToken) -> Result<IssuedToken, String> {
     let (namespace, name) = (escape(&token.account_namespace), escape(&token.account_name));
     let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token");
-    let answer = ask::create(client, &path, &token.request(), TOKEN_TIME, MAX_TOKEN).await;
-    let answer = answer.map_err(|fault| match fault {
-        Fault::Forbidden(_) | Fault::NotFound => {
+    let response = request::create(client, &path, &token.request(), TOKEN_TIMEOUT, MAX_TOKEN).await;
+    let response = response.map_err(|failure| match failure {
+        ApiError::Forbidden(_) | ApiError::NotFound => {
             format!("service account {namespace}/{name} is missing or may not create its token; join the cluster again")
         }
-        fault => fault.message_for(Server::Member(None)),
+        failure => failure.message_for(Server::Member(None)),
     })?;
     // The parser's error message could quote the token.
-    let answer = serde_json::from_slice(&answer).map_err(|_| "the answer is not JSON".to_owned())?;
-    token.next(&answer).map_err(str::to_owned)
+    let response = serde_json::from_slice(&response).map_err(|_| "the answer is not JSON".to_owned())?;
+    token.next(&response).map_err(str::to_owned)
 }
 
 /// Time from now until then; zero if that is past.
@@ -339,20 +344,20 @@ fn until(then: jiff::Timestamp) -> Duration {
     then.duration_since(jiff::Timestamp::now()).try_into().unwrap_or_default()
 }
 
-/// Whether it is certain that the member refuses the token of a Secret.
-fn has_run_out(secret: &Value) -> bool {
+/// Whether the token in a Secret has certainly expired.
+fn has_expired(secret: &Value) -> bool {
     let token = MemberToken::of_secret(secret).ok().flatten();
     token.is_some_and(|token| token.has_run_out(jiff::Timestamp::now()))
 }
 
-fn not_a_secret() -> Trouble {
-    Trouble::Unread(Fault::Garbage("the answer is not a Secret".to_owned()))
+fn not_a_secret() -> ConnectError {
+    ConnectError::SecretUnreadable(ApiError::Malformed("the answer is not a Secret".to_owned()))
 }
 
-/// Why there is no new client.
-enum Trouble {
-    /// Somebody has to correct the settings.
-    Wrong(String),
-    /// The host could not be read.
-    Unread(Fault),
+/// Why a client could not be created.
+enum ConnectError {
+    /// The settings or the Secret need correction.
+    Misconfigured(String),
+    /// The request for the Secret failed.
+    SecretUnreadable(ApiError),
 }

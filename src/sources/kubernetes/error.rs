@@ -1,6 +1,6 @@
-//! Why an API server could not be read, in messages that distinguish the cases.
+//! Classifies failed requests to an API server, and formats their messages.
 //!
-//! Every fault leaves the known state unchanged; it only decides when to retry and what to report.
+//! An error never changes cached objects. It decides only when to retry and what to report.
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ pub(super) enum Server {
     Site,
 }
 
-/// Why something could not be read from an API server. All of them are worth retrying.
+/// A failed request to an API server. All variants are retryable.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(crate) enum ApiError {
     /// 401: the credentials are not accepted.
     Unauthorized(String),
     /// 403: the credentials are accepted, but lack permissions.
@@ -33,7 +33,7 @@ pub(crate) enum Fault {
     NotFound,
     /// 410: the requested version is too old; everything must be listed again.
     Gone,
-    /// 400 or 422: the server rejects the form of the request.
+    /// 400 or 422: the server rejects the request as invalid.
     Refused(String),
     /// 429, or 503 with a time to wait.
     Busy(Option<Duration>),
@@ -46,15 +46,15 @@ pub(crate) enum Fault {
     /// The request did not finish in time.
     Timeout,
     /// The connection broke.
-    Cut(String),
-    /// The answer is not what was asked for.
-    Garbage(String),
-    /// The answer exceeds the size limit.
+    Disconnected(String),
+    /// The response cannot be parsed.
+    Malformed(String),
+    /// The response exceeds the size limit.
     TooLarge,
 }
 
-impl Fault {
-    /// One word for programs.
+impl ApiError {
+    /// Returns the machine-readable reason. These strings are part of the released interface.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::Unauthorized(_) => "Unauthorized",
@@ -67,21 +67,21 @@ impl Fault {
             Self::Certificate(_) => "CertificateRejected",
             Self::Unreachable(_) => "NotReachable",
             Self::Timeout => "Timeout",
-            Self::Cut(_) => "Cut",
-            Self::Garbage(_) => "Garbage",
+            Self::Disconnected(_) => "Cut",
+            Self::Malformed(_) => "Garbage",
             Self::TooLarge => "TooLarge",
         }
     }
 
-    /// Like [`Fault::message_for`], for the host.
+    /// Like [`ApiError::message_for`], for the host.
     pub(crate) fn message(&self) -> String {
         self.message_for(Server::Host)
     }
 
-    /// A message for people, with the next step if there is one.
+    /// Returns the human-readable message, with advice where possible.
     pub(super) fn message_for(&self, server: Server) -> String {
         match self {
-            Self::Unauthorized(said) => {
+            Self::Unauthorized(detail) => {
                 let advice = match server {
                     Server::Host => "renew the credentials of the kubeconfig or the Pod",
                     Server::Karmada => "renew the credentials in sources.karmada.kubeconfig",
@@ -90,52 +90,55 @@ impl Fault {
                     Server::Member(_) => "join the cluster again with `mcdns join NAME` to renew it",
                     Server::Site => "run `mcdns link CONTEXT...` again to renew it",
                 };
-                format!("the token is not accepted ({said}); {advice}")
+                format!("the token is not accepted ({detail}); {advice}")
             }
-            Self::Forbidden(said) if server == Server::Member(None) => format!(
-                "not allowed ({said}); run `mcdns join NAME` again to grant get, list and watch on it, or upgrade the \
-                 chart if this is its hostMember"
+            Self::Forbidden(detail) if server == Server::Member(None) => format!(
+                "not allowed ({detail}); run `mcdns join NAME` again to grant get, list and watch on it, or upgrade \
+                 the chart if this is its hostMember"
             ),
-            Self::Forbidden(said) if server == Server::Member(Some(Inventory::Karmada)) && is_proxy_refusal(said) => {
+            Self::Forbidden(detail)
+                if server == Server::Member(Some(Inventory::Karmada)) && is_proxy_refusal(detail) =>
+            {
                 format!(
-                    "not allowed ({said}); grant the rights for the cluster proxy in docs/reference/sources/karmada.md"
+                    "not allowed ({detail}); grant the rights for the cluster proxy in \
+                     docs/reference/sources/karmada.md"
                 )
             }
-            Self::Forbidden(said) if server == Server::Site => {
-                format!("not allowed ({said}); run `mcdns link CONTEXT...` again")
+            Self::Forbidden(detail) if server == Server::Site => {
+                format!("not allowed ({detail}); run `mcdns link CONTEXT...` again")
             }
-            Self::Forbidden(said) => {
+            Self::Forbidden(detail) => {
                 let user = match server {
                     Server::Karmada => "the user of sources.karmada.kubeconfig",
                     _ => "the service account",
                 };
-                let rule = rule(said).map(|rule| format!(": {rule}")).unwrap_or_default();
-                format!("not allowed ({said}); give {user} get, list and watch on it{rule}")
+                let rule = rule(detail).map(|rule| format!(": {rule}")).unwrap_or_default();
+                format!("not allowed ({detail}); give {user} get, list and watch on it{rule}")
             }
             Self::NotFound => "the server does not have this kind".to_owned(),
             Self::Gone => "the resource version is too old, so everything is listed again".to_owned(),
-            Self::Refused(said) => format!("the server rejects the request: {said}"),
+            Self::Refused(detail) => format!("the server rejects the request: {detail}"),
             Self::Busy(_) => "the server asks to come back later".to_owned(),
-            Self::Status(code, said) => format!("the server answers {code}: {said}"),
-            Self::Certificate(said) => format!("the server's certificate is not accepted: {said}"),
-            Self::Unreachable(said) => format!("no connection: {said}"),
+            Self::Status(code, detail) => format!("the server answers {code}: {detail}"),
+            Self::Certificate(detail) => format!("the server's certificate is not accepted: {detail}"),
+            Self::Unreachable(detail) => format!("no connection: {detail}"),
             Self::Timeout => "no answer in time".to_owned(),
-            Self::Cut(said) => format!("the connection broke off: {said}"),
-            Self::Garbage(said) => format!("the answer is not understood: {said}"),
+            Self::Disconnected(detail) => format!("the connection broke off: {detail}"),
+            Self::Malformed(detail) => format!("the answer is not understood: {detail}"),
             Self::TooLarge => "the answer is too large to read".to_owned(),
         }
     }
 
     /// Converts an error of the client.
-    pub(super) fn of(error: &kube::Error) -> Self {
+    pub(super) fn from_kube(error: &kube::Error) -> Self {
         match error {
-            kube::Error::Api(status) => Self::of_status(
+            kube::Error::Api(status) => Self::from_status(
                 status.code,
                 &status.message,
                 status.details.as_ref().map_or(0, |details| details.retry_after_seconds),
             ),
-            kube::Error::SerdeError(error) => Self::Garbage(error.to_string()),
-            kube::Error::FromUtf8(_) => Self::Garbage("it is not UTF-8".to_owned()),
+            kube::Error::SerdeError(error) => Self::Malformed(error.to_string()),
+            kube::Error::FromUtf8(_) => Self::Malformed("it is not UTF-8".to_owned()),
             error => {
                 let chain = causes(error);
                 if chain.contains("certificate") {
@@ -148,23 +151,23 @@ impl Fault {
     }
 
     /// Converts a `Status` object.
-    pub(super) fn of_status(code: u16, message: &str, retry_after_seconds: u32) -> Self {
+    pub(super) fn from_status(code: u16, message: &str, retry_after_seconds: u32) -> Self {
         // Of the checks behind /readyz, only the failing ones are of interest.
         let failing: Vec<&str> = message.lines().filter(|line| line.starts_with("[-]")).collect();
-        let said = if failing.is_empty() { said(message) } else { said(&failing.join(", ")) };
+        let detail = if failing.is_empty() { said(message) } else { said(&failing.join(", ")) };
         match code {
-            401 => Self::Unauthorized(said),
-            403 => Self::Forbidden(said),
+            401 => Self::Unauthorized(detail),
+            403 => Self::Forbidden(detail),
             404 => Self::NotFound,
             410 => Self::Gone,
-            400 | 422 => Self::Refused(said),
+            400 | 422 => Self::Refused(detail),
             429 => Self::Busy((retry_after_seconds > 0).then(|| Duration::from_secs(u64::from(retry_after_seconds)))),
             503 if retry_after_seconds > 0 => Self::Busy(Some(Duration::from_secs(u64::from(retry_after_seconds)))),
-            _ => Self::Status(code, said),
+            _ => Self::Status(code, detail),
         }
     }
 
-    /// True if retrying soon will hardly help, because somebody has to act first.
+    /// Whether the error probably needs an operator, so that an early retry will not help.
     pub(super) fn is_definite(&self) -> bool {
         matches!(
             self,
@@ -174,23 +177,23 @@ impl Fault {
 }
 
 /// Whether a 403 is about the use of a proxy such as Karmada's, so that no right to the requested resource would help.
-pub(super) fn is_proxy_refusal(said: &str) -> bool {
-    said.contains("cannot impersonate") || said.contains("clusters/proxy")
+pub(super) fn is_proxy_refusal(detail: &str) -> bool {
+    detail.contains("cannot impersonate") || detail.contains("clusters/proxy")
 }
 
 /// The RBAC rule that is missing, taken from the server's message; `None` if it does not name one.
-fn rule(said: &str) -> Option<String> {
+fn rule(detail: &str) -> Option<String> {
     let between = |start: &str| {
-        let (inner, _) = said.split_once(start)?.1.split_once('"')?;
-        // Anything else is not a word of RBAC, and would put foreign text into our messages.
+        let (inner, _) = detail.split_once(start)?.1.split_once('"')?;
+        // Accepts only the characters of RBAC names, so that the server cannot inject text into the rule.
         inner.bytes().all(|octet| octet.is_ascii_alphanumeric() || b"-./".contains(&octet)).then_some(inner)
     };
     let (resource, group) = (between("resource \"")?, between("API group \"")?);
     Some(format!("{{apiGroups: [\"{group}\"], resources: [\"{resource}\"], verbs: [get, list, watch]}}"))
 }
 
-/// The error of a certificate, without the times in the library's message: a condition that changed with every probe
-/// would be written with every probe.
+/// Summarises a certificate error. The TLS library's message contains the current time, which would cause a status
+/// write after every probe.
 fn certificate(chain: &str) -> String {
     let known = [
         ("expired", "it has expired"),
@@ -209,44 +212,44 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_becomes_what_it_means() {
-        assert_eq!(Fault::of_status(401, "Unauthorized", 0).reason(), "Unauthorized");
-        assert_eq!(Fault::of_status(429, "", 3), Fault::Busy(Some(Duration::from_secs(3))));
-        assert_eq!(Fault::of_status(500, "etcd\nfailed", 0), Fault::Status(500, "etcd failed".to_owned()));
-        assert!(Fault::of_status(403, "", 0).is_definite());
-        assert!(!Fault::of_status(503, "", 0).is_definite());
+    fn status_codes_are_classified() {
+        assert_eq!(ApiError::from_status(401, "Unauthorized", 0).reason(), "Unauthorized");
+        assert_eq!(ApiError::from_status(429, "", 3), ApiError::Busy(Some(Duration::from_secs(3))));
+        assert_eq!(ApiError::from_status(500, "etcd\nfailed", 0), ApiError::Status(500, "etcd failed".to_owned()));
+        assert!(ApiError::from_status(403, "", 0).is_definite());
+        assert!(!ApiError::from_status(503, "", 0).is_definite());
     }
 
     #[test]
     fn only_a_joined_member_is_advised_to_join_again() {
         for code in [401, 403] {
-            let fault = Fault::of_status(code, r#"cannot list resource "services" in API group """#, 0);
-            let joined = fault.message_for(Server::Member(None));
+            let failure = ApiError::from_status(code, r#"cannot list resource "services" in API group """#, 0);
+            let joined = failure.message_for(Server::Member(None));
             assert!(joined.contains("`mcdns join NAME`") && !joined.contains("apiGroups"), "{joined}");
             for server in [Server::Host, Server::Karmada, Server::Member(Some(Inventory::ArgoCd))] {
-                assert!(!fault.message_for(server).contains("join"), "{code} {server:?}");
+                assert!(!failure.message_for(server).contains("join"), "{code} {server:?}");
             }
         }
     }
 
     #[test]
-    fn a_refusal_of_the_cluster_proxy_asks_for_no_read_permission() {
-        for said in [
+    fn a_cluster_proxy_refusal_does_not_suggest_read_permissions() {
+        for detail in [
             r#"User "karmada-impersonator" cannot impersonate resource "groups" in API group """#,
             r#"User "mcdns" cannot get resource "clusters/proxy" in API group "cluster.karmada.io""#,
         ] {
-            let message = Fault::of_status(403, said, 0).message_for(Server::Member(Some(Inventory::Karmada)));
+            let message = ApiError::from_status(403, detail, 0).message_for(Server::Member(Some(Inventory::Karmada)));
             assert!(message.contains("rights for the cluster proxy") && !message.contains("watch"), "{message}");
         }
     }
 
     #[test]
     fn a_missing_permission_names_the_rule() {
-        let said = "endpointslices.discovery.k8s.io is forbidden: User \"x\" cannot list resource \"endpointslices\" in API \
-                    group \"discovery.k8s.io\" at the cluster scope";
-        let message = Fault::of_status(403, said, 0).message();
+        let detail = "endpointslices.discovery.k8s.io is forbidden: User \"x\" cannot list resource \"endpointslices\" \
+                    in API group \"discovery.k8s.io\" at the cluster scope";
+        let message = ApiError::from_status(403, detail, 0).message();
         let rule = "{apiGroups: [\"discovery.k8s.io\"], resources: [\"endpointslices\"], verbs: [get, list, watch]}";
         assert!(message.ends_with(rule), "{message}");
-        assert!(Fault::of_status(403, "go away", 0).message().ends_with("watch on it"));
+        assert!(ApiError::from_status(403, "go away", 0).message().ends_with("watch on it"));
     }
 }

@@ -1,4 +1,4 @@
-//! A federation directory with an engine and a clock.
+//! The fixture of the discovery tests: a federation directory with an engine and a clock.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -85,7 +85,7 @@ impl Files {
         self.wait(0);
     }
 
-    /// Like [`Self::restart`], as if the objects came from API servers. Only those are reported.
+    /// Like [`Self::restart`], as if the objects came from API servers. Objects from files never enter the site report.
     pub(super) fn restart_without_origins(&mut self) {
         self.replace_engine(&[]);
         let stored = serde_json::to_string(&self.directory.load().expect("readable").observations).expect("JSON");
@@ -120,7 +120,7 @@ impl Files {
     pub(super) fn wait(&mut self, seconds: i64) {
         self.now = self.now.plus_seconds(seconds);
         let batch = self.directory.load().expect("readable");
-        // Whatever an adapter needs must survive a restart.
+        // The round trip checks that the stored form has every field that discovery needs.
         let stored = serde_json::to_string(&batch.observations).expect("JSON");
         let observations: Vec<mcdns_model::Observation> = serde_json::from_str(&stored).expect("the stored form");
         self.engine.load(&observations, Some(self.now));
@@ -170,8 +170,8 @@ pub(super) fn clients(files: &Files) -> ClientMap {
         .client_map(&ClientOptions { networks: (1..=3).map(network).collect(), ..ClientOptions::default() }, None)
 }
 
-/// Returns the last octets of each answer to A queries from 10.`network`.0.1. If there are several answers, each has its
-/// share, rounded to 5 %.
+/// Returns the last octets of each answer to A queries from 10.`network`.0.1. If there are several answers, each has
+/// its share, rounded to 5 %.
 pub(super) fn answers(files: &Files, name: &str, network: u8) -> String {
     let snapshot = files.engine.snapshot().clone().with_clients(clients(files).into());
     let mut query = QueryName::new();

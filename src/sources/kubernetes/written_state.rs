@@ -1,4 +1,5 @@
-//! What exists in the host, for the writer: digests of the parts that mcdns writes, and who wrote them last.
+//! Reads the current state of the fields that mcdns writes in the host, as a [`Standing`]: their digest and last field
+//! manager.
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
 use mcdns_dns::Serial;
@@ -9,7 +10,7 @@ use serde_json::Value;
 /// Kinds that own the DNSEndpoints made by mcdns.
 const OWNERS: [&str; 2] = ["ServiceDNSRecord", "IngressDNSRecord"];
 
-/// True for an object that does not concern the writer.
+/// Whether an object is a DNSEndpoint whose name mcdns would never generate.
 pub(super) fn is_foreign(kind: StandingKind, name: &str) -> bool {
     matches!(kind, StandingKind::Endpoint | StandingKind::ExternalDnsEndpoint)
         && !name.starts_with("service-")
@@ -31,15 +32,15 @@ pub(super) fn read(text: &str, kind: StandingKind) -> Option<(Standing, bool)> {
     }
     // mcdns gives no owner to the DNSEndpoint of a record at another site.
     let may_be_owned = object["metadata"]["name"].as_str().and_then(RecordId::of_system_endpoint).is_none();
-    let made = may_be_owned && standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
+    let is_generated = may_be_owned && standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
         || kind.is_endpoint() && standing.is_ours_without_owner();
-    Some((standing, made))
+    Some((standing, is_generated))
 }
 
 /// Raises the serial in a restored Domain to the time of the restore; `None` if it needs no change.
 ///
-/// Secondaries may have any serial that was published after the backup. Serials start at the Unix time and grow by at most
-/// one per second, so none of those is higher.
+/// Secondaries may have any serial that was published after the backup. Serials start at the Unix time and grow by at
+/// most one per second, so none of those is higher.
 fn after_restore(published: &str, metadata: &Value) -> Option<String> {
     metadata["labels"].get(RESTORE_LABEL)?;
     let created: jiff::Timestamp = metadata["creationTimestamp"].as_str()?.parse().ok()?;
@@ -56,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_writer_of_the_part_is_told() {
+    fn the_last_manager_of_the_written_fields_is_reported() {
         let text = json!({
             "metadata": {"uid": "u", "resourceVersion": "9", "managedFields": [
                 {"manager": "kubectl", "time": "2026-01-03T00:00:00Z", "fieldsV1": {"f:spec": {}}},
@@ -65,14 +66,14 @@ mod tests {
             ]},
             "status": {"dns": []},
         });
-        let (standing, made) = read(&text.to_string(), StandingKind::ServiceRecordStatus).expect("an object");
+        let (standing, is_generated) = read(&text.to_string(), StandingKind::ServiceRecordStatus).expect("an object");
         assert_eq!(standing.manager.as_deref(), Some("mcdns"));
         assert_eq!((standing.uid.as_str(), standing.resource_version.as_str()), ("u", "9"));
-        assert_eq!((standing.digest, made), (digest(&json!({"dns": []})), false));
+        assert_eq!((standing.digest, is_generated), (digest(&json!({"dns": []})), false));
     }
 
     #[test]
-    fn a_part_that_is_missing_is_null_and_other_annotations_do_not_count() {
+    fn the_digest_covers_only_mcdns_annotations() {
         let text = json!({"metadata": {"annotations": {"a": "b"}}}).to_string();
         let (standing, _) = read(&text, StandingKind::DomainAnnotations).expect("an object");
         assert_eq!(standing.digest, digest(&Value::Null));
@@ -95,15 +96,15 @@ mod tests {
     }
 
     #[test]
-    fn a_dns_endpoint_with_a_record_for_owner_was_made_for_it() {
+    fn generated_dns_endpoints_are_recognised_by_owner_or_manager() {
         let owner = json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "ServiceDNSRecord",
             "name": "web", "uid": "u1"});
         let text = json!({"metadata": {"ownerReferences": [owner]}, "spec": {}}).to_string();
         assert!(read(&text, StandingKind::Endpoint).expect("an object").1);
-        for (manager, made) in [("mcdns", true), ("kubectl", false)] {
+        for (manager, is_generated) in [("mcdns", true), ("kubectl", false)] {
             let fields = json!([{"manager": manager, "time": "2026-01-01T00:00:00Z", "fieldsV1": {"f:spec": {}}}]);
             let text = json!({"metadata": {"managedFields": fields}, "spec": {}}).to_string();
-            assert_eq!(read(&text, StandingKind::Endpoint).expect("an object").1, made, "{manager}");
+            assert_eq!(read(&text, StandingKind::Endpoint).expect("an object").1, is_generated, "{manager}");
         }
         assert!(is_foreign(StandingKind::Endpoint, "mail") && !is_foreign(StandingKind::Endpoint, "service-web"));
     }

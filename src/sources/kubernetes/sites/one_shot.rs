@@ -16,19 +16,19 @@ use serde_json::Value;
 
 use super::{
     mirror::{Namespaces, identify},
-    objects::{self, Directory, Site},
+    objects::{self, Site, SiteDirectory},
 };
 use crate::kubernetes::{
-    ask::{self, Form},
-    fault::Fault,
+    error::ApiError,
     now,
+    request::{self, ResponseFormat},
     resource::{Resource, escape},
-    site_report::{LIST_TIME, MAX_LIST},
+    site_report::{LIST_TIMEOUT, MAX_LIST},
     wire,
 };
 
-/// Returns the links, reports and contacts that a host has, and what is wrong with them. Unless the site's `own`
-/// report is that of a linked site, Sites that cannot be listed count as absent.
+/// Returns the links, reports and contacts in a host, with findings. Sites that cannot be listed are treated as absent,
+/// unless the local report `own` shows that the site is linked.
 pub async fn read_sites(
     client: &Client,
     namespace: &str,
@@ -42,7 +42,7 @@ pub async fn read_sites(
         Err(finding) if is_linked => return (Vec::new(), vec![*finding]),
         sites => sites.unwrap_or_default(),
     };
-    let directory = Directory::new("".into(), namespace).with_sites(&sites, &mut memory);
+    let directory = SiteDirectory::new("".into(), namespace).with_sites(&sites, &mut memory);
     let (mut events, mut findings) = (directory.events_since(None), directory.findings.clone());
     if directory.own_site().is_some_and(|site| site.link.role == SiteRole::Server) {
         let reports = list(client, objects::reports(), objects::parse_report).await;
@@ -55,7 +55,7 @@ pub async fn read_sites(
         }
         let mut collector = Collector::default();
         collector.set_links(&directory.own, &directory.links());
-        for namespace in directory.namespaces_since(&Directory::default()) {
+        for namespace in directory.namespaces_since(&SiteDirectory::default()) {
             directory.collect_report(&directory.own, &namespace, &reports, &mut collector);
             directory.collect_heartbeat(&directory.own, &namespace, &leases, &mut collector, Duration::ZERO);
         }
@@ -64,22 +64,23 @@ pub async fn read_sites(
     (events, findings)
 }
 
-/// Returns the milliseconds by which the local clock is ahead of the API server's, which dates the Leases. Any answer
-/// has the time, even a refusal.
+/// Returns the milliseconds by which the local clock is ahead of the API server's, which timestamps the Leases. Even an
+/// error response has a Date header.
 async fn clock_lead(client: &Client) -> Option<i64> {
     let request = Request::get("/version").body(Body::empty()).ok()?;
-    let answer = tokio::time::timeout(LIST_TIME, client.send(request)).await.ok()?.ok()?;
-    let date = DateTimeParser::new().parse_timestamp(answer.headers().get(DATE)?).ok()?;
+    let response = tokio::time::timeout(LIST_TIMEOUT, client.send(request)).await.ok()?.ok()?;
+    let date = DateTimeParser::new().parse_timestamp(response.headers().get(DATE)?).ok()?;
     Some(now().0.saturating_sub(date.as_millisecond()))
 }
 
 async fn list<T>(client: &Client, resource: Resource, parse: fn(Value) -> T) -> Result<Namespaces<T>, Box<Diagnostic>> {
-    let failed = |fault: Fault| {
-        let why = format!("{} objects cannot be listed: {}", resource.name, fault.message());
+    let failed = |failure: ApiError| {
+        let why = format!("{} objects cannot be listed: {}", resource.name, failure.message());
         Box::new(Diagnostic::new(Reason::SiteUnreachable, format!("other sites are not fully known, because {why}")))
     };
-    let path = format!("{}?fieldSelector={}", resource.choices[0], escape(&resource.fields));
-    let text = ask::whole(client, &path, Form::Objects, LIST_TIME, MAX_LIST).await.map_err(failed)?;
+    let path = format!("{}?fieldSelector={}", resource.paths[0], escape(&resource.fields));
+    let text =
+        request::get_body(client, &path, ResponseFormat::Objects, LIST_TIMEOUT, MAX_LIST).await.map_err(failed)?;
     let mut objects = Namespaces::new();
     for item in wire::page(&text).map_err(failed)?.items {
         let object = serde_json::from_str(item).unwrap_or_default();
@@ -115,9 +116,9 @@ mod tests {
         let service = tower::service_fn(move |request: Request<Body>| {
             let client = host.client();
             async move {
-                let mut answer = client.send(request).await?;
-                answer.headers_mut().insert(DATE, format!("{day} 00:00:{age:02} GMT").parse().unwrap());
-                Ok::<_, kube::Error>(answer)
+                let mut response = client.send(request).await?;
+                response.headers_mut().insert(DATE, format!("{day} 00:00:{age:02} GMT").parse().unwrap());
+                Ok::<_, kube::Error>(response)
             }
         });
         let (events, findings) = read_sites(&Client::new(service, "default"), "system", None).await;

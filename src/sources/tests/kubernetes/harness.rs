@@ -1,4 +1,4 @@
-//! A host and members in this process, and what is observed of them.
+//! The test harness: in-process API servers for a host and its members, and an observer of the batches.
 
 use std::{
     collections::BTreeMap,
@@ -25,21 +25,21 @@ use tokio::sync::mpsc;
 
 /// Namespace of KubeFedClusters.
 pub(crate) const SYSTEM: &str = "kube-federation-system";
-/// Time limit for everything. It takes milliseconds; a busy machine may need more.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The time limit of every wait. Waits take milliseconds, except on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Clusters in this process.
-pub(crate) struct World {
+pub(crate) struct Federation {
     pub(crate) host: ApiServer,
     pub(crate) members: Arc<Mutex<BTreeMap<String, ApiServer>>>,
     pub(crate) options: Options,
     pub(crate) discovery: DiscoveryOptions,
 }
 
-impl World {
+impl Federation {
     /// A host with these members, each with its KubeFedCluster and Secret.
     pub(crate) fn new(members: &[&str]) -> Self {
-        let world = Self {
+        let federation = Self {
             host: ApiServer::host(),
             members: Arc::default(),
             discovery: DiscoveryOptions::default(),
@@ -52,9 +52,9 @@ impl World {
             },
         };
         for name in members {
-            world.join(name);
+            federation.join(name);
         }
-        world
+        federation
     }
 
     /// Adds a member.
@@ -73,7 +73,7 @@ impl World {
 
     /// Writes the Secret of a member.
     pub(crate) fn secret(&self, name: &str, token: &str) {
-        // Of real ones only the token matters here; "first" is Zmlyc3Q= and so on.
+        // The base64 encodings of "first" and "second".
         let encoded = match token {
             "first" => "Zmlyc3Q=",
             _ => "c2Vjb25k",
@@ -83,12 +83,12 @@ impl World {
     }
 
     /// Starts observing.
-    pub(crate) fn observe(&self) -> View {
-        self.observe_after(Vec::new())
+    pub(crate) fn observe(&self) -> Observer {
+        self.observe_with_state(Vec::new())
     }
 
-    /// Starts observing with what was known before.
-    pub(crate) fn observe_after(&self, known: Vec<(ObjectKey, Arc<Object>)>) -> View {
+    /// Starts observing with objects recovered from an earlier run.
+    pub(crate) fn observe_with_state(&self, known: Vec<(ObjectKey, Arc<Object>)>) -> Observer {
         let members = Arc::clone(&self.members);
         let connect = move |name: &ClusterName| members.lock().expect("no panic").get(&**name).map(ApiServer::client);
         let mut kubernetes = Kubernetes::new(self.host.client(), self.options.clone())
@@ -103,7 +103,7 @@ impl World {
             object: Some(Arc::clone(object)),
         };
         engine.observe(&known.iter().map(observe).collect::<Vec<_>>(), None);
-        View {
+        Observer {
             engine,
             handle,
             batches,
@@ -113,16 +113,16 @@ impl World {
             verdicts: BTreeMap::new(),
             verdicts_seen: 0,
             gone: Vec::new(),
-            firsts: 0,
+            first_batches: 0,
             progress: Progress::default(),
         }
     }
 }
 
-/// Everything reported so far.
-pub(crate) struct View {
+/// Running watches, and the state accumulated from their batches.
+pub(crate) struct Observer {
     pub(crate) handle: Handle,
-    /// The view that results from it.
+    /// The engine that receives the batches.
     pub(crate) engine: Engine,
     /// The engine's clock. Without one, it does not wait for anything.
     pub(crate) clock: Option<Timestamp>,
@@ -133,15 +133,15 @@ pub(crate) struct View {
     pub(crate) verdicts_seen: usize,
     /// Every object that was ever reported as gone.
     pub(crate) gone: Vec<ObjectKey>,
-    pub(crate) firsts: usize,
-    /// How much was read by the time of the last batch.
+    pub(crate) first_batches: usize,
+    /// The sync progress as of the last batch.
     pub(crate) progress: Progress,
 }
 
-impl View {
-    /// Takes the next batch.
+impl Observer {
+    /// Receives and applies the next batch.
     pub(crate) async fn next(&mut self) -> Batch {
-        let batch = tokio::time::timeout(PATIENCE, self.batches.recv()).await;
+        let batch = tokio::time::timeout(TIMEOUT, self.batches.recv()).await;
         let batch = batch.expect("a batch in time").expect("the aggregator is running");
         let accepted = self.engine.observe_with(&batch.observations, &batch.word, self.clock).accepted;
         for observation in &accepted {
@@ -165,22 +165,22 @@ impl View {
                 None => self.verdicts.remove(name),
             };
         }
-        self.firsts += usize::from(batch.first);
+        self.first_batches += usize::from(batch.first);
         self.progress = batch.progress.clone();
         batch
     }
 
-    /// Takes batches until something holds.
+    /// Applies batches until the condition holds.
     pub(crate) async fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) {
         let wait = async {
             while !holds(self) {
                 self.next().await;
             }
         };
-        assert!(tokio::time::timeout(PATIENCE, wait).await.is_ok(), "in vain: {what}");
+        assert!(tokio::time::timeout(TIMEOUT, wait).await.is_ok(), "timed out waiting for: {what}");
     }
 
-    /// Waits for a report while batches continue to be taken.
+    /// Applies batches until a report meets the condition.
     pub(crate) async fn report(&mut self, what: &str, holds: impl Fn(&Report) -> bool) -> Arc<Report> {
         let mut reports = self.handle.reports();
         let wait = async {
@@ -195,8 +195,8 @@ impl View {
                 }
             }
         };
-        let found = tokio::time::timeout(PATIENCE, wait).await;
-        assert!(found.is_ok(), "in vain: {what}");
+        let found = tokio::time::timeout(TIMEOUT, wait).await;
+        assert!(found.is_ok(), "timed out waiting for: {what}");
         found.expect("it was found")
     }
 
@@ -212,7 +212,7 @@ impl View {
         addresses
     }
 
-    /// What the KubeFedCluster of a member contains.
+    /// Returns the parsed KubeFedCluster of a member.
     pub(crate) fn cluster(&self, name: &str) -> Option<&ClusterFact> {
         match &self.objects.get(&ObjectKey::host(Kind::Cluster, SYSTEM, name))?.fact {
             Fact::Cluster(cluster) => Some(cluster),
