@@ -1,8 +1,8 @@
-//! What is said to a person, line by line, so that a log reads as well as a terminal.
+//! Prints progress as plain lines, which suit both logs and terminals.
 
 use std::{fmt, io::Write, time::Duration};
 
-/// One line on standard output. A reader that went away is no reason to stop a check.
+/// Prints a line to standard output. Write errors are ignored, so that a closed pipe does not stop a check.
 pub fn say(line: fmt::Arguments<'_>) {
     let _ = writeln!(std::io::stdout().lock(), "{line}");
 }
@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_read_well_at_both_ends() {
+    fn short_and_long_durations_are_formatted() {
         assert_eq!(time(Duration::from_millis(420)), "0.4 s");
         assert_eq!(time(Duration::from_secs(187)), "3 min 07 s");
     }

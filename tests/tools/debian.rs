@@ -1,8 +1,7 @@
-//! What tests and benchmarks need from Debian, and how it comes onto a machine.
+//! Installs the Debian packages that tests and benchmarks need.
 //!
-//! A package in the table is installed when this may be done without asking (as root, or with a `sudo` that wants no
-//! password); else the one line to run is printed, and the step fails. Servers among them are started by the tests
-//! themselves on high ports of the loopback interface; the services that Debian would start are kept from starting.
+//! Missing packages are installed as root or with passwordless `sudo`. Otherwise the step fails and prints the command
+//! to run. Debian's services are not started: tests run their own servers on high loopback ports.
 
 use std::path::Path;
 
@@ -17,20 +16,20 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Package {
     name: &'static str,
-    /// A program of it that proves it is there, or the path of another file where it has no program.
+    /// A program, or the path of another file, whose presence shows that the package is installed.
     program: &'static str,
     /// What it is for.
     purpose: &'static str,
 }
 
-/// Every Debian package that the tests use, beside a C compiler for Rust's own needs.
+/// Every Debian package that the tests use, apart from the C compiler that Rust needs.
 const PACKAGES: &[Package] = &[
     Package { name: "bind9", program: "named", purpose: "a name server to compare with" },
     Package { name: "bind9-utils", program: "named-checkzone", purpose: "a second opinion on the golden zones" },
-    Package { name: "bind9-dnsutils", program: "dig", purpose: "asks as a user does" },
-    Package { name: "knot-dnsutils", program: "kdig", purpose: "asks over TLS, HTTPS and QUIC as a user does" },
-    Package { name: "curl", program: "curl", purpose: "asks over HTTPS as a browser does" },
-    Package { name: "openssl", program: "openssl", purpose: "shakes hands in every version of TLS" },
+    Package { name: "bind9-dnsutils", program: "dig", purpose: "a DNS client" },
+    Package { name: "knot-dnsutils", program: "kdig", purpose: "a client for DNS over TLS, HTTPS and QUIC" },
+    Package { name: "curl", program: "curl", purpose: "an HTTPS client" },
+    Package { name: "openssl", program: "openssl", purpose: "a client for every TLS version" },
     Package { name: "knot-dnssecutils", program: "kzonecheck", purpose: "a third opinion on the golden zones" },
     Package {
         name: "nsd",
@@ -38,23 +37,23 @@ const PACKAGES: &[Package] = &[
         purpose: "a fourth opinion on the golden zones; a name server to compare with",
     },
     Package { name: "knot", program: "knotd", purpose: "a name server to compare with" },
-    Package { name: "unbound", program: "unbound", purpose: "a resolver that asks us" },
-    Package { name: "pdns-server", program: "pdns_server", purpose: "a secondary of ours" },
+    Package { name: "unbound", program: "unbound", purpose: "a recursive resolver" },
+    Package { name: "pdns-server", program: "pdns_server", purpose: "a secondary name server" },
     Package {
         name: "python3-dnspython",
-        // It has no program: this is where its library lies, seen from where programs do.
+        // A library, located relative to the directory of programs.
         program: "../lib/python3/dist-packages/dns/version.py",
-        purpose: "reads our answers as others do",
+        purpose: "an independent parser of DNS messages",
     },
     Package { name: "valgrind", program: "valgrind", purpose: "counts the instructions that a query costs" },
-    Package { name: "fstrm-bin", program: "fstrm_capture", purpose: "takes what is sent with dnstap" },
+    Package { name: "fstrm-bin", program: "fstrm_capture", purpose: "receives dnstap messages" },
     Package {
         name: "pdns-backend-sqlite3",
         program: "/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql",
-        purpose: "where that secondary keeps its zones",
+        purpose: "the storage backend of PowerDNS",
     },
-    Package { name: "sqlite3", program: "sqlite3", purpose: "makes the database of that secondary" },
-    Package { name: "etcd-server", program: "etcd", purpose: "keeps what API servers of tests are told" },
+    Package { name: "sqlite3", program: "sqlite3", purpose: "creates the database of PowerDNS" },
+    Package { name: "etcd-server", program: "etcd", purpose: "the storage of test API servers" },
     Package { name: "faketime", program: "faketime", purpose: "lets the clock of one program jump" },
     Package { name: "iproute2", program: "ip", purpose: "gives the image's program a network of its own" },
     Package { name: "nftables", program: "nft", purpose: "partitions the network namespaces of linked sites" },
@@ -108,8 +107,7 @@ const CONTAINER_RUNTIME: &[Package] = &[
     Package { name: "procps", program: "pgrep", purpose: "finds its first process" },
 ];
 
-/// Installs packages whose names follow as `$@`. A service that is installed is not started: tests start their own,
-/// and a name server on port 53 is nothing that a test may leave behind.
+/// Installs the packages in `$@` without starting their services, so that no name server is left on port 53.
 const INSTALL: &str = r#"
 set -eu
 export DEBIAN_FRONTEND=noninteractive
@@ -123,10 +121,10 @@ apt-get update --quiet
 apt-get install --yes --quiet --no-install-recommends "$@"
 "#;
 
-/// Where Go lives by its own instructions, which is on nobody's path by itself.
+/// The location of an official Go installation, which is not on the default `PATH`.
 pub(crate) const GO: &str = "/usr/local/go/bin/go";
 
-/// Sees to it that everything in the table is there.
+/// Installs the missing packages that tests need.
 pub fn provide(top: &Path) -> anyhow::Result<()> {
     provide_all(top, PACKAGES)
 }
@@ -167,15 +165,15 @@ pub(crate) fn provide_npm(top: &Path) -> anyhow::Result<()> {
     install(top, &[Package { name: "npm", program: "npm", purpose: "installs TypeScript and Biome" }])
 }
 
-/// Installs what Debian's Python makes environments with.
+/// Installs Python's `venv` module.
 pub(crate) fn provide_python(top: &Path) -> anyhow::Result<()> {
-    install(top, &[Package { name: "python3-venv", program: "python3", purpose: "runs what is written in Python" }])
+    install(top, &[Package { name: "python3-venv", program: "python3", purpose: "runs moto" }])
 }
 
 fn install(top: &Path, missing: &[Package]) -> anyhow::Result<()> {
     let by_hand = format!("sudo apt-get install --yes --no-install-recommends {}", names(missing));
     if find("apt-get").is_none() {
-        bail!("this is no Debian or Ubuntu; install the programs `{}` in this system's own way", programs(missing));
+        bail!("this is not Debian or Ubuntu; install the programs `{}` manually", programs(missing));
     }
     let mut arguments = vec!["-c", INSTALL, "sh"];
     arguments.extend(missing.iter().map(|package| package.name));
@@ -207,13 +205,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_missing_is_installed() {
+    fn only_missing_packages_are_installed() {
         let missing = absent(PACKAGES, |program| program != "dig");
         assert_eq!(names(&missing), "bind9-dnsutils");
     }
 
     #[test]
-    fn the_table_is_sound() {
+    fn packages_are_unique_and_have_a_purpose() {
         for package in PACKAGES {
             assert_eq!(PACKAGES.iter().filter(|other| other.name == package.name).count(), 1, "{}", package.name);
             assert!(!package.purpose.is_empty());

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The oldest Go that downloads the toolchain that a module requires.
-const GO_THAT_FETCHES: (u32, u32) = (1, 21);
+const MIN_GO_VERSION: (u32, u32) = (1, 21);
 /// The toolchain to download with an older Go. Its checksum is verified like that of any module.
 const GO: &str = "1.26.8";
 const PROXY_HELP: &str = "Go must reach a module proxy; see `go env GOPROXY`";
@@ -59,11 +59,12 @@ fn go(folder: &Path, verb: &str) -> anyhow::Result<Command> {
     Ok(go)
 }
 
-/// A Go that builds, or fetches the Go that builds: the one that is installed, Debian's, or one that Debian's fetches.
+/// Returns a Go that can download toolchains: an installed version, Debian's, or a newer version downloaded with it.
 fn provide_go(top: &Path, cache: &Path) -> anyhow::Result<PathBuf> {
-    let kept = cache.join(format!("go-{GO}/bin/go"));
+    let cached = cache.join(format!("go-{GO}/bin/go"));
     let known = || find("go").or_else(|| Some(PathBuf::from(debian::GO)).filter(|go| go.is_file()));
-    let installed = known().filter(|go| fetches(top, go)).or_else(|| Some(kept.clone()).filter(|go| go.is_file()));
+    let installed =
+        known().filter(|go| downloads_toolchains(top, go)).or_else(|| Some(cached.clone()).filter(|go| go.is_file()));
     if let Some(go) = installed {
         return Ok(go);
     }
@@ -72,61 +73,62 @@ fn provide_go(top: &Path, cache: &Path) -> anyhow::Result<PathBuf> {
         debian::provide_go(top)?;
     }
     let go = known().context("Go was installed and is not found")?;
-    if fetches(top, &go) {
+    if downloads_toolchains(top, &go) {
         return Ok(go);
     }
-    fetch(top, &go, &kept)?;
-    Ok(kept)
+    fetch(top, &go, &cached)?;
+    Ok(cached)
 }
 
-/// True if it is new enough to fetch what it lacks.
-fn fetches(top: &Path, go: &Path) -> bool {
-    let told = output(command(top, &go.to_string_lossy(), &["version"]).env("GOTOOLCHAIN", "local"));
-    told.is_ok_and(|told| version(&told).is_some_and(|version| version >= GO_THAT_FETCHES))
+/// Whether this Go is new enough to download other toolchains.
+fn downloads_toolchains(top: &Path, go: &Path) -> bool {
+    let stdout = output(command(top, &go.to_string_lossy(), &["version"]).env("GOTOOLCHAIN", "local"));
+    stdout.is_ok_and(|stdout| version(&stdout).is_some_and(|version| version >= MIN_GO_VERSION))
 }
 
-/// What `go version` says, as in `go version go1.26.8 linux/amd64`.
-fn version(told: &str) -> Option<(u32, u32)> {
-    let mut parts = told.split(' ').nth(2)?.strip_prefix("go")?.split(['.', 'r', 'b']);
+/// Parses output such as `go version go1.26.8 linux/amd64`.
+fn version(stdout: &str) -> Option<(u32, u32)> {
+    let mut parts = stdout.split(' ').nth(2)?.strip_prefix("go")?.split(['.', 'r', 'b']);
     Some((parts.next()?.parse().ok()?, parts.next()?.trim().parse().ok()?))
 }
 
-/// Has an old Go fetch a new one, which the module proxy has as a module, and makes of it what a new Go would: modules
-/// carry no rights to execute, and no `go.mod` below the top.
-fn fetch(top: &Path, go: &Path, kept: &Path) -> anyhow::Result<()> {
+/// Downloads a new toolchain as a module with an old Go. Then restores the execute permissions and nested `go.mod`
+/// files, which modules cannot contain, as a new Go would.
+fn fetch(top: &Path, go: &Path, cached: &Path) -> anyhow::Result<()> {
     say(format_args!("{} is too old; Go {GO} is fetched through the module proxy", go.display()));
     let go = go.to_string_lossy();
     let host = output(&mut command(top, &go, &["env", "GOHOSTOS", "GOHOSTARCH"]))?;
-    let (system, machine) = host.trim().split_once('\n').context("Go does not say what it runs on")?;
+    let (system, machine) = host.trim().split_once('\n').context("Go did not report its platform")?;
     let wanted = format!("golang.org/toolchain@v0.0.1-go{GO}.{system}-{machine}");
-    // Old ones refuse flags of new ones, and a module of ours is no concern of this.
-    let told = output(
+    // Old versions reject newer flags, and the download must run outside any module.
+    let stdout = output(
         command(Path::new("/"), &go, &["mod", "download", "-json", &wanted])
             .env("GOFLAGS", "")
             .env("GO111MODULE", "on"),
     )
     .with_context(|| format!("Go {GO} could not be fetched; install a Go of version 1.21 or later"))?;
-    let told: serde_json::Value = serde_json::from_str(&told).context("Go does not say where a module lies")?;
-    let module = told["Dir"].as_str().context("Go does not say where a module lies")?;
+    let stdout: serde_json::Value =
+        serde_json::from_str(&stdout).context("Go did not report the module's directory")?;
+    let module = stdout["Dir"].as_str().context("Go did not report the module's directory")?;
 
-    let place = kept.parent().and_then(Path::parent).context("Go lies in a folder")?;
-    let draft = place.with_file_name(format!(".go-draft-{}", process::id()));
-    fs::create_dir_all(place.parent().context("a cache has a folder")?)?;
-    run(&mut command(top, "cp", &["--recursive", module, &draft.to_string_lossy()]))?;
-    run(&mut command(top, "chmod", &["--recursive", "u+w", &draft.to_string_lossy()]))?;
+    let goroot = cached.parent().and_then(Path::parent).context("the Go binary has no parent directory")?;
+    let staging = goroot.with_file_name(format!(".go-draft-{}", process::id()));
+    fs::create_dir_all(goroot.parent().context("a cache has a folder")?)?;
+    run(&mut command(top, "cp", &["--recursive", module, &staging.to_string_lossy()]))?;
+    run(&mut command(top, "chmod", &["--recursive", "u+w", &staging.to_string_lossy()]))?;
     for folder in ["bin", &format!("pkg/tool/{system}_{machine}")] {
-        for program in fs::read_dir(draft.join(folder))? {
+        for program in fs::read_dir(staging.join(folder))? {
             fs::set_permissions(program?.path(), fs::Permissions::from_mode(0o755))?;
         }
     }
     for folder in ["src", "src/cmd"] {
-        fs::rename(draft.join(folder).join("_go.mod"), draft.join(folder).join("go.mod"))?;
+        fs::rename(staging.join(folder).join("_go.mod"), staging.join(folder).join("go.mod"))?;
     }
-    if fs::rename(&draft, place).is_err() && !kept.is_file() {
-        bail!("Go {GO} could not be put into {}", place.display());
+    if fs::rename(&staging, goroot).is_err() && !cached.is_file() {
+        bail!("Go {GO} could not be put into {}", goroot.display());
     }
-    // Somebody else may have been faster.
-    let _ = fs::remove_dir_all(&draft);
+    // Another process may have installed it first.
+    let _ = fs::remove_dir_all(&staging);
     Ok(())
 }
 
@@ -138,7 +140,7 @@ mod tests {
     fn versions_of_go_are_read_and_compared() {
         assert_eq!(version("go version go1.26.8 linux/amd64\n"), Some((1, 26)));
         assert_eq!(version("go version go1.21rc2 linux/amd64\n"), Some((1, 21)));
-        assert!(version("go version go1.19 linux/amd64").expect("a version") < GO_THAT_FETCHES);
+        assert!(version("go version go1.19 linux/amd64").expect("a version") < MIN_GO_VERSION);
         assert_eq!(version("go version devel +abc"), None);
     }
 

@@ -17,15 +17,18 @@ pub(crate) fn install(here: &Path, prefix: &Path) -> anyhow::Result<()> {
         .context("pip must reach a package index; see `pip config list`")
 }
 
-/// A Python that can make environments: the one that is found first, else Debian's.
+/// Returns a Python with `venv`: the first on the `PATH`, else Debian's.
 fn provide_python(top: &Path) -> anyhow::Result<PathBuf> {
-    let able = |python: &PathBuf| {
+    let has_venv = |python: &PathBuf| {
         output(&mut command(top, &python.to_string_lossy(), &["-c", "import ensurepip, venv"])).is_ok()
     };
-    if let Some(python) = find("python3").filter(able) {
+    if let Some(python) = find("python3").filter(has_venv) {
         return Ok(python);
     }
     debian::provide_python(top)?;
     let debian = PathBuf::from("/usr/bin/python3");
-    find("python3").filter(able).or_else(|| Some(debian).filter(able)).context("Python was installed and is not found")
+    find("python3")
+        .filter(has_venv)
+        .or_else(|| Some(debian).filter(has_venv))
+        .context("Python was installed and is not found")
 }

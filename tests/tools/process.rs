@@ -1,4 +1,4 @@
-//! Running other programs: what they say goes through, and a failure says which command it was.
+//! Runs external programs. Their output is passed through, and errors name the command.
 
 use std::{
     env,
@@ -11,10 +11,10 @@ use anyhow::{Context, bail};
 
 use crate::console::say;
 
-/// Where Debian keeps programs of administrators, which is not on everybody's path.
-const ADMINISTRATORS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
+/// The `sbin` directories, which are not on every user's `PATH`.
+const SBIN_FOLDERS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
-/// A command that will run in `folder` and find what [`find`] finds.
+/// A command that runs in `folder`, with [`search_path`] as its `PATH`.
 pub fn command(folder: &Path, program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).stdin(Stdio::null());
@@ -34,7 +34,7 @@ pub fn cargo(folder: &Path, arguments: &[&str]) -> Command {
     command(folder, &env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
 }
 
-/// Runs it to its end; an error if it fails or cannot be started.
+/// Runs a command to completion. Returns an error if it fails or cannot be started.
 pub fn run(command: &mut Command) -> anyhow::Result<()> {
     say(format_args!("$ {}", text(command)));
     let status = command.status().with_context(|| format!("`{}` cannot be started", text(command)))?;
@@ -44,7 +44,7 @@ pub fn run(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The same, with each line of its standard output shown and handed over.
+/// Like [`run`], and also passes each line of standard output to `line`.
 pub fn run_reading(command: &mut Command, mut line: impl FnMut(&str)) -> anyhow::Result<()> {
     say(format_args!("$ {}", text(command)));
     let mut child =
@@ -66,7 +66,7 @@ pub fn run_reading(command: &mut Command, mut line: impl FnMut(&str)) -> anyhow:
     Ok(())
 }
 
-/// What it writes to standard output; an error with what it wrote elsewhere if it fails.
+/// Returns a command's standard output. If the command fails, the error includes its standard error.
 pub fn output(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output().with_context(|| format!("`{}` cannot be started", text(command)))?;
     if !output.status.success() {
@@ -75,14 +75,14 @@ pub fn output(command: &mut Command) -> anyhow::Result<String> {
     String::from_utf8(output.stdout).with_context(|| format!("`{}` wrote no UTF-8", text(command)))
 }
 
-/// Where cargo builds, which the environment may move.
+/// Cargo's target directory, which the environment may override.
 pub fn target(top: &Path) -> anyhow::Result<String> {
     let metadata = output(&mut cargo(top, &["metadata", "--format-version", "1", "--no-deps"]))?;
     let metadata: serde_json::Value = serde_json::from_str(&metadata)?;
     Ok(metadata["target_directory"].as_str().context("cargo metadata without a target directory")?.to_owned())
 }
 
-/// Where the program is.
+/// Finds a program in [`search_path`].
 pub fn find(program: &str) -> Option<PathBuf> {
     search_path().into_iter().map(|folder| folder.join(program)).find(|path| path.is_file())
 }
@@ -91,7 +91,7 @@ pub fn find(program: &str) -> Option<PathBuf> {
 pub fn search_path() -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let mut folders: Vec<PathBuf> = env::split_paths(&path).collect();
-    for folder in ADMINISTRATORS {
+    for folder in SBIN_FOLDERS {
         if !folders.iter().any(|known| known == Path::new(folder)) {
             folders.push(folder.into());
         }
@@ -99,7 +99,7 @@ pub fn search_path() -> Vec<PathBuf> {
     folders
 }
 
-/// The command as one would type it.
+/// Formats a command line for messages.
 fn text(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name().unwrap_or(command.get_program());
     let mut text = program.to_string_lossy().into_owned();
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failing_program_is_named_with_its_words() {
+    fn a_failure_includes_the_status_and_stderr() {
         let error = output(&mut command(Path::new("/"), "sh", &["-c", "echo wrong >&2; exit 3"]))
             .expect_err("the program fails");
         let text = error.to_string();
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_is_nowhere_is_not_found() {
+    fn a_missing_program_is_not_found() {
         assert!(find("sh").is_some());
         assert!(find("no-such-program-anywhere").is_none());
     }
