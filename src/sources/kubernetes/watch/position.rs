@@ -137,7 +137,7 @@ impl Position {
             ApiError::Gone => tracing::debug!(cluster, kind, reason, "a watch expired; the kind is listed again"),
             _ => {
                 // The source reports the failures of one cluster as one problem.
-                tracing::info!(cluster, kind, reason, error, "a kind cannot be watched; its last known state stays");
+                tracing::info!(cluster, kind, reason, error, "the watch failed; keeping the last known objects");
             }
         }
     }
@@ -146,7 +146,7 @@ impl Position {
     pub(super) fn succeeded(&mut self, cluster: &str, kind: &str) {
         (self.failures, self.misses) = (0, 0);
         if self.logged.take().is_some() {
-            tracing::info!(cluster, kind, "a kind is watched again");
+            tracing::info!(cluster, kind, "the watch has recovered");
             self.send_recovered = true;
         }
     }
