@@ -26,7 +26,7 @@ pub struct AccessRule {
 /// A range of addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Network {
-    /// An address in it.
+    /// Any address in the range.
     pub address: IpAddr,
     /// Length of the prefix in bits.
     pub prefix: u8,
@@ -55,7 +55,8 @@ impl Network {
         Self { address: IpAddr::V6(Ipv6Addr::LOCALHOST), prefix: 128 },
     ];
 
-    /// True if the address is in this network. IPv4 addresses mapped into IPv6 count as IPv4, on either side.
+    /// True if the address is in this network. IPv4 addresses mapped into IPv6 count as IPv4, both in the network and
+    /// in `address`.
     pub fn contains(&self, address: IpAddr) -> bool {
         let same = |network: u128, candidate: u128, bits: u32, prefix: u8| {
             let shift = bits.saturating_sub(prefix.into());

@@ -2,6 +2,8 @@
 //!
 //! Owner names are always compressed, names in RDATA only in referrals and if the answer does not fit otherwise: see
 //! [`packed`].
+//!
+//! A message that is being rewritten with compressed RDATA, because it did not fit, is called *packed*.
 
 mod packed;
 mod written;
@@ -20,10 +22,10 @@ pub(crate) use written::Written;
 /// Longest character string in octets (RFC 1035 section 3.3).
 const MAX_STRING: usize = 255;
 
-/// QDCOUNT 1 among the four counts of the header.
+/// The value of `Message::counts` for one question and no records.
 const ONE_QUESTION: u64 = 1 << 48;
 
-/// Sections after the question, by the bit at which their count starts among the four in the header.
+/// The record sections of a message. Each discriminant is the bit offset of the section's count in `Message::counts`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Section {
     Answer = 32,
@@ -71,8 +73,8 @@ pub(crate) struct Limit {
 pub(crate) struct Message<'a> {
     out: &'a mut [u8],
     at: usize,
-    /// For everything but the OPT record, which has room reserved after it. 0 while the message is packed, so that no
-    /// RRset is copied as it is stored.
+    /// The maximum length, excluding the space reserved for the OPT record. For a packed message it is 0, which makes
+    /// every uncompressed copy of an RRset fail and fall back to compression.
     limit: usize,
     /// The limit of a packed message, otherwise 0.
     packed: usize,
@@ -173,14 +175,15 @@ impl<'a> Message<'a> {
         if end > self.limit {
             return None;
         }
-        // Records have a pointer to the question as their owner.
+        // The owner of a stored record is already a compression pointer to the question, so a plain copy is enough.
         self.out[start..end].copy_from_slice(octets);
         self.at = end;
         self.counts += section.count(rrset.records());
         Some(start)
     }
 
-    /// Like [`Message::put_direct`] for addresses in the answer section.
+    /// Like [`Message::put_direct`] for a window in the answer section. A *window* is a run of consecutive records of
+    /// an address RRset, which may wrap around to its start.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "as for `put_direct`")]
     pub(crate) fn put_window_direct(&mut self, window: Window<'_>) -> bool {
@@ -331,7 +334,7 @@ impl<'a> Message<'a> {
     #[inline]
     fn put_opt(&mut self, edns: Edns, rcode: u16, payload: u16) {
         let [high, low] = payload.to_be_bytes();
-        // RFC 6891 section 6.1.3: the high 8 bits of a code of 12.
+        // RFC 6891 section 6.1.3: the OPT record holds the upper 8 bits of the 12-bit RCODE.
         let [_, extended] = (rcode >> 4).to_be_bytes();
         let opt = [0, 0, 41, high, low, extended, 0, edns.flags & self.echoed, 0, 0, 0];
         self.out[self.at..self.at + OPT].copy_from_slice(&opt);

@@ -15,8 +15,8 @@ pub const UDP_PAYLOAD: u16 = 1232;
 
 /// Default limit of connections per client address: a quarter of those of a listener. A resolver needs a handful, but
 /// behind address translation a whole site is one client, and so is a Kubernetes node that hides its clients
-/// (`externalTrafficPolicy: Cluster`). It need not be small: idle connections make room for new ones, and the memory of
-/// all connections has its own limit; it only keeps a single address from taking all connection slots.
+/// (`externalTrafficPolicy: Cluster`). The limit need not be small: idle connections make room for new ones, and the
+/// memory of all connections has its own limit; it only keeps a single address from taking all connection slots.
 const CONNECTIONS_PER_CLIENT: usize = 2_500;
 
 /// Server-wide settings that affect how requests are answered.

@@ -37,7 +37,8 @@ impl fmt::Debug for Port {
 
 impl Ports {
     /// Opens all listeners, for `workers` UDP threads on each address and as many threads for all streams (at least
-    /// one). A predecessor's sockets are used where `listeners` has their addresses; the others stay in `inherited`.
+    /// one). Sockets inherited from the process that this one replaces are reused where `listeners` has their
+    /// addresses; the others stay in `inherited`.
     pub fn open(listeners: &[Listener], workers: usize, inherited: &mut Inherited) -> Result<Self, BindError> {
         if listeners.is_empty() {
             return Err(BindError::NoAddress);

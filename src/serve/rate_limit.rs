@@ -18,6 +18,8 @@
 //! allocates nothing, and a bucket is a single word that is changed atomically. The hash has a random key, so that an
 //! attacker cannot target another client's bucket. The bucket with the lowest rate is evicted, so that a flood from
 //! changing addresses does not erase the state of another flood. A slipped answer is no longer than the query.
+//!
+//! To *slip* an answer is to send it with TC set and without records, so that a real client retries over TCP.
 
 use std::{
     array,
@@ -74,8 +76,8 @@ impl Default for RateLimit {
 
 impl RateLimit {
     fn allows(self, rate: u64) -> bool {
-        // The rate settles at twice the number of answers per second; the limit is one below the largest rate, so that
-        // it can be reached.
+        // A bucket's rate settles at twice the answers per second, so the limit is doubled too. It is capped below the
+        // largest rate that a bucket can store, so that it can always be exceeded.
         rate < (u64::from(self.responses_per_second) * 2).min(MAX_COUNT - 1)
     }
 
@@ -297,12 +299,12 @@ impl Bucket {
             | self.counter.min(MAX_COUNT)
     }
 
-    /// The bucket at the start of second `now`, or unchanged if it is of that second. Seconds are stored modulo 1,024;
-    /// a bucket exactly that old is taken for a new one, which still belongs to the same client and kind.
+    /// Returns the bucket with its rate decayed to the second `now`. Seconds are stored modulo 1,024, so a bucket that
+    /// is exactly that old does not decay. This affects only the same client network and kind.
     fn at(self, now: u64) -> Self {
         match now.wrapping_sub(self.second) % (1 << SECOND_BITS) {
             0 => self,
-            // r(t) = r(t-1)/2 + c, and no answers in the seconds between.
+            // Each second halves the rate and adds that second's count. The skipped seconds had no answers.
             passed @ 1..DECAY_SECONDS => {
                 Self { second: now, rate: (self.rate >> passed) + (self.counter >> (passed - 1)), counter: 0, ..self }
             }

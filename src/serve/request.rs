@@ -1,4 +1,6 @@
 //! Reading a query: header, question and EDNS (RFC 1035 section 4.1, RFC 6891).
+//!
+//! A *plain* query has one question and no EDNS options. Such queries have a faster parser than other messages.
 
 use mcdns_answer::QueryName;
 use mcdns_dns::RecordType;

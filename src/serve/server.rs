@@ -1,4 +1,7 @@
 //! Starts and stops the server's listeners and threads.
+//!
+//! During a restart, a running process (the *predecessor*) can hand its sockets over to a new process (the
+//! *successor*).
 
 use std::{
     fmt::Write as _,
@@ -197,8 +200,8 @@ impl Server {
 }
 
 impl Vitals {
-    /// Counts of rate limiting. Dropped answers count as no answer ([`TransportTotals::dropped`]); those that slipped
-    /// count as truncated.
+    /// Counts of rate limiting. Dropped answers count as no answer ([`TransportTotals::dropped`]); those sent without
+    /// records (slipped) count as truncated.
     ///
     /// [`TransportTotals::dropped`]: crate::TransportTotals::dropped
     pub fn rate_limited(&self) -> RateLimitTotals {
@@ -374,10 +377,10 @@ mod tests {
     use super::*;
     use crate::respond::Reply;
 
-    /// Echoes the request. `boom` panics; `wait` waits until the other end of the gate is closed.
+    /// Echoes the request. `boom` panics; `wait` blocks until the test drops the sender of the `blocker` channel.
     struct FaultyHandler {
         answer: Vec<u8>,
-        gate: Arc<Mutex<mpsc::Receiver<()>>>,
+        blocker: Arc<Mutex<mpsc::Receiver<()>>>,
     }
 
     impl Handler for FaultyHandler {
@@ -387,30 +390,30 @@ mod tests {
                 std::panic::resume_unwind(Box::new("deliberate panic"));
             }
             if request == b"wait" {
-                let _ = self.gate.lock().expect("one at a time").recv();
+                let _ = self.blocker.lock().expect("one at a time").recv();
             }
             self.answer = request.to_vec();
             Answer::Message(Reply::new(&self.answer, 0))
         }
     }
 
-    /// A server with one worker, the sender that opens its gate, and a client with a time limit.
+    /// A server with one worker, the sender whose drop unblocks its handler, and a client with a time limit.
     fn faulty_server() -> (Server, mpsc::Sender<()>, UdpSocket) {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let ports = Ports::open(&[Listener::plain(any)], 1, &mut Inherited::default()).expect("a free port");
-        let (open, server) = gated(ports);
+        let (unblock, server) = start_faulty(ports);
         let socket = UdpSocket::bind(any).expect("a socket");
         socket.connect(server.addresses()[0]).expect("connected");
         socket.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
-        (server, open, socket)
+        (server, unblock, socket)
     }
 
-    fn gated(ports: Ports) -> (mpsc::Sender<()>, Server) {
-        let (open, gate) = mpsc::channel();
-        let gate = Arc::new(Mutex::new(gate));
-        let handler = |_: &Listener| FaultyHandler { answer: Vec::new(), gate: Arc::clone(&gate) };
+    fn start_faulty(ports: Ports) -> (mpsc::Sender<()>, Server) {
+        let (unblock, blocker) = mpsc::channel();
+        let blocker = Arc::new(Mutex::new(blocker));
+        let handler = |_: &Listener| FaultyHandler { answer: Vec::new(), blocker: Arc::clone(&blocker) };
         let server = ports.start_with(Vitals::default(), Counters::default(), &mut Inherited::default(), handler);
-        (open, server.expect("threads"))
+        (unblock, server.expect("threads"))
     }
 
     fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
@@ -420,7 +423,7 @@ mod tests {
 
     #[test]
     fn a_panic_under_load_loses_no_other_datagram() {
-        let (server, _gate, socket) = faulty_server();
+        let (server, _blocker, socket) = faulty_server();
         let good = (0..2_000_u32).filter(|number| number % 10 != 0);
         for number in 0..2_000_u32 {
             let request = if number % 10 == 0 { b"boom".to_vec() } else { format!("query {number}").into_bytes() };
@@ -440,7 +443,7 @@ mod tests {
 
     #[test]
     fn queued_datagrams_are_answered_before_a_stop() {
-        let (server, gate, socket) = faulty_server();
+        let (server, blocker, socket) = faulty_server();
         socket.send(b"wait").expect("sent");
         for number in 0..100 {
             socket.send(format!("query {number}").as_bytes()).expect("sent");
@@ -450,7 +453,7 @@ mod tests {
         while phase.is_serving() {
             thread::yield_now();
         }
-        drop(gate);
+        drop(blocker);
         assert_eq!(receive(&socket).expect("an answer"), b"wait");
         for number in 0..100 {
             assert_eq!(receive(&socket).expect("an answer"), format!("query {number}").as_bytes());
@@ -462,7 +465,7 @@ mod tests {
     }
 
     /// Stops the server while connections with queries wait in the accept backlog of a blocked thread.
-    fn stop_with_backlog(server: Server, gate: mpsc::Sender<()>) -> (Vec<TcpStream>, JoinHandle<()>) {
+    fn stop_with_backlog(server: Server, blocker: mpsc::Sender<()>) -> (Vec<TcpStream>, JoinHandle<()>) {
         let connect = |message: &[u8]| {
             let mut stream = TcpStream::connect(server.addresses()[0]).expect("a connection");
             stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
@@ -479,16 +482,16 @@ mod tests {
         server.phase().drain();
         server.stop_streams.send_replace(Some(GRACE));
         let stopping = thread::spawn(move || server.stop());
-        drop(gate);
+        drop(blocker);
         busy.read_exact(&mut [0; 12]).expect("both answers");
         (waiting, stopping)
     }
 
     #[test]
     fn the_accept_backlog_is_served_before_a_stop() {
-        let (server, gate, _) = faulty_server();
+        let (server, blocker, _) = faulty_server();
         let address = server.addresses()[0];
-        let (waiting, stopping) = stop_with_backlog(server, gate);
+        let (waiting, stopping) = stop_with_backlog(server, blocker);
         for mut stream in waiting {
             let mut all = Vec::new();
             stream.read_to_end(&mut all).expect("an answer and an end");
@@ -506,9 +509,9 @@ mod tests {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let ports = Ports::open(&[Listener::plain(any)], 1, &mut Inherited::default()).expect("a free port");
         let successor = ports.opened[0].sockets.tcp.as_ref().expect("a listener").try_clone().expect("a descriptor");
-        let (gate, server) = gated(ports);
+        let (blocker, server) = start_faulty(ports);
         server.phase().share();
-        let (waiting, stopping) = stop_with_backlog(server, gate);
+        let (waiting, stopping) = stop_with_backlog(server, blocker);
         stopping.join().expect("stopped");
         for _ in waiting {
             successor.accept().expect("a connection that nobody has accepted");
@@ -517,7 +520,7 @@ mod tests {
 
     #[test]
     fn a_thread_that_ends_by_itself_is_reported() {
-        let (mut server, _gate, _) = faulty_server();
+        let (mut server, _blocker, _) = faulty_server();
         server.spawn("udp", || ()).expect("a thread");
         server.threads.pop().expect("that thread").join().expect("ended");
         assert_eq!(server.vitals().lost_threads(), 1);
@@ -528,7 +531,7 @@ mod tests {
 
     #[test]
     fn a_panic_loses_only_the_query_that_caused_it() {
-        let (server, _gate, socket) = faulty_server();
+        let (server, _blocker, socket) = faulty_server();
         let address = server.addresses()[0];
         for request in ["boom", "boom", "good"] {
             socket.send(request.as_bytes()).expect("sent");

@@ -3,6 +3,9 @@
 //! Each address gets a TCP listener, shared by all TCP threads, and one UDP socket per worker (`SO_REUSEPORT`), among
 //! which the kernel spreads the clients. That option would also let a second server of the same user share the port
 //! unnoticed, so a port is first bound without it.
+//!
+//! During a restart, a running process (the *predecessor*) can hand its sockets over to a new process (the
+//! *successor*).
 
 use std::{
     io,
@@ -83,7 +86,8 @@ pub fn raise_file_limit() -> Option<u64> {
 pub(crate) struct BoundSockets {
     /// With the port that was chosen for port 0.
     pub(crate) address: SocketAddr,
-    /// One for each UDP thread: `udp_sockets` different ones first, which may then repeat.
+    /// One socket for each UDP thread. The first `udp_sockets` entries are distinct sockets, and the rest duplicate
+    /// them.
     pub(crate) udp: Vec<UdpSocket>,
     pub(crate) udp_sockets: usize,
     /// Shared by all stream threads.
@@ -162,20 +166,23 @@ fn open_quic(address: SocketAddr, threads: usize, alone: bool) -> Result<(Vec<Ud
     }
     let first = udp_socket(address, false).map_err(refused)?;
     let found = first.local_addr().map_err(refused)?;
-    // Only a second socket shows that a successor will be able to share the port.
+    // A successor must be able to share this port. Bind at least two sockets, even for one thread, to verify that
+    // sharing works.
     let mut sockets = share(first, found, threads.max(2))?;
     sockets.truncate(threads);
     Ok((sockets, found))
 }
 
-/// Opens further sockets on the port that `first` has bound exclusively. Closing `first` instead would not free the
-/// port while another thread starts a child process, and would let others take it.
+/// Opens further sockets on the port that `first` has bound exclusively. `first` stays open, for two reasons: after a
+/// close, another program could take the port, or a child process that is just starting could still hold a copy of the
+/// exclusive socket.
 fn share(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
     sockopt::set_socket_reuseport(&first, true).map_err(|error| refused(address, "UDP", error.into()))?;
     add_sockets(first, address, workers)
 }
 
-/// gVisor ignores `SO_REUSEPORT` on a socket that is already bound, so there `first` has to be replaced.
+/// Adds sockets until there is one for each worker. gVisor ignores `SO_REUSEPORT` on a socket that is already bound, so
+/// there `first` has to be replaced.
 fn add_sockets(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
     match shared_udp_sockets(address, workers.saturating_sub(1)) {
         Err(BindError::Address { source, .. }) if source.kind() == io::ErrorKind::AddrInUse => {

@@ -29,7 +29,7 @@ pub struct SnapshotStore {
 
 /// A thread's view of the current snapshot: if nothing has changed, loading it again costs a comparison.
 ///
-/// It keeps the memory of the last loaded generation. Before a long wait, or when a wait becomes long, call
+/// The reader keeps the last snapshot that it loaded in memory. Before a long wait, or when a wait becomes long, call
 /// [`SnapshotReader::release`].
 #[derive(Debug)]
 pub struct SnapshotReader {
@@ -56,8 +56,8 @@ impl SnapshotStore {
         Self { current: Arc::new(ArcSwap::from_pointee(snapshot)), ..Self::default() }
     }
 
-    /// The current snapshot. Hold it for a query or a batch of them, never while waiting: it keeps the memory of its
-    /// generation.
+    /// The current snapshot. Hold it for a query or a batch of them, never while waiting: an old snapshot cannot be
+    /// freed while it is held.
     #[inline]
     pub fn load(&self) -> Guard<Arc<Snapshot>> {
         self.current.load()
@@ -104,7 +104,7 @@ impl SnapshotStore {
         self.updates.get()
     }
 
-    /// The current generation.
+    /// The version number of the current snapshot.
     pub fn generation(&self) -> Generation {
         self.current.load().generation()
     }

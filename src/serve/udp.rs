@@ -5,9 +5,9 @@
 //!      └─────retire──► end at once: another process reads the same socket
 //! ```
 //!
-//! The thread receives the queued datagrams, answers it and sends the answers together; it never waits to fill a batch.
-//! This saves system calls, which are expensive with page-table isolation. It wakes up a few times a second to see
-//! whether it has to stop.
+//! The thread receives the queued datagrams, answers them and sends the answers together; it never waits to fill a
+//! batch. This saves system calls, which are expensive with page-table isolation. It wakes up a few times a second to
+//! see whether it has to stop.
 
 mod batch;
 mod datagram;
@@ -107,7 +107,7 @@ impl Phase {
         self.now.store(RETIRED, Ordering::Relaxed);
     }
 
-    /// From now on another process may read the sockets too, so they must stay as they are.
+    /// From now on another process may read the sockets too, so a shutdown must not make them refuse datagrams.
     pub(crate) fn share(&self) {
         self.shared.store(true, Ordering::Relaxed);
     }
@@ -183,7 +183,7 @@ impl<H: Handler> Worker<H> {
         Instant::now() + DRAIN_TIMEOUT
     }
 
-    /// Answers all requests, even if the phase changes: no other process can read them any more.
+    /// Answers the whole batch even if shutdown begins meanwhile, because these datagrams have already left the socket.
     fn answer_batch<A: Address>(&mut self, requests: &Requests<'_, A>, answers: &mut Answers<'_, A>) {
         if requests.iter().len() >= MIN_PREFETCH_BATCH {
             let _ =

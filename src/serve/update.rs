@@ -38,7 +38,7 @@ pub struct UpdateRequest {
     pub client: Client,
     /// When it arrived.
     pub received: Instant,
-    /// Takes the RCODE, from 0 to 15. Dropping it means SERVFAIL.
+    /// The channel for the update's RCODE, from 0 to 15. If it is dropped, the client gets SERVFAIL.
     pub respond: oneshot::Sender<u8>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct PendingUpdate {
 /// Sends an answer over UDP; false if that fails.
 pub(crate) type SendAnswer = Box<dyn FnOnce(&[u8]) -> bool + Send>;
 
-/// The thread that answers updates over UDP. It ends with the last clone.
+/// The thread that answers updates over UDP. It exits when the last clone of this handle is dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct UdpUpdates(blocking::Sender<(Box<PendingUpdate>, SendAnswer)>);
 

@@ -11,6 +11,8 @@
 //! sums them up. The sum is consistent only if no thread is counting at the time. Counting takes a load, an addition
 //! and a store: no atomic addition, no lock, no hash of a label. Costlier work, such as reading the clock, is done
 //! for a sample only.
+//!
+//! A *cell* is a single counter. The *taps* are the query log and dnstap.
 
 mod buckets;
 mod pools;
@@ -52,7 +54,7 @@ pub struct Counters {
     /// By [`Transport`], in the order of [`Transport::ALL`].
     threads: [Vec<Arc<Cells>>; Transport::ALL.len()],
     taps: TapStore,
-    /// By responder. Locked only to add one and to sum them.
+    /// The per-pool answer counts of each responder. The lock is taken only to register a responder and to sum.
     pools: Arc<Mutex<Vec<Arc<PoolCells>>>>,
 }
 
@@ -128,7 +130,7 @@ pub struct Cells {
     panics: AtomicU64,
     connections: AtomicU64,
     connections_refused: AtomicU64,
-    /// Without NOERROR, which is the total of all answers less these.
+    /// Answers by RCODE. NOERROR is not counted here, but derived by subtracting the errors from all answers.
     rcodes: [AtomicU64; RCODES],
     types: [AtomicU64; TYPES],
     sizes: [AtomicU64; SIZES],
@@ -160,7 +162,7 @@ impl Counters {
         Totals { udp, tcp, tls, https, quic, zones, other_zones }
     }
 
-    /// The steered answers of all responders.
+    /// How often traffic policies have chosen each pool (a cluster or an external target), over all responders.
     pub fn pools(&self) -> PoolTotals {
         let mut totals = PoolTotals::default();
         self.pools.lock().unwrap_or_else(PoisonError::into_inner).iter().for_each(|cells| cells.add_to(&mut totals));
@@ -261,7 +263,7 @@ impl Cells {
         if reply.truncated {
             increment(&self.truncated);
         }
-        // NOERROR first, since most answers have it; one test serves both counts.
+        // Most answers are NOERROR. A single comparison decides both the RCODE counter and the zone's outcome.
         let outcome = if reply.rcode == NOERROR {
             ZoneOutcome::without_error(reply)
         } else {
@@ -328,7 +330,8 @@ fn add(cell: &AtomicU64, more: u64) -> u64 {
 fn sum(threads: &[Arc<Cells>]) -> TransportTotals {
     let types = sums(threads, |cells| &cells.types);
     let mut rcodes = sums(threads, |cells| &cells.rcodes);
-    // Every answer is counted by type. Answers counted between the two reads are missing until the next sum.
+    // NOERROR has no counter. Every answer is counted by type, so NOERROR is that total minus the errors. While threads
+    // are counting, the result can be slightly too low.
     rcodes[usize::from(NOERROR)] = types.iter().sum::<u64>().saturating_sub(rcodes.iter().sum());
     let total = |cell: fn(&Cells) -> &AtomicU64| threads.iter().map(|cells| cell(cells).load(Ordering::Relaxed)).sum();
     TransportTotals {
@@ -391,7 +394,7 @@ mod tests {
             assert_eq!((totals.rcodes[0], totals.rcodes[23], totals.rcodes[24]), (2, 2, 2));
             let types: Vec<_> = totals.types().filter(|(_, count)| *count > 0).collect();
             assert_eq!(types, [("A".to_owned(), 4), ("other".to_owned(), 2)]);
-            // The first query of each thread, at least.
+            // The first query of each thread is always sampled for latency and size.
             assert!(totals.latencies.iter().sum::<u64>() >= 2 && totals.sizes[0] >= 2);
             assert_eq!(totals.sized_octets, totals.sizes[0] * 12);
         }
@@ -406,7 +409,8 @@ mod tests {
             answer(&cells, 0, RecordType::A, 11);
         }
         let timed: u64 = counters.sum().udp.latencies.iter().sum();
-        // The distances are random with a mean of 64: over 1,000 of them, the mean is off by a few percent.
+        // The intervals between samples are random with a mean of 64: over 1,000 of them, the mean is off by a few
+        // percent.
         assert!((850..=1_150).contains(&timed), "{timed}");
     }
 }

@@ -1,4 +1,7 @@
-//! Counts steered answers by pool. Each responder has a fixed-size hash table that only it writes to.
+//! Counts how often each pool is chosen for an answer.
+//!
+//! A *pool* is a group of records that a traffic policy can choose, such as the addresses of one cluster. An answer
+//! that is chosen in this way is *steered*. Each responder has a fixed-size hash table that only it writes to.
 
 use std::{
     array,
@@ -14,7 +17,7 @@ use mcdns_model::ClusterName;
 
 use super::increment;
 
-/// Pools that are counted separately.
+/// The maximum number of pools that get their own counter.
 const SLOTS: usize = 256;
 /// How many slots are tried for a pool.
 const MAX_PROBES: usize = 32;
@@ -25,7 +28,7 @@ const MAX_PROBES: usize = 32;
 pub struct PoolTotals {
     /// By cluster, external target or set identifier; at most 256.
     pub by_pool: BTreeMap<ClusterName, u64>,
-    /// For all further pools.
+    /// Answers from the pools that did not fit into `by_pool`.
     pub others: u64,
 }
 
@@ -38,7 +41,7 @@ pub(crate) struct PoolCells {
 
 #[derive(Debug, Default)]
 struct Slot {
-    /// The tag and the name of the first pool that was counted here.
+    /// The pool that occupies this slot: the hash of its name (its tag), and the name.
     pool: OnceLock<(u64, ClusterName)>,
     answers: AtomicU64,
 }

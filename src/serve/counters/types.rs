@@ -1,4 +1,6 @@
 //! Counts questions by RR type, individually for the usual types.
+//!
+//! The counters form an array. A type's *cell* is its index in that array.
 
 use mcdns_dns::RecordType;
 
@@ -24,7 +26,7 @@ static CELLS: [u8; 258] = cells();
 /// The cell of a type; type 0 stands for "no question".
 #[inline]
 pub(super) fn cell(record_type: RecordType) -> usize {
-    // The remainder never changes the cell, but spares the caller a bounds check.
+    // The `% TYPES` never changes the value, but lets the compiler omit the caller's bounds check.
     CELLS.get(usize::from(record_type.0)).map_or(OTHER, |&cell| usize::from(cell) % TYPES)
 }
 

@@ -1,4 +1,4 @@
-//! Counts answers by zone. Each thread has a fixed-size hash table, keyed by the zone's tag.
+//! Counts answers by zone. Each thread has a fixed-size hash table, keyed by the zone's *tag*, a hash of its apex.
 //!
 //! A table never grows or evicts; zones that do not fit share one set of counters. The reader maps tags to names, using
 //! the zones that are served at that time.
@@ -96,7 +96,7 @@ pub(super) struct ZoneCells {
     others: [AtomicU64; OUTCOMES],
 }
 
-/// One cache line.
+/// The counters of one zone, which fill one cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Slot {

@@ -238,7 +238,7 @@ fn write_to_file(samples: &SampleReceiver<Exchange>, mut file: TapFile, encoder:
                 has_warned = true;
             }
         }
-        // The file may end within a frame, so nothing more can be appended.
+        // After a failed write, the file may end within a frame, so nothing more can be appended.
         samples.set_ready(false);
         loop {
             if !discard_for(samples, CHECK_INTERVAL) {

@@ -8,7 +8,7 @@
 //! | option | defined in | when it is sent |
 //! |---|---|---|
 //! | NSID (3) | RFC 5001 | only to clients that ask for it |
-//! | client subnet (8) | RFC 7871 | echoed, with the scope that the answer holds for |
+//! | client subnet (8) | RFC 7871 | echoed, with the answer's scope prefix length |
 //! | cookie (10) | RFC 7873, RFC 9018 | see [`cookie`] |
 //! | TCP keepalive (11) | RFC 7828 | only to clients that ask for it, over TCP and TLS |
 //! | padding (12) | RFC 7830, RFC 8467 | only to clients that pad, on encrypted transports |

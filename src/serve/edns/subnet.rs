@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::BadOption;
 
-/// Family, source prefix length, scope prefix length.
+/// Length of the fields before the address: family, source prefix length and scope prefix length.
 const FIXED: usize = 4;
 /// The longest option: an IPv6 address in full.
 pub(super) const MAX_LENGTH: usize = FIXED + 16;
@@ -19,9 +19,9 @@ impl<'r> Subnet<'r> {
     /// Reads the data of the option.
     ///
     /// RFC 7871 section 6: "A server receiving an ECS option that uses either too few or too many ADDRESS octets, or
-    /// that has non-zero ADDRESS bits set beyond SOURCE PREFIX-LENGTH, SHOULD return FORMERR"; the SCOPE
-    /// PREFIX-LENGTH "MUST be set to 0" in queries. Family 0, without an address, is sent by clients that opt out and
-    /// have no address to hide. Unknown families get FORMERR. Both as BIND does.
+    /// that has non-zero ADDRESS bits set beyond SOURCE PREFIX-LENGTH, SHOULD return FORMERR"; the SCOPE PREFIX-LENGTH
+    /// "MUST be set to 0" in queries. Family 0, without an address, is sent by clients that opt out and have no address
+    /// to hide. Unknown families get FORMERR. BIND treats both cases in the same way.
     #[inline]
     pub(crate) fn read(data: &'r [u8]) -> Result<Self, BadOption> {
         let [high, low, source, scope, address @ ..] = data else { return Err(BadOption) };

@@ -4,7 +4,8 @@
 //! cargo run --release -p mcdns-serve --example udp_server MASTER-FILE ADDRESS:PORT
 //! ```
 //!
-//! Unlike `hot_path`, this includes the kernel's part; `cargo xtask bench dns` measures the whole program.
+//! Unlike the `hot_path` benchmark, this includes the time spent in the kernel; `cargo xtask bench dns` measures the
+//! whole program.
 
 use std::{
     env, fs,

@@ -1,4 +1,4 @@
-//! The new process's side of a hand-over.
+//! Takes over the listening sockets of a running mcdns process, so that a restart loses no query.
 
 use std::{
     net::{TcpListener, UdpSocket},
@@ -18,14 +18,14 @@ use crate::{listener::Listener, udp::Phase};
 /// How long the running server may take for each step; before it releases its state directory, it flushes it to disk.
 const STEP_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Sockets of a running server, and the connection to it. The default is none.
+/// Sockets of a running server, and the connection to it. The default value has no sockets, for a normal start.
 ///
 /// If dropped before [`Inherited::ready`], the running server stays as it is.
 #[derive(Debug, Default)]
 pub struct Inherited {
     sockets: Vec<(Description, OwnedFd)>,
     connection: Option<Connection>,
-    /// The phase of the new server, once it uses these sockets.
+    /// The lifecycle state of the new server, once it uses these sockets.
     new_phase: Option<Arc<Phase>>,
 }
 

@@ -93,11 +93,11 @@ pub enum HandOverError {
 
 /// Callbacks with which the old process releases and reacquires its state. The [`HandOver`] thread calls them.
 pub trait Predecessor: Send + 'static {
-    /// Flushes the state directory to disk and releases it, and stops observing. Answering continues. On an error the
-    /// new process is refused and [`Predecessor::resume`] is called.
+    /// Flushes the state directory to disk and releases it, and stops reading its sources. Answering continues. On an
+    /// error the new process is refused and [`Predecessor::resume`] is called.
     fn release(&mut self) -> io::Result<()>;
 
-    /// The new process failed: takes the state directory again and continues observing.
+    /// The new process failed: takes the state directory again and resumes reading its sources.
     fn resume(&mut self);
 }
 
@@ -115,7 +115,7 @@ impl Predecessor for () {
 pub struct HandOver {
     taken: watch::Receiver<bool>,
     thread: Option<JoinHandle<()>>,
-    /// Closing it wakes the thread.
+    /// One end of a socket pair. Closing it makes the hand-over thread exit.
     end: Option<UnixStream>,
 }
 
@@ -212,7 +212,7 @@ impl<P: Predecessor> HandOverThread<P> {
         connection.check_peer(false)?;
         expect(&self.receive(connection, FIRST_MESSAGE_TIMEOUT)?, &Message::RequestSockets)?;
         self.phase.share();
-        // A process that failed must end, and no longer has the sockets.
+        // If the hand-over fails, the new process must exit, so this process is again the only user of the sockets.
         self.hand_over(connection).inspect_err(|_| self.phase.own())
     }
 
@@ -230,7 +230,7 @@ impl<P: Predecessor> HandOverThread<P> {
         connection.send(&Message::Released, &[])?;
         expect(&self.receive(connection, self.timeout)?, &Message::Ready)?;
         tracing::info!("a successor has taken over; this process exits");
-        // Closed first, so that the successor finds the path free.
+        // Close the hand-over socket before confirming, so that the successor finds the path free.
         self.close();
         self.taken.send_replace(true);
         // The successor answers whether it receives this or not.
@@ -289,8 +289,8 @@ mod tests {
 
     #[test]
     fn a_failed_hand_over_restores_socket_ownership_and_can_be_retried() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("hand-over.sock");
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("hand-over.sock");
         let (store, policy) = (Arc::new(SnapshotStore::default()), PolicyStore::default());
         let listener = Listener::plain((Ipv4Addr::LOCALHOST, 0).into());
         let old = Server::bind(&[listener], 1, &store, &policy).expect("a free port");

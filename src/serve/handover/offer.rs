@@ -1,4 +1,4 @@
-//! The sockets of a server, as offered to a successor.
+//! The listening sockets that a running server passes to the new process that replaces it (its *successor*).
 
 use std::{
     io,

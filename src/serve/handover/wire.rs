@@ -216,7 +216,7 @@ impl Description {
 
 /// Returns the effective user of the process at the other end.
 fn peer_user(stream: &UnixStream) -> io::Result<Uid> {
-    // Not `cfg(linux)`, because Linux has no `getpeereid` to compile.
+    // Linux has no `getpeereid`, so this tests the real target instead of the crate's own `cfg(linux)` switch.
     cfg_select! {
         target_os = "linux" => Ok(Uid::from_raw(rustix::net::sockopt::socket_peercred(stream)?.uid.as_raw())),
         _ => Ok(nix::unistd::getpeereid(stream)?.0),

@@ -1,9 +1,9 @@
 //! Compressed names in RDATA (RFC 1035 section 4.1.4), for referrals and for answers that do not fit otherwise.
 //!
-//! An answer is copied as it is stored, because nothing is cheaper and most answers fit. One that does not is written
-//! again from the start, and names in the data of NS, MX, PTR and SOA records then end in a pointer to an earlier copy
-//! of the same labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left out: its target is read
-//! from the message as the next name of the chain.
+//! An answer is copied as it is stored, because nothing is cheaper and most answers fit. An answer that does not fit is
+//! *packed*: it is written again from the start, and names in the data of NS, MX, PTR and SOA records then end in a
+//! pointer to an earlier copy of the same labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left
+//! out: its target is read from the message as the next name of the chain.
 
 use mcdns_answer::EncodedRrset;
 use mcdns_dns::RecordType;
@@ -58,9 +58,9 @@ impl Message<'_> {
     ) -> Option<usize> {
         let start = self.at;
         let mut packer = Packer { out: self.out.get_mut(..limit)?, at: start, offsets: [0; MAX_TARGETS], known: 0 };
-        // After an alias, the owner is not part of the question.
-        if packer.note_name(HEADER) < owner {
-            packer.note_name(owner);
+        // If a CNAME was followed, the owner lies after the question, so its labels are further pointer targets.
+        if packer.add_name_targets(HEADER) < owner {
+            packer.add_name_targets(owner);
         }
         let (front, names) = match rrset.record_type() {
             RecordType::NS | RecordType::PTR => (0, 1),
@@ -128,7 +128,7 @@ impl Packer<'_> {
                 self.put(&pointer_to(offset.into()))?;
                 return Some(rest);
             }
-            self.note(self.at);
+            self.add_target(self.at);
             let next = label + 1 + usize::from(name[label]);
             self.put(&name[label..next])?;
             label = next;
@@ -137,16 +137,17 @@ impl Packer<'_> {
         Some(rest)
     }
 
-    /// Notes the labels of the name at `at`, up to its end or a pointer, and returns that offset.
-    fn note_name(&mut self, mut at: usize) -> usize {
+    /// Adds the labels of the name at `at` as pointer targets. Stops at the root label or a pointer, and returns that
+    /// offset.
+    fn add_name_targets(&mut self, mut at: usize) -> usize {
         while let Some(&length) = self.out.get(at).filter(|length| (1..POINTER).contains(*length)) {
-            self.note(at);
+            self.add_target(at);
             at += 1 + usize::from(length);
         }
         at
     }
 
-    fn note(&mut self, at: usize) {
+    fn add_target(&mut self, at: usize) {
         if let (true, Some(offset), Ok(at)) =
             (at <= MAX_POINTER_OFFSET, self.offsets.get_mut(self.known), u16::try_from(at))
         {

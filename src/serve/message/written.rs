@@ -1,4 +1,4 @@
-//! Reads back the records of an answer, so that signatures can be added to it.
+//! Reads back the records of an answer, so that DNSSEC signatures can be added to it.
 
 use std::ops::Range;
 
@@ -110,7 +110,8 @@ impl Message<'_> {
         labels.flat_map(|rest| &rest[..=usize::from(rest[0])]).map(u8::to_ascii_lowercase)
     }
 
-    /// Appends the RDATA of a record in canonical form (RFC 4034 section 6.2). Other types are stored that way.
+    /// Appends the RDATA of a record in canonical form (RFC 4034 section 6.2). Only types whose names may be compressed
+    /// or in mixed case need converting.
     pub(crate) fn canonical_data(&self, record: Written, out: &mut Vec<u8>) {
         let (front, names) = match record.record_type {
             RecordType::NS | RecordType::CNAME | RecordType::PTR | RecordType::DNAME => (0, 1),

@@ -39,10 +39,10 @@ pub(super) enum Failure {
     /// No valid answer came back.
     #[error("no answer to {0} messages")]
     Unresponsive(usize),
-    /// It answered with an error.
+    /// The secondary answered with an error.
     #[error("it answers with RCODE {0}")]
     Refused(u16),
-    /// Its answer is not signed correctly, or it refused our signature.
+    /// The response is not signed correctly, or the secondary refused our signature.
     #[error(transparent)]
     Signature(AnswerError),
     /// The settings refer to a key that they do not define.
@@ -130,7 +130,7 @@ async fn exchange(
         match check.map(|check| check.check(answer, Clock::default().now())) {
             None | Some(Ok(())) => return Ok(Some(u16::from(answer[3] & 15))),
             Some(Err(error @ AnswerError::Refused(_))) => return Err(Failure::Signature(error)),
-            // The response may be forged, and a valid response may still arrive.
+            // A response with a bad signature may be forged, so keep waiting for a valid response.
             Some(Err(_)) => {}
         }
     }

@@ -30,7 +30,7 @@ struct Line {
     microseconds: u128,
 }
 
-/// Appends the line of a query, including the line queue.
+/// Appends the line of a query, including the line feed.
 pub(super) fn append(entry: &LogEntry, format: LineFormat, out: &mut Vec<u8>) {
     let Line { time, client, transport, name, class, record_type, rcode, flags, size, microseconds } = Line::of(entry);
     let written = match format {

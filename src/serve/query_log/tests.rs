@@ -86,8 +86,8 @@ fn write_and_wait(queue: &SampleQueue<LogEntry>, counts: &QueueCounts, name: &[u
 
 #[test]
 fn a_rotated_file_is_reopened() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (path, renamed) = (folder.path().join("queries"), folder.path().join("queries.1"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let (path, renamed) = (directory.path().join("queries"), directory.path().join("queries.1"));
     fs::write(&path, "before\n").expect("written");
     let log = QueryLog { sample: NonZeroU32::MIN, file: Some(path.clone()), format: LineFormat::Text };
     let counts = Arc::default();
@@ -109,10 +109,10 @@ fn a_rotated_file_is_reopened() {
 
 #[test]
 fn an_unopenable_file_is_an_error_and_a_full_disk_drops_lines() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let log = |file: PathBuf| QueryLog { sample: NonZeroU32::MIN, file: Some(file), format: LineFormat::Text };
     let counts = Arc::default();
-    let refused = start(&log(folder.path().join("missing/queries")), &counts).expect_err("no such folder");
+    let refused = start(&log(directory.path().join("missing/queries")), &counts).expect_err("no such directory");
     assert!(refused.to_string().ends_with("queries cannot be opened for the query log"), "{refused}");
 
     let queue = start(&log("/dev/full".into()), &counts).expect("it opens");

@@ -25,7 +25,7 @@ fn sent(limiter: &RateLimiter, now: u64, count: usize, client: IpAddr, reply: &R
 fn a_flood_is_limited_from_its_first_second_until_its_rate_decays() {
     let limiter = RateLimiter::new();
     let data = reply(0, 1, 77);
-    // Twice the limit, because the rate settles at that.
+    // A burst gets nearly twice the limit of 10, because the decaying rate is compared with twice the limit.
     assert_eq!(sent(&limiter, 5, 1_000, client(2, 1), &data), 19);
     for now in 6..10 {
         assert_eq!(sent(&limiter, now, 1_000, client(2, 1), &data), 0);
@@ -121,7 +121,7 @@ fn a_slipped_answer_has_tc_and_edns_and_is_no_longer_than_the_query() {
     expected[7] = 0;
     assert_eq!(slipped.octets(), expected);
 
-    // An option that makes it longer than the query is left out.
+    // An option that makes the truncated answer longer than the query is left out.
     let long = b"\x00\x00\x29\x04\xd0\x00\x00\x00\x00\x00\x06\x00\x03\x00\x02ns";
     let reply = [&header([0x85, 0], 1)[..], question, answer, long].concat();
     assert_eq!(Slipped::new(&request, &reply).octets(), expected);
@@ -136,12 +136,12 @@ fn a_slipped_answer_has_tc_and_edns_and_is_no_longer_than_the_query() {
 struct Nsd {
     rate: u32,
     counter: u32,
-    stamp: u64,
+    last_second: u64,
 }
 
 impl Nsd {
     fn update(&mut self, now: u64) -> u32 {
-        match now - self.stamp {
+        match now - self.last_second {
             0 => self.counter += 1,
             1 => (self.rate, self.counter) = (self.rate / 2 + self.counter, 1),
             17.. => (self.rate, self.counter) = (0, 1),
@@ -151,7 +151,7 @@ impl Nsd {
                 self.counter = 1;
             }
         }
-        self.stamp = now;
+        self.last_second = now;
         if self.counter > self.rate / 2 { self.counter + self.rate / 2 } else { self.rate }
     }
 }

@@ -9,6 +9,10 @@
 //! A chain of aliases is answered in full, across all zones of the snapshot, with the RCODE of its end (RFC 6604
 //! section 3). The target of an alias is always in the message in full, so that it can be read from there and be the
 //! owner of what follows.
+//!
+//! In this module, `offset` is the position of the current name in the message, and `apex` is the index of the label at
+//! which the zone's apex starts in that name. A *packed* message is being rewritten with compressed RDATA, because it
+//! did not fit.
 
 use mcdns_answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone};
 use mcdns_dns::RecordType;
@@ -23,7 +27,7 @@ use crate::{
 
 /// Octets of a compression pointer.
 const POINTER: usize = 2;
-/// Number of preceding records that are searched for the same name.
+/// How many preceding records are checked for the same target, to avoid duplicates in the additional section.
 const DUPLICATE_WINDOW: usize = 16;
 /// Aliases that one answer follows. Resolvers give up after about as many.
 pub(super) const MAX_CHAIN: usize = 16;
@@ -36,9 +40,9 @@ pub(super) struct Chain<'c, 'm> {
     pub(super) scratch: &'c mut Scratch,
     pub(super) message: &'c mut Message<'m>,
     pub(super) requester: Requester<'c>,
-    /// Tag of the first name's zone; 0 at first.
+    /// The hash that identifies the query name's zone in counters; 0 until the zone is found.
     pub(super) zone: u64,
-    /// As in [`Reply::source`](super::Reply::source).
+    /// Identifies the answering RRset for rate limiting; see [`Reply::source`](super::Reply::source).
     pub(super) source: usize,
 }
 
@@ -129,7 +133,7 @@ impl Chain<'_, '_> {
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "nearly every query takes this path; the other caller is not inlined")]
     fn answer(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
-        self.note_source(rrset);
+        self.record_source(rrset);
         let start = if offset == HEADER {
             self.message.put_direct(Section::Answer, rrset)
         } else {
@@ -155,7 +159,8 @@ impl Chain<'_, '_> {
         Step::Done(NOERROR)
     }
 
-    /// The step for any outcome. Not inlined, because plain answers would also have to save its registers.
+    /// Writes any result of a zone lookup. Not inlined, so that simple answers need not save the registers that it
+    /// uses.
     #[inline(never)]
     pub(super) fn step_by(
         &mut self,
@@ -178,7 +183,7 @@ impl Chain<'_, '_> {
             }
             Outcome::Answer(rrset) => self.answer(rrset, offset),
             Outcome::Alias(rrset) => {
-                self.note_source(rrset);
+                self.record_source(rrset);
                 put_stored_alias(self.message, rrset, Owner::within(offset, self.name, 0))
             }
             Outcome::Climb(ref climb) => {
@@ -188,11 +193,11 @@ impl Chain<'_, '_> {
                 after_alias(target, record_type)
             }
             Outcome::Redirect { owner, dname } => {
-                self.note_source(dname);
+                self.record_source(dname);
                 self.redirect(offset, owner, dname, record_type)
             }
             Outcome::Referral { cut, servers } => {
-                self.note_source(servers);
+                self.record_source(servers);
                 self.refer(zone, apex, offset, cut, servers)
             }
             Outcome::Negative(negative) => {
@@ -218,9 +223,9 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// An RRset is identified by its address in the snapshot.
+    /// Records which RRset answers, for rate limiting. Its memory address in the snapshot serves as its identity.
     #[inline]
-    pub(super) fn note_source(&mut self, rrset: EncodedRrset<'_>) {
+    pub(super) fn record_source(&mut self, rrset: EncodedRrset<'_>) {
         self.source = rrset.octets().as_ptr().addr();
     }
 
@@ -236,7 +241,7 @@ impl Chain<'_, '_> {
             return Step::Full;
         }
         let Some((_, target)) = dname.data().next() else { return Step::Done(NOERROR) };
-        // A DNAME that leads below itself makes names longer and longer. Once is enough to show that, as in NSD.
+        // A DNAME that leads below itself makes names longer and longer. Stop after applying it once, as NSD does.
         if is_repeated && is_at_or_below(target, &name.as_wire()[start..]) {
             return Step::Done(NOERROR);
         }
@@ -274,8 +279,8 @@ impl Chain<'_, '_> {
             return Step::Full;
         }
         // RFC 9471 section 3.1: "When a name server generates a referral response, it MUST include all available glue
-        // records for in-domain name servers in the additional section or MUST set TC=1". Others use the remaining
-        // room.
+        // records for in-domain name servers in the additional section or MUST set TC=1". Other glue is added only as
+        // far as it fits.
         for in_domain in [true, false] {
             let mut next = start;
             for (_, server) in servers.data() {

@@ -1,4 +1,8 @@
 //! Answers from zones that have a view for each cluster.
+//!
+//! In a Multi-Cluster Services zone such as `clusterset.local`, each cluster imports a Service under its own addresses.
+//! A *view* holds one cluster's version of the zone, and the source address of a query selects it. Clients outside the
+//! known clusters get the default view.
 
 use std::net::IpAddr;
 
@@ -17,7 +21,8 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Writes the answer of the client's view. The SOA and the rotation are those of the zone.
+    /// Writes the answer of the client's view. The SOA record and the setting for address rotation come from `zone`,
+    /// not from the view.
     #[inline(never)]
     pub(super) fn step_cluster_view(
         &mut self,
@@ -35,7 +40,8 @@ impl Chain<'_, '_> {
         self.step_by(&view.lookup(self.name, apex, record_type), zone, apex, offset, record_type)
     }
 
-    /// Writes the answer of the client's own view, if it has one, in a zone whose default view has not been read.
+    /// Answers while the data of the default view is not loaded yet. Returns `None` unless the client's cluster has its
+    /// own view, and that view is loaded.
     pub(super) fn step_own_view(
         &mut self,
         views: &Views,

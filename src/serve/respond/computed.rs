@@ -1,7 +1,8 @@
 //! Answers from zones that compute their records for each query ([`OtherZone`]), such as SkyDNS zones.
 //!
 //! Such a zone writes its answer to a buffer, which is then copied to the message, with TC if the answer section does
-//! not fit. The zone follows aliases into other zones itself, through [`Elsewhere`], so its answer ends a chain.
+//! not fit. The zone follows aliases into other zones itself, through [`Elsewhere`], so its answer ends the CNAME
+//! chain.
 
 use std::net::IpAddr;
 
@@ -23,8 +24,8 @@ use crate::{
     wire::MAX_NAME,
 };
 
-/// How many computed zones an answer may pass through. CoreDNS calls itself up to ten times; each zone on the way
-/// has aliases of its own, and resolvers follow no more than this.
+/// How many computed zones an answer may pass through. This stops alias loops between such zones. CoreDNS has a similar
+/// limit of ten.
 const MAX_DEPTH: usize = 8;
 
 impl Chain<'_, '_> {
@@ -254,7 +255,7 @@ fn push_window(window: Window<'_>, name: &QueryName, part: Part, records: &mut R
     window.rrsets().find_map(|rrset| push(&Outcome::Answer(rrset), name, part, records))
 }
 
-/// Like [`Zone::tag`]; two zones at one apex count as one.
+/// The hash that identifies the zone in counters. A computed and an authoritative zone at the same apex share it.
 fn tag(snapshot: &Snapshot, zone: &dyn OtherZone) -> u64 {
     snapshot.zone(zone.apex()).map_or(0, Zone::tag)
 }

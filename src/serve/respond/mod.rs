@@ -8,8 +8,9 @@
 //! ```
 //!
 //! A plain query has one question of class IN for a type that zones hold, and no OPT record or one of version 0 without
-//! options. A client subnet alone has a short path too ([`subnet`]). All other requests are handled behind a cold call
-//! ([`slow_path`]), which costs plain queries nothing. [`dnssec`] signs the answers of all three paths.
+//! options. A query whose only option is a client subnet has a fast path too ([`subnet`]). All other requests are
+//! handled behind a cold call ([`slow_path`]), which costs plain queries nothing. [`dnssec`] signs the answers of all
+//! three paths.
 
 mod chain;
 mod chaos;
@@ -77,7 +78,7 @@ pub struct Reply<'a> {
     pub zone: u64,
     /// Identifies the RRset that answers (the last of a chain; the name servers of a referral) among all current ones;
     /// a wildcard counts as one RRset for all names, and so do the signed denials of all missing names. 0 if there is
-    /// none. For counting answers of one kind.
+    /// none. Rate limiting uses this value to group identical answers.
     pub source: usize,
     /// True if the client has proved, by a server cookie (RFC 7873 section 5.1) or a signature, that its address is not
     /// forged.
@@ -170,7 +171,8 @@ impl Responder {
         }
         let snapshot = if snapshot.is_split() {
             let Some(view) = snapshot.for_client(client.address.ip()) else {
-                // No view matches. The slow path verifies the signature, reads the options and refuses the request.
+                // No split-horizon view matches the client. The slow path verifies the signature, reads the options and
+                // refuses the request.
                 return self.respond_slow(&Request {
                     snapshot,
                     policy,

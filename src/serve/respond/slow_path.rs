@@ -38,7 +38,8 @@ const UPDATE: u8 = 5 << 3;
 /// A request with everything that decides its answer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request<'r> {
-    /// The snapshot of the client's view. It is split only if no view matches.
+    /// The snapshot of the client's split-horizon view. If no view matches, this is the container of all views
+    /// (`is_split` is true), and the request is refused.
     pub(super) snapshot: &'r Snapshot,
     pub(super) policy: &'r Policy,
     /// The message, which has at least a header.
@@ -58,7 +59,7 @@ impl Request<'_> {
 }
 
 impl Responder {
-    /// Answers anything that is not a plain query, or has no plain answer.
+    /// Answers the requests that the fast paths cannot handle, including queries that they would refuse or truncate.
     #[cold]
     #[inline(never)]
     pub(super) fn respond_slow(&mut self, request: &Request<'_>) -> Answer<'_> {

@@ -1,4 +1,8 @@
-//! Answers that are chosen for each query, and addresses that rotate.
+//! Writes answers that vary from query to query: those of steered names, and round-robin address RRsets.
+//!
+//! A name is *steered* if a traffic policy chooses its answer for each query, for example by weight or proximity. The
+//! policy chooses among *pools*, such as the addresses of each cluster. A *window* is a run of consecutive records of
+//! an address RRset, which may wrap around to its start.
 
 use std::sync::Arc;
 
@@ -24,7 +28,7 @@ pub(super) struct Steering {
 }
 
 impl Steering {
-    /// Chooses the RRset for an answer section, and counts its pools.
+    /// Chooses the RRset for an answer section, and increments the counter of each chosen pool.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn answer<'a>(
@@ -37,8 +41,8 @@ impl Steering {
         self.chooser.choose(snapshot, steered, record_type, requester, |pool| self.pools.count(pool))
     }
 
-    /// Chooses addresses for an additional section. Resolvers cache those for all clients, whatever the scope (RFC 7871
-    /// section 7.3.1), so a name that depends on the client gets none.
+    /// Chooses addresses for an additional section. Resolvers cache those for all clients, whatever the client subnet
+    /// scope (RFC 7871 section 7.3.1), so a name that depends on the client gets none.
     pub(super) fn additional<'a>(
         &'a mut self,
         snapshot: &Snapshot,
@@ -54,7 +58,7 @@ impl Steering {
 }
 
 impl Chain<'_, '_> {
-    /// Writes the answer for a steered name; `None` if the zone answers.
+    /// Writes the answer for a steered name; `None` if steering does not apply and the zone's stored records answer.
     #[inline(never)]
     pub(super) fn step_steered(
         &mut self,
@@ -84,7 +88,8 @@ impl Chain<'_, '_> {
         Some(step)
     }
 
-    /// Adds the addresses of the name in `extra`, which is in the message at `offset`. False if it is not steered.
+    /// Adds the addresses of the target name in `scratch.extra`, which is in the message at `offset`. False if it is
+    /// not steered.
     pub(super) fn add_steered(&mut self, zone: &AuthoritativeZone, apex: usize, offset: usize) -> bool {
         let Scratch { extra, steering, .. } = self.scratch;
         let Some(steered) = self.snapshot.steering().lookup(zone, extra, apex, RecordType::A) else { return false };
@@ -97,11 +102,11 @@ impl Chain<'_, '_> {
         true
     }
 
-    /// Writes an address RRset of a zone in its next order.
+    /// Writes an address RRset of a zone in rotated order, so that the first address varies between answers.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "most answers take this path, and a call would add a third to its cost")]
     pub(super) fn answer_rotated(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
-        self.note_source(rrset);
+        self.record_source(rrset);
         if offset == HEADER && self.message.put_window_direct(self.scratch.steering.chooser.rotate(rrset)) {
             return Step::Done(NOERROR);
         }

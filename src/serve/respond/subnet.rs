@@ -1,4 +1,7 @@
-//! The fast path for queries whose only EDNS option is a client subnet, which resolvers send for steered names.
+//! The fast path for queries whose only EDNS option is a client subnet (RFC 7871).
+//!
+//! Resolvers send this option so that the answer can depend on the client's location. It matters for *steered* names,
+//! whose answer a traffic policy chooses for each query.
 
 use mcdns_answer::{Chosen, Requester, Zone};
 
@@ -31,7 +34,8 @@ impl Responder {
         let Self { name, scratch, out, .. } = self;
         let requester = address.as_ref().map_or(Requester::Source(&client.address), Requester::Subnet);
         scratch.steering.chooser.take_scope();
-        // Addresses at the name of the question need no chain, which saves a sixth of the instructions.
+        // If the query name itself is steered to addresses, there is no CNAME to follow. Bypassing `Chain` then saves a
+        // sixth of the instructions.
         let (rcode, zone, source, end) = if snapshot.steering().may_have(name)
             && let Some((Zone::Authoritative(zone), apex)) = snapshot.find_zone(name, record_type)
             && let Some(steered) = snapshot.steering().lookup(zone, name, apex, record_type)

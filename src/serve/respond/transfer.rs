@@ -30,12 +30,13 @@ impl Responder {
         let Some(question) = parts.question else { return Answer::Silence };
         let Request { snapshot, policy, client, .. } = request;
         let zone = match snapshot.find_zone(&self.name, RecordType::SOA) {
-            // A secondary would serve it without signatures.
+            // This zone is signed at query time, so a transfer would give the secondary no signatures.
             Some((Zone::Authoritative(zone), 0)) if zone.signer().is_some() => {
                 Err((REFUSED, Some(edns::NOT_SUPPORTED)))
             }
             Some((Zone::Authoritative(zone), 0)) => Ok(zone),
-            // A computed zone has no change history. CoreDNS does not transfer such zones either.
+            // A zone that computes its records per query, such as a SkyDNS zone, has no change history. CoreDNS does
+            // not transfer such zones either.
             Some((Zone::Other(_), 0)) => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
             // RFC 5936 section 2.2.1: "If a server is not authoritative for the queried zone, the server SHOULD set the
             // value to NotAuth(9)."
@@ -51,11 +52,12 @@ impl Responder {
             match (client.transport, question.record_type) {
                 // A zone needs many messages, but each HTTP request gets only one.
                 (Transport::Https, _) => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
-                // RFC 9103 sections 7.1 and 7.2: not over this connection.
+                // RFC 9103 sections 7.1 and 7.2: a TLS connection needs version 1.3 and the ALPN `dot` for transfers.
                 _ if !self.transfers_permitted => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
                 // RFC 5936 section 4.2: "AXFR sessions over UDP transport are not defined."
                 (Transport::Udp, RecordType::AXFR) => Err((FORMERR, None)),
-                // The zone is served, but not yet published for transfers; secondaries try again.
+                // A zone can answer queries before any version of it is released for transfers. The secondary then gets
+                // SERVFAIL and retries.
                 _ => self
                     .transfers
                     .published()
@@ -183,7 +185,7 @@ impl Responder {
 fn client_serial(request: &[u8], question_end: usize) -> Option<Serial> {
     let record = read_record(request, question_end).filter(|_| number(request, 6) == 0 && number(request, 8) == 1)?;
     let data = &request[record.data..record.end];
-    // Two names of at least one octet each.
+    // The numbers follow MNAME and RNAME, which take at least one octet each.
     let at = data.len().checked_sub(SOA_NUMBERS).filter(|&names| names >= 2 && record.kind == RecordType::SOA)?;
     Some(Serial(u32::from_be_bytes([data[at], data[at + 1], data[at + 2], data[at + 3]])))
 }

@@ -46,7 +46,8 @@ impl Responder {
         if let Some(length) = signer.sign_within(&mut self.out[..limit], length, now) {
             return Answer::Message(Reply { octets: &self.out[..length], ..reply });
         }
-        // Not even the question fits before the signature, because both names are as long as possible.
+        // Not even the question fits before the signature, because the query name and the key name are very long. Send
+        // only a signed header with TC set.
         self.out[2] |= QR | TC;
         self.out[3] &= 0xf0;
         self.out[4..HEADER].fill(0);
@@ -56,7 +57,7 @@ impl Responder {
 
     /// Answers a request that failed verification.
     fn refused(&mut self, request: &Request<'_>, parts: &Parts<'_>, refusal: Refusal, now: u64) -> Answer<'_> {
-        self.failures.note(&refusal, request.client.address, now);
+        self.failures.record(&refusal, request.client.address, now);
         let request = Request { reserve: refusal.reserve(), ..*request };
         let limit = self.limit_of(&request, parts).octets;
         let answer = self.respond_empty(&request, parts, refusal.rcode(), &ReplyOptions::default());

@@ -3,7 +3,7 @@
 //! ```text
 //!   PEM files ──► LiveCertificate ◄── used by every handshake (TLS, HTTPS, QUIC)
 //!                  │ reload: if the new files are invalid, the old certificate stays
-//!                  └ stamp of the files, to see a change
+//!                  └ file metadata is compared to detect a change
 //! ```
 //!
 //! Open connections continue with the certificate that they began with. An expired certificate is served with a
@@ -92,17 +92,17 @@ pub(crate) struct LiveCertificate {
     files: CertificateFiles,
     current: ArcSwap<CertifiedKey>,
     /// The state of the files when they were last read, successfully or not.
-    seen: Mutex<[Option<Stamp>; 2]>,
+    seen: Mutex<[Option<FileVersion>; 2]>,
 }
 
 /// Changes when a file is written or replaced: modification time, length, inode.
-type Stamp = (SystemTime, u64, u64);
+type FileVersion = (SystemTime, u64, u64);
 
 impl LiveCertificate {
     /// Reads the files.
     pub(crate) fn open(files: &CertificateFiles) -> Result<Arc<Self>, CertificateError> {
-        // Taken before reading, so that a change in between is not missed.
-        let seen = Mutex::new(stamps(files));
+        // Read the metadata before the content, so that a change in between is not missed.
+        let seen = Mutex::new(file_versions(files));
         let current = ArcSwap::from_pointee(read(files)?);
         Ok(Arc::new(Self { files: files.clone(), current, seen }))
     }
@@ -113,7 +113,7 @@ impl LiveCertificate {
 
     /// Rereads the files. On an error the old certificate stays.
     pub(crate) fn reload(&self) -> Result<(), CertificateError> {
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = stamps(&self.files);
+        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = file_versions(&self.files);
         self.current.store(Arc::new(read(&self.files)?));
         tracing::info!(certificate = %self.files.certificate.display(), "a certificate was reloaded");
         Ok(())
@@ -121,7 +121,7 @@ impl LiveCertificate {
 
     /// True if the files have changed since they were last read.
     pub(crate) fn is_changed(&self) -> bool {
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) != stamps(&self.files)
+        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) != file_versions(&self.files)
     }
 }
 
@@ -205,7 +205,7 @@ fn octets(file: &Path) -> Result<Vec<u8>, CertificateError> {
         .map_err(|source| CertificateError::Read { file: file.to_owned(), source })
 }
 
-fn stamps(files: &CertificateFiles) -> [Option<Stamp>; 2] {
+fn file_versions(files: &CertificateFiles) -> [Option<FileVersion>; 2] {
     use std::os::unix::fs::MetadataExt as _;
     [&files.certificate, &files.key].map(|file| {
         let found = fs::metadata(file).ok()?;
@@ -301,8 +301,8 @@ mod tests {
         TestCertificate { certificate: certificate.pem(), key: key.serialize_pem(), der: certificate.der().to_vec() }
     }
 
-    fn write(folder: &Path, certificate: &str, key: &str) -> CertificateFiles {
-        let files = CertificateFiles { certificate: folder.join("tls.crt"), key: folder.join("tls.key") };
+    fn write(directory: &Path, certificate: &str, key: &str) -> CertificateFiles {
+        let files = CertificateFiles { certificate: directory.join("tls.crt"), key: directory.join("tls.key") };
         fs::write(&files.certificate, certificate).expect("written");
         fs::write(&files.key, key).expect("written");
         files
@@ -310,7 +310,7 @@ mod tests {
 
     #[test]
     fn each_certificate_error_names_its_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let (one, two) = (make(), make());
         let cases = [
             (one.certificate.as_str(), two.key.as_str(), "the key in tls.key does not match the first certificate"),
@@ -330,13 +330,13 @@ mod tests {
                 "tls.key has a key that cannot be used",
             ),
         ];
-        let prefix = format!("{}/", folder.path().display());
+        let prefix = format!("{}/", directory.path().display());
         for (certificate, key, expected) in cases {
-            let files = write(folder.path(), certificate, key);
+            let files = write(directory.path(), certificate, key);
             let error = LiveCertificate::open(&files).expect_err(expected).to_string().replace(&prefix, "");
             assert!(error.starts_with(expected), "{error} instead of {expected}");
         }
-        let files = write(folder.path(), &one.certificate, &one.key);
+        let files = write(directory.path(), &one.certificate, &one.key);
         LiveCertificate::open(&files).expect("good files");
         fs::remove_file(&files.key).expect("removed");
         let error = LiveCertificate::open(&files).expect_err("there is no key");
@@ -346,15 +346,15 @@ mod tests {
 
     #[test]
     fn reloading_replaces_the_certificate_only_if_the_new_files_are_valid() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let (one, two) = (make(), make());
-        let files = write(folder.path(), &one.certificate, &one.key);
+        let files = write(directory.path(), &one.certificate, &one.key);
         let live = LiveCertificate::open(&files).expect("good files");
         let served = || live.current.load().cert[0].to_vec();
         assert!(!live.is_changed());
 
         // The certificate is written before its key.
-        write(folder.path(), &two.certificate, &one.key);
+        write(directory.path(), &two.certificate, &one.key);
         assert!(live.is_changed());
         live.reload().expect_err("the key is the old one");
         assert!(!live.is_changed(), "the error is reported once");
@@ -362,7 +362,7 @@ mod tests {
 
         fs::remove_file(&files.key).expect("removed");
         assert!(live.is_changed());
-        write(folder.path(), &two.certificate, &two.key);
+        write(directory.path(), &two.certificate, &two.key);
         live.reload().expect("good files");
         assert_eq!(served(), two.der);
     }

@@ -105,7 +105,8 @@ struct FramedConnection<'a, S, H> {
     phase: Phase,
     /// True once a message has been answered.
     has_answered: bool,
-    /// The busy state last reported to the slot; `None` if there has been activity since.
+    /// The busy state last reported to the connection table, which uses it to choose connections to evict; `None` if
+    /// there has been activity since.
     reported_busy: Option<bool>,
     /// When a complete message last arrived, or the client last read something.
     last_activity: Instant,
@@ -152,7 +153,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
             && let Poll::Ready(reason) = self.slot.poll_close_request(context)
         {
             if reason == CloseReason::Evicted && (self.is_busy() || self.phase == Phase::Closing) {
-                // The connection was not idle, so it is waiting for a client that does not read.
+                // An evicted connection with work in progress is waiting for a client that does not read, so close it
+                // at once.
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             if self.phase == Phase::Open {
@@ -191,7 +193,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
             if self.output.octets.is_empty() {
                 progressed |= self.continue_transfer(context)?;
             }
-            // The answers to one read did not fit into one write. They may each have needed a new signature.
+            // This client has pipelined more queries than one write can answer. Each answer may need an expensive
+            // DNSSEC signature, so yield to other connections now.
             if had_backlog {
                 break;
             }
@@ -410,7 +413,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
         !self.output.octets.is_empty() || !self.transfers.is_empty() || self.update.is_some()
     }
 
-    /// Notes activity.
+    /// Restarts the idle timeout.
     fn record_activity(&mut self) {
         self.last_activity = Instant::now();
         self.reported_busy = None;

@@ -3,7 +3,7 @@
 //! ```text
 //!   GET PATH?dns=BASE64URL   ─┐
 //!   HEAD the same            ─┼─► message ──► answer: 200, application/dns-message, Cache-Control: max-age
-//!   POST PATH, body          ─┘               (an error of DNS is a good HTTP response, section 4.2.1)
+//!   POST PATH, body          ─┘               (a DNS error also has status 200, section 4.2.1)
 //! ```
 //!
 //! Zone transfers are refused: they consist of many messages, and a response holds only one. A malformed message or one
@@ -12,7 +12,8 @@
 //!
 //! Limits: 100 concurrent requests per connection, 32 KB of header, one message of body. The listener's idle time
 //! limits how long a connection may be silent, how long a body may take, and how long a client with too many unread
-//! answers may leave them. Bodies and answers are counted until they are read (see [`memory`](super::memory)).
+//! answers may leave them. Bodies and answers count against the memory budget until they are read (see
+//! [`memory`](super::memory)).
 
 use std::{
     cell::Cell,
@@ -68,8 +69,8 @@ const MAX_DISCARDED: usize = 256 * 1024;
 const MAX_QUERY_STRING: usize = 16 * 1024;
 /// Largest request header, in octets; also how much is read at a time over HTTP/1.1.
 const MAX_HEADER: usize = 32 * 1024;
-/// The limit of the library over HTTP/2, which resets a stream beyond it; in the range between the two we can still
-/// answer 431.
+/// hyper's header limit for HTTP/2, beyond which it resets the stream. It exceeds `MAX_HEADER`, so that a moderately
+/// oversized header gets status 431 instead.
 const HEADER_LIST: u32 = 64 * 1024;
 /// Concurrent requests on one connection (RFC 9113 section 6.5.2: "no smaller than 100").
 const STREAMS: u32 = 100;
@@ -171,7 +172,7 @@ impl ConnectionSupervisor<'_> {
                 if !is_closing && let Poll::Ready(reason) = self.slot.poll_close_request(context) {
                     is_closing = true;
                     connection.as_mut().graceful_shutdown();
-                    // Even then hyper waits for the first request of a connection.
+                    // Even after a graceful shutdown, hyper waits for a connection's first request, so set a deadline.
                     let grace = if reason == CloseReason::Shutdown { self.idle } else { Duration::ZERO };
                     timer.as_mut().reset(Instant::now() + grace);
                 }

@@ -102,7 +102,7 @@ impl Reservation {
         let budget = &self.budget;
         let writable = async {
             loop {
-                // Created first, so that it misses no notification from here on.
+                // Subscribe before checking, so that no notification is missed.
                 let drained = budget.drained.notified();
                 if budget.unread.get() < MAX_UNREAD {
                     return;

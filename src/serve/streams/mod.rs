@@ -226,7 +226,7 @@ impl ActiveListener {
         if let Some(end) = self.end.take()
             && end.send(with_backlog).is_ok()
         {
-            // The panic has been reported.
+            // An error means that the accept task panicked, which has already been logged.
             let _ = (&mut self.accepting).await;
         }
     }
@@ -288,8 +288,8 @@ impl<H: Handler> Acceptor<H> {
                         logged = Some(Instant::now());
                         tracing::warn!(%error, "cannot accept a connection");
                     }
-                    // An eviction relieves this process's descriptor limit at once; a system-wide shortage takes
-                    // longer.
+                    // If this process is out of descriptors, evicting a connection helps at once. Other errors, such as
+                    // a system-wide shortage, need a longer pause.
                     let is_process_limit = error.raw_os_error() == Some(Errno::MFILE.raw_os_error());
                     let pause = if self.table.evict_one() && is_process_limit { SHORT_PAUSE } else { PAUSE };
                     sleep(pause).await;

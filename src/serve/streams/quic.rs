@@ -321,7 +321,8 @@ async fn answer<H: Handler>(
     let mut reserved = stream.0.budget.reservation();
     match exchange(&mut send, receive, &dispatcher, &stream.0, &mut reserved).await {
         Ok(()) => {
-            // An answer is counted until it has arrived, and the connection is not closed before that.
+            // Wait until the client acknowledges the answer. Until then, it counts against the memory budget and keeps
+            // the connection open.
             if timeout(dispatcher.options.idle, send.stopped()).await.is_err() {
                 let _ = send.reset(DOQ_NO_ERROR);
             }
@@ -381,7 +382,8 @@ async fn exchange<H: Handler>(
 }
 
 /// Reads to the end. RFC 9250 section 4.2: "Servers MAY defer processing of a query until the STREAM FIN has been
-/// indicated". Octets are read in any order, so that none are kept uncounted behind a gap.
+/// indicated". Chunks are accepted out of order, because QUIC would otherwise buffer the data after a gap outside the
+/// memory budget.
 async fn read(receive: &mut RecvStream, reserved: &mut Reservation) -> Result<Vec<u8>, StreamError> {
     let mut request = Vec::new();
     while let Some(chunk) = receive.read_chunk(MAX_MESSAGE, false).await.map_err(|_| StreamError::Cancelled)? {

@@ -171,7 +171,7 @@ impl ConnectionTable {
         Some(Slot { table: Rc::clone(self), index, client })
     }
 
-    /// True if more than a quarter of the slots are taken, so that clients have to prove their addresses.
+    /// True if more than a quarter of the slots are taken. QUIC then validates the addresses of new clients.
     pub(crate) fn is_under_load(&self) -> bool {
         self.limits.open.load(Ordering::Relaxed) > self.limits.max_total / 4
     }
@@ -256,7 +256,7 @@ impl Slab {
             index
         } else {
             self.entries.push(entry);
-            // There are fewer file descriptors than that.
+            // The number of connections is far below `u32::MAX`.
             u32::try_from(self.entries.len() - 1).unwrap_or(NONE)
         };
         self.append(index, Activity::Idle);

@@ -4,11 +4,13 @@
 //!   hyper ── frames ──► ResponseSplitter ── one response ──► TLS ── records ──► BufferedTcp ── flush ──► TCP
 //! ```
 //!
-//! Some clients read only the first answer of each record and lose the others: dnsperf does (up to 2.14; nghttp2 drops
-//! what its callback was given when that pauses), and waits for them until they time out. BIND writes each answer
-//! separately, so nobody notices there. A record costs 22 octets and about a microsecond, a seventh of a query, so only
-//! connections whose client identifies itself as dnsperf get them; the system call, which is expensive, is saved by
-//! gathering the records until everything that can be answered now is done.
+//! If a TLS record holds several responses, dnsperf (up to 2.14) reads only the first, and the others time out. The
+//! cause is that nghttp2 discards the remaining input when a callback pauses. BIND writes each response separately, so
+//! the bug does not show there.
+//!
+//! An extra record costs 22 octets and about a microsecond, a seventh of the cost of a query. So responses are split
+//! only for clients that identify themselves as dnsperf. To save system calls, the records are buffered until all
+//! available responses are written.
 
 use std::{
     cell::Cell,

@@ -39,8 +39,8 @@ use crate::{
 pub(crate) use queue::{Next, QueueCounts, SampleQueue, SampleReceiver, spawn_writer};
 pub(crate) use writer::{BatchWriter, CHECK_INTERVAL, Sink, StopReason};
 
-/// One in about this many queries is timed: reading the clock twice costs some 50 nanoseconds, and so less than one per
-/// query.
+/// One in about this many queries is timed: reading the clock twice costs some 50 nanoseconds, which averages less than
+/// a nanosecond per query.
 const TIMING_INTERVAL: u64 = 64;
 /// How long the server waits at its end for each writer to finish.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,7 +48,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Why the query log or dnstap cannot be started. The previous settings stay active.
 #[derive(Debug, Error)]
 pub enum TapError {
-    /// The file or its folder does not exist or is not writable.
+    /// The file or its directory does not exist or is not writable.
     #[error("{path} cannot be opened for {purpose}", path = path.display())]
     File {
         /// The file.
@@ -223,7 +223,8 @@ impl Sampler {
         if timed {
             self.timed.store(number + distance(TIMING_INTERVAL, self.random()), Ordering::Relaxed);
         }
-        // `timed` is always among them, so new settings are seen by the next timed query at the latest.
+        // Latency sampling is always on, so this function runs regularly and sees new settings even while both taps are
+        // off.
         let next = [&self.logged.next, &self.copied.next, &self.timed].map(|next| next.load(Ordering::Relaxed));
         self.next.store(next.into_iter().fold(u64::MAX, u64::min), Ordering::Relaxed);
         SampleFlags { timed, logged, copied }

@@ -1,4 +1,7 @@
-//! The hot path allocates nothing.
+//! Tests that answering and counting a UDP query allocates no memory.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use mcdns_core::traffic::Selection;
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
@@ -66,7 +69,7 @@ fn a_udp_query_allocates_nothing() {
     cells.answered(received, &client, &[], &responder.respond(snapshots.load(), &policy, &requests[0], &client));
     let mut answered = 0;
     let counted = allocation_counter::measure(|| {
-        // More than enough for some to be timed.
+        // About one query in 64 is sampled for latency, so this many queries cover that code too.
         for request in requests.iter().cycle().take(1_000) {
             let received = cells.received();
             let answer = responder.respond(snapshots.load(), &policy, request, &client);

@@ -1,4 +1,7 @@
 //! Answers, case by case, with the sentence of the RFC that requires them.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use hickory_proto::op::Message;
 use mcdns_serve::{Policy, Responder, Transport};
@@ -421,7 +424,7 @@ fn edns_follows_rfc_6891() {
     let message = |request: &[u8]| Message::from_vec(&reply(request)).expect("a message");
 
     // Section 6.1.1: "If an OPT record is present in a received request, compliant responders MUST include an OPT
-    // record in their respective responses"; 6.2.5: we announce what passes without fragments.
+    // record in their respective responses"; 6.2.5: the server announces a payload size that avoids IP fragmentation.
     let plain = message(&with_edns(good.clone(), 4096, 0, 0, &[]));
     let edns = plain.edns.expect("an OPT record");
     assert_eq!((edns.max_payload(), edns.version(), edns.flags().dnssec_ok), (1232, 0, false));

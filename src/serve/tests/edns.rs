@@ -1,4 +1,4 @@
-//! EDNS options and other requests outside the plain path, by RFC.
+//! Tests EDNS options, unusual opcodes and class CH against their RFCs.
 
 use std::time::Duration;
 
@@ -129,7 +129,7 @@ fn a_client_cookie_is_answered_with_a_server_cookie_that_is_good_afterwards() {
     assert_eq!((&cookie[..8], &cookie[8..12], cookie.len()), (&b"client01"[..], &[1, 0, 0, 0][..], 24));
     let again = resolve(&policy(), &www(&[option(COOKIE, &cookie)]), Transport::Udp);
     assert_eq!(again.option(COOKIE), Some(&cookie[..]), "fresh enough to be kept");
-    // Only the first counts, whatever the others are.
+    // Of several cookie options only the first counts, even if the others are malformed.
     let two = resolve(&policy(), &www(&[option(COOKIE, &cookie), option(COOKIE, b"x")]), Transport::Udp);
     assert_eq!((two.status.as_str(), two.option(COOKIE)), ("NOERROR aa", Some(&cookie[..])));
     // Section 5.2.3: if the policy does not require cookies, a wrong one is answered as if only the client's had been
@@ -169,7 +169,7 @@ fn a_query_without_a_question_is_for_a_cookie() {
     assert_eq!(resolve(&Policy::default(), &with(&option(COOKIE, b"client01")), Transport::Udp).status, "FORMERR");
 }
 
-/// RFC 9619 section 4: such a message is incorrectly formatted, and the RCODE is FORMERR.
+/// RFC 9619 section 4: a message with two questions is incorrectly formatted, and the RCODE is FORMERR.
 #[test]
 fn two_questions_are_a_formerr_with_opt_and_true_counts() {
     let mut two = query("www.example.com", "A");
@@ -216,8 +216,8 @@ fn a_notify_is_refused_for_our_zones_and_notauth_for_others() {
     assert_eq!(notify("example.com").octets[2], 0x80 | 4 << 3);
 }
 
-/// RFC 7828 section 3.2.1: over UDP it "MUST" be ignored, and 3.3.2: over TCP the server answers it; section 3.1: in
-/// units of 100 milliseconds. RFC 9250 section 5.5.2 forbids it over QUIC.
+/// RFC 7828 section 3.2.1: over UDP the keepalive option "MUST" be ignored, and 3.3.2: over TCP the server answers it;
+/// section 3.1: in units of 100 milliseconds. RFC 9250 section 5.5.2 forbids it over QUIC.
 #[rstest]
 #[case(Transport::Udp, None)]
 #[case(Transport::Tcp, Some([0, 123]))]
@@ -377,7 +377,7 @@ fn required_options_take_precedence_within_the_size_limit() {
     assert!(without_nsid > 0 && cut > 0, "{without_nsid} without NSID, {cut} cut");
 }
 
-/// RFC 6891 section 6.1.3, with whatever else is in the message.
+/// RFC 6891 section 6.1.3: an unknown EDNS version gets BADVERS, whatever the opcode and the options are.
 #[test]
 fn a_newer_version_is_badvers_with_an_opt_record_of_version_0() {
     for opcode in [0, 4 << 3, 5 << 3] {

@@ -19,7 +19,7 @@ use crate::{
     support::{name, query, show, update, with_edns},
 };
 
-/// The first message of the answer.
+/// Sends a request, and returns the first message of its answer.
 fn resolve(stream: &mut (impl Read + Write), request: &[u8]) -> Vec<u8> {
     let length = u16::try_from(request.len()).expect("a short request").to_be_bytes();
     stream.write_all(&[&length, request].concat()).expect("sent");
@@ -38,12 +38,12 @@ fn certificates_reload_without_a_restart_unless_invalid() {
         stream.conn.complete_io(&mut stream.sock).expect("a handshake");
         stream.conn.peer_certificates().expect("a certificate")[0].clone()
     };
-    let written = || CertificateDer::from_pem_file(fixture.folder.path().join("tls.crt")).expect("a certificate");
+    let written = || CertificateDer::from_pem_file(fixture.directory.path().join("tls.crt")).expect("a certificate");
     let first = written();
     assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (first.clone(), first.clone()));
     assert!(fixture.server.reload_changed_certificates().is_empty());
 
-    fs::write(fixture.folder.path().join("tls.key"), "nothing").expect("written");
+    fs::write(fixture.directory.path().join("tls.key"), "nothing").expect("written");
     let problems = fixture.server.reload_changed_certificates();
     let [problem] = &problems[..] else { unreachable!("one certificate for all listeners: {problems:?}") };
     assert!(problem.to_string().contains("tls.key has no unencrypted private key"), "{problem}");
@@ -51,7 +51,7 @@ fn certificates_reload_without_a_restart_unless_invalid() {
     assert!(fixture.server.reload_changed_certificates().is_empty(), "an error is reported once");
     assert_eq!(fixture.server.reload_certificates().len(), 1);
 
-    write_certificate(fixture.folder.path(), "ns1.example.com");
+    write_certificate(fixture.directory.path(), "ns1.example.com");
     assert!(fixture.server.reload_changed_certificates().is_empty());
     let second = written();
     assert_ne!(first, second);
@@ -77,7 +77,7 @@ fn a_transfer_is_refused_without_the_alpn_of_dot_and_the_refusal_is_signed_and_h
         for (edns, additional) in [(false, 1), (true, 2)] {
             let reply = signed_query(alpn, "AXFR", edns);
             assert_eq!((reply[3] & 15, reply[11]), (rcode, additional), "{alpn:?} {edns}");
-            // Nothing else is refused there.
+            // Ordinary queries are answered with or without ALPN.
             assert_eq!(signed_query(alpn, "SOA", edns)[3] & 15, 0);
         }
     }
@@ -107,8 +107,9 @@ fn stalled_handshakes_block_no_client_and_connections_end_with_close_notify() {
 
 #[test]
 fn a_listener_without_a_good_certificate_does_not_start() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = CertificateFiles { certificate: folder.path().join("tls.crt"), key: folder.path().join("tls.key") };
+    let directory = tempfile::tempdir().expect("a directory");
+    let files =
+        CertificateFiles { certificate: directory.path().join("tls.crt"), key: directory.path().join("tls.key") };
     for service in listeners(&files) {
         let listener = Listener { address: ANY_PORT, service, options: ListenerOptions::default() };
         let store = Arc::new(SnapshotStore::default());

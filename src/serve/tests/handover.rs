@@ -1,4 +1,6 @@
-//! Hand-over of the sockets from one server to the next.
+//! Tests how a running server (the predecessor) hands its listening sockets over to a new server (the successor).
+//!
+//! `PATIENCE` is the default timeout for each step of the hand-over.
 
 use std::{
     fs, io,
@@ -70,11 +72,11 @@ fn any_port() -> SocketAddr {
 
 /// A server on one port, and the path at which it waits for its successor.
 fn waiting(predecessor: impl Predecessor, timeout: Duration) -> (TempDir, PathBuf, Server, HandOver) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("hand-over.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("hand-over.sock");
     let server = serve(&[any_port()], 2, "192.0.2.1", &mut Inherited::default());
     let hand_over = HandOver::listen(&path, &server, predecessor, timeout).expect("a socket");
-    (folder, path, server, hand_over)
+    (directory, path, server, hand_over)
 }
 
 fn receive(path: &Path) -> Inherited {
@@ -103,7 +105,7 @@ fn answers(address: SocketAddr, data: &str) -> bool {
 fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
     let _no_children = SPAWNING.read();
     let calls = CallLog::default();
-    let (_folder, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
+    let (_directory, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
     let address = old.addresses()[0];
     let traffic = Traffic::start(address, &query("www.example.com", "A"));
     traffic.wait_for(200);
@@ -140,7 +142,7 @@ fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
 fn a_successor_that_dies_leaves_the_old_server_as_it_was() {
     let _no_children = SPAWNING.read();
     let calls = CallLog::default();
-    let (_folder, path, old, _hand_over) = waiting(calls.clone(), PATIENCE);
+    let (_directory, path, old, _hand_over) = waiting(calls.clone(), PATIENCE);
     let address = old.addresses()[0];
     let traffic = Traffic::start(address, &query("www.example.com", "A"));
     traffic.wait_for(100);
@@ -169,7 +171,7 @@ fn a_successor_that_dies_leaves_the_old_server_as_it_was() {
 fn a_successor_that_hangs_times_out_and_is_refused() {
     let _no_children = SPAWNING.read();
     let calls = CallLog::default();
-    let (_folder, path, old, hand_over) = waiting(calls.clone(), Duration::from_secs(2));
+    let (_directory, path, old, hand_over) = waiting(calls.clone(), Duration::from_secs(2));
     let mut inherited = receive(&path);
     inherited.take().expect("released");
     // A second successor is served only after the first has timed out.
@@ -186,7 +188,7 @@ fn a_successor_that_hangs_times_out_and_is_refused() {
 fn an_old_server_that_cannot_release_its_state_refuses_and_keeps_serving() {
     let _no_children = SPAWNING.read();
     let calls = CallLog::default();
-    let (_folder, path, old, _hand_over) = waiting(FailingPredecessor(calls.clone()), PATIENCE);
+    let (_directory, path, old, _hand_over) = waiting(FailingPredecessor(calls.clone()), PATIENCE);
     let error = receive(&path).take().expect_err("refused");
     assert!(error.to_string().ends_with("the disk is full"), "{error}");
     drop(receive(&path));
@@ -198,7 +200,7 @@ fn an_old_server_that_cannot_release_its_state_refuses_and_keeps_serving() {
 fn an_old_server_that_stops_meanwhile_refuses() {
     let _no_children = SPAWNING.read();
     let calls = CallLog::default();
-    let (_folder, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
+    let (_directory, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
     let mut inherited = receive(&path);
     inherited.take().expect("released");
     drop(hand_over);
@@ -212,8 +214,8 @@ fn an_old_server_that_stops_meanwhile_refuses() {
 #[test]
 fn the_new_server_can_add_and_remove_addresses() {
     let _no_children = SPAWNING.read();
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("hand-over.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("hand-over.sock");
     let old = serve(&[any_port(), any_port()], 1, "192.0.2.1", &mut Inherited::default());
     let [kept, gone] = *old.addresses() else { unreachable!("two addresses") };
     let hand_over = HandOver::listen(&path, &old, (), PATIENCE).expect("a socket");
@@ -235,19 +237,19 @@ fn the_new_server_can_add_and_remove_addresses() {
 #[test]
 fn the_socket_is_private_to_one_user_and_one_server() {
     let _no_children = SPAWNING.read();
-    let (folder, path, old, hand_over) = waiting((), PATIENCE);
+    let (directory, path, old, hand_over) = waiting((), PATIENCE);
     assert_eq!(fs::metadata(&path).expect("a socket").permissions().mode() & 0o777, 0o600);
     let again = HandOver::listen(&path, &old, (), PATIENCE);
     assert!(matches!(again, Err(HandOverError::Busy(_))));
     drop(hand_over);
 
     // A socket left behind by a dead server is replaced.
-    let dead = folder.path().join("dead.sock");
+    let dead = directory.path().join("dead.sock");
     drop(UnixListener::bind(&dead).expect("a socket"));
     assert!(Inherited::receive(&dead).expect("no error").is_none());
     let waits = HandOver::listen(&dead, &old, (), PATIENCE).expect("replaced");
     drop(receive(&dead));
     drop(waits);
-    let nowhere = HandOver::listen(&folder.path().join("missing").join("x"), &old, (), PATIENCE);
+    let nowhere = HandOver::listen(&directory.path().join("missing").join("x"), &old, (), PATIENCE);
     assert!(matches!(nowhere, Err(HandOverError::Socket { .. })));
 }

@@ -1,4 +1,7 @@
-//! Hand-over between two processes: this program starts itself again to run the servers.
+//! Tests the hand-over of listening sockets between real processes. The test binary re-executes itself to run each
+//! server.
+//!
+//! `PATIENCE` is the default timeout for each step of the hand-over.
 
 use std::{
     env,
@@ -37,7 +40,7 @@ fn serve(path: &Path) -> i32 {
     let server = server.expect("a port");
     inherited.ready().expect("the old one stops");
     let hand_over = HandOver::listen(path, &server, (), PATIENCE).expect("a socket");
-    // The test harness writes to standard output.
+    // Report the address on standard error, because the test harness uses standard output.
     writeln!(std::io::stderr(), "{}", server.addresses()[0]).expect("written");
 
     let mut taken = hand_over.taken();
@@ -66,8 +69,8 @@ fn no_query_is_lost_from_process_to_process() {
         std::process::exit(serve(path.as_ref()));
     }
     let _exclusive = SPAWNING.write();
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("hand-over.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("hand-over.sock");
     let (mut old, address) = start(&path, (Ipv4Addr::LOCALHOST, 0).into());
     let traffic = Traffic::start(address, &query("www.example.com", "A"));
     traffic.wait_for(200);

@@ -27,13 +27,14 @@ struct Fixture {
     server: Server,
     client: ClientConfig,
     with_other_alpn: ClientConfig,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
 }
 
 fn serve(options: ListenerOptions) -> Fixture {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).expect("a certificate");
-    let files = CertificateFiles { certificate: folder.path().join("tls.crt"), key: folder.path().join("tls.key") };
+    let files =
+        CertificateFiles { certificate: directory.path().join("tls.crt"), key: directory.path().join("tls.key") };
     std::fs::write(&files.certificate, made.cert.pem()).expect("written");
     std::fs::write(&files.key, made.signing_key.serialize_pem()).expect("written");
     let listener = Listener { address: ANY_PORT, service: Service::Quic(files), options };
@@ -52,7 +53,7 @@ fn serve(options: ListenerOptions) -> Fixture {
         config.alpn_protocols = vec![alpn.to_vec()];
         ClientConfig::new(Arc::new(QuicClientConfig::try_from(config).expect("a suite")))
     };
-    Fixture { server, client: client(b"doq"), with_other_alpn: client(b"h3"), _folder: folder }
+    Fixture { server, client: client(b"doq"), with_other_alpn: client(b"h3"), _directory: directory }
 }
 
 impl Fixture {
@@ -209,7 +210,7 @@ fn a_stalled_handshake_does_not_keep_the_server_from_stopping() {
     });
     let start = Instant::now();
     fixture.server.stop_within(WAIT);
-    // A handshake may take ten seconds.
+    // Waiting for the stalled handshake to time out would take ten seconds.
     assert!(start.elapsed() < Duration::from_secs(8), "{:?}", start.elapsed());
 }
 
@@ -252,7 +253,8 @@ fn shutdown_finishes_open_queries_and_closes_without_error() {
         assert!(is_answered(&idle).await && is_answered(&active).await);
         let (mut send, mut receive) = active.open_bi().await.expect("a stream");
         send.write_all(&framed("www.example.com")[..9]).await.expect("sent");
-        // Streams are accepted in order, so the server knows the previous one.
+        // Streams are accepted in order, so an answer on a later stream proves that the server has accepted the
+        // incomplete query.
         assert!(is_answered(&active).await);
         let Fixture { server, .. } = fixture;
         let stopping = std::thread::spawn(move || server.stop_within(WAIT));

@@ -1,4 +1,8 @@
-//! Random input: no panic, and every answer keeps to its limit and can be read.
+//! Property tests with random requests: the responder must not panic, and every answer must parse and fit its size
+//! limit.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use hickory_proto::op::Message;
 use mcdns_core::answer::Snapshot;
@@ -106,7 +110,7 @@ proptest! {
     ) {
         let mut octets = Vec::new();
         for ((code, data), more) in options {
-            // Most are valid.
+            // Most options keep their valid data; the rest get random octets.
             let data = if more.len() < 5 { data } else { more };
             octets.extend_from_slice(&code.to_be_bytes());
             octets.extend_from_slice(&u16::try_from(data.len()).expect("short").to_be_bytes());

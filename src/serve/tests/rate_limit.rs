@@ -1,4 +1,6 @@
 //! Response rate limiting, as seen by flooding clients and by others.
+//!
+//! An answer above the limit is either dropped or *slipped*: sent with TC set and without records.
 
 use std::{
     io::{Read as _, Write as _},

@@ -26,7 +26,7 @@ fn key(text: &str, algorithm: Algorithm) -> Arc<Key> {
     Arc::new(Key::new(name(text), algorithm, SECRET))
 }
 
-/// The answer at NOW.
+/// Answers a request with the server's clock set to `NOW`.
 fn at_now(request: &[u8], transport: Transport) -> Vec<u8> {
     let mut responder = Responder::with_clock(ListenerOptions::default(), Clock::new(|| NOW));
     reply(responder.respond(&zone(), &policy(), request, &client(transport))).expect("an answer").octets.to_vec()
@@ -85,13 +85,13 @@ fn an_answer_that_leaves_no_room_for_its_signature_is_truncated_to_the_question(
         assert!(!shape(&answer).1 && shape(&answer).2[1] >= 100);
         assert_eq!(check.check(&answer, NOW), Ok(()));
     }
-    // Names that fit until the message is signed.
+    // This answer fits into 512 octets only without a signature.
     let request = query("middle.example.com", "TXT");
     assert_eq!(shape(&at_now(&request, Transport::Udp)), (0, false, [1, 2, 0, 0]));
     let (signed_request, check) = signed(request, &key, NOW);
     let answer = at_now(&signed_request, Transport::Udp);
     assert_eq!((shape(&answer), check.check(&answer, NOW)), ((0, true, [1, 0, 0, 1]), Ok(())));
-    // Names that do not even leave room for the question.
+    // With a very long query name and key name, not even the question fits next to the signature.
     let labels = ["a", "b", "c"].map(|letter| letter.repeat(63)).join(".");
     let request = query(&format!("{labels}.example.com"), "A");
     let answer = at_now(&request, Transport::Udp);
@@ -152,7 +152,7 @@ fn signature_errors_are_reported_and_counted() {
         assert_eq!(check.check(answer.octets, now), expected, "{error}");
         assert_eq!(failures.totals().of(error), before + 1, "{error}");
     }
-    // Refused before any key is looked up: RFC 8945 section 5.1.
+    // A duplicate or misplaced TSIG record is rejected before any key is looked up: RFC 8945 section 5.1.
     let (request, check) = twice(signed(plain.clone(), &sha256, NOW));
     let answer = reply(responder.respond(&zone, &policy, &request, &client(Transport::Udp))).expect("an answer");
     assert_eq!(shape(answer.octets), (1, false, [1, 0, 0, 0]));

@@ -1,4 +1,6 @@
 //! Tests the responder with SkyDNS zones, alone and combined with authoritative zones.
+//!
+//! A SkyDNS zone computes its records from etcd entries, which these tests call *keys*.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -31,7 +33,7 @@ fn with_skydns(snapshot: Snapshot, apex: &str, keys: Keys) -> Snapshot {
     snapshot.with_other(Arc::new(zone))
 }
 
-/// With an authoritative zone, from lines as [`crate::support::zone`] reads them.
+/// Adds an authoritative zone, from lines as [`crate::support::zone`] reads them.
 fn authoritative(snapshot: &Snapshot, apex: &str, text: &str) -> Snapshot {
     let patch = Patch { zones: [crate::support::zone(apex, text)].into(), ..Patch::default() };
     snapshot.apply(&patch).expect("a good patch")
@@ -108,7 +110,7 @@ fn a_large_answer_is_truncated_over_udp_and_complete_over_tcp() {
     let tcp = resolve(&snapshot, Transport::Tcp, "many.example.org.", Kind::A, None);
     assert!(!tcp.truncation);
     assert_eq!(tcp.answers.len(), 200);
-    // Each has a name of its own that needs an address: additional records that do not fit are left out.
+    // Each SRV record has its own target, whose address goes into the additional section. Over TCP, they all fit.
     let srv = resolve(&snapshot, Transport::Tcp, "many.example.org.", Kind::SRV, None);
     assert_eq!((srv.truncation, srv.answers.len(), srv.additionals.len()), (false, 200, 200));
 }

@@ -174,7 +174,7 @@ fn a_port_in_use_is_an_error_that_says_what_to_do() {
     let text = error.to_string();
     assert!(text.starts_with(&format!("cannot listen on {address} (TCP): another program has this port")), "{text}");
 
-    // If only UDP is taken, even by a socket that would share.
+    // Binding also fails if only the UDP port is in use.
     let udp = udp_alone();
     let taken = udp.local_addr().expect("an address");
     let Err(error) = bind(&[taken], 1, &store) else { unreachable!("the port is taken") };

@@ -31,7 +31,8 @@ fn snapshots() -> [Snapshot; 3] {
     [internal, public, Snapshot::of_views(views)]
 }
 
-/// Queries for each of the responder's paths.
+/// Queries without EDNS, with only a client subnet, and with several options. The responder has a code path for each
+/// form.
 fn requests() -> Vec<Vec<u8>> {
     let queries = [("www.", "A"), ("db.", "A"), ("db.", "TXT"), ("alias.", "A"), ("steered.", "A"), ("", "MX")]
         .map(|(label, record_type)| query(&format!("{label}example.com"), record_type));

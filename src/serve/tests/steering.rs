@@ -1,4 +1,13 @@
-//! Answers that are chosen for each query, their client subnet scope, and rotation.
+//! Tests steering, in which a traffic policy chooses the answer for each query, and the round-robin rotation of
+//! addresses.
+//!
+//! A *pool* is a group of records that can be chosen, such as one cluster's addresses. A *stage* is the set of pools
+//! for a percentage of the answers; a gradual drain has two stages. A *window* is the subset of addresses that
+//! `max_addresses` leaves. The *scope* is the prefix length in a response's client subnet option (RFC 7871), which says
+//! for which clients a resolver may cache the answer.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,10 +57,11 @@ const ZONE: &str = "
     mail MX 1 app
     child NS ns.example.net.
 ";
-/// An NSID option, which takes a query off the short path for client subnets.
+/// An NSID option. A query whose only option is a client subnet takes a fast path; adding NSID tests the slow path.
 const NSID: [u8; 4] = [0, 3, 0, 0];
 
-/// Steers a name in example.com. A stage lists pools as `NAME WEIGHT TARGET...`; a pool's name gives its region.
+/// Steers a name in example.com. Each stage is a percentage and a comma-separated list of pools, written as `NAME
+/// WEIGHT TARGET...`; a pool's name gives its region.
 pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, stages: &[(u8, &str)]) {
     let pool = |text: &str| {
         let words: Vec<&str> = text.split_whitespace().collect();
@@ -83,8 +93,8 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
 }
 
-/// Adds a name at which the clients in `tokyo-2` get the answers of `own`, or no data, and all others those of
-/// `others`.
+/// Steers `owner` by the client's cluster. Clients in `tokyo-2` get the answers of the steered name `own`, or NODATA if
+/// that is `None`. All other clients get the answers of the steered name `others`.
 pub(crate) fn steer_by_cluster(snapshot: &mut Snapshot, owner: &str, own: Option<&str>, others: &str) {
     let get = |owner: &str| snapshot.steering().get(&name(&format!("{owner}.example.com"))).cloned().expect("steered");
     let by_cluster = [("tokyo-2".into(), own.map(get).unwrap_or_default())].into();
@@ -313,7 +323,8 @@ fn the_scope_says_how_much_of_the_address_was_used(
     for transport in Transport::ALL {
         server.client.transport = transport;
         for more in [&[][..], &NSID] {
-            // An answer for the source address must leave no scope behind.
+            // First send a query without a client subnet, whose answer depends on the source address. The scope that
+            // the responder computes for it must not leak into the next response.
             server.data("sticky");
             assert_eq!(server.scoped(owner, record_type, &subnet(address, prefix), more), (expected.to_owned(), scope));
         }
@@ -359,7 +370,8 @@ fn generated_addresses_rotate_unless_that_is_turned_off() {
     let pools = "ohio 1 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.2 10.0.0.3";
     let two = Selection { max_addresses: 2.try_into().ok(), ..ALL };
     let mut server = Server::new().with("app", ALL, pools).with("two", two, pools);
-    // Two queries per round: a plain counter would never move an RRset of two records.
+    // Each round also queries a second name. If rotation used one counter for all names, it would advance by two per
+    // round, and an RRset of two records would always have the same order.
     let orders = |server: &mut Server, owner: &str| {
         let round = |_| [server.data(owner), server.data("many")][0].replace("10.0.0.", "");
         (0..60).map(round).collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
@@ -449,7 +461,7 @@ proptest! {
                 prop_assert!(answers[unit / size * size..][..size].iter().all(|(other, _)| other == data));
             }
         }
-        // The explanation names the pools of the answer.
+        // `explain_steering` must report the same pools that the real answer contains.
         let steered = server.snapshot.steering().get(&name("app.example.com")).expect("steered").clone();
         for unit in 0..64 {
             let shares = explain_steering(&steered, server.snapshot.clients(), address(unit).parse().ok());

@@ -113,7 +113,7 @@ fn shutdown_finishes_open_queries_and_closes_idle_connections() {
     assert!(is_answered(&mut active));
     let request = framed("www.example.com", "A", 3);
     active.write_all(&request[..10]).expect("sent");
-    // Sent after this answer, so the octets above were read.
+    // One thread serves both connections, so this round trip lets it read the partial query before the shutdown.
     assert!(is_answered(&mut idle));
     let stopping = std::thread::spawn(move || server.stop_within(WAIT));
     assert_eq!(idle.read(&mut [0]).expect("the end"), 0);

@@ -32,7 +32,7 @@ fn ten_thousand_idle_connections_are_cheap() {
     let (connections, connections_per_client) = (count + 10, count + 10);
     let options = ListenerOptions { connections, connections_per_client, idle, ..ListenerOptions::default() };
     let server = server(options);
-    // Buffers that are allocated only once are not counted, nor is the kernel's memory.
+    // Warm up with one query, so that the measurement excludes buffers that are allocated only once.
     assert!(is_answered(&mut connect(&server)));
     let before = resident();
     let mut connections: Vec<TcpStream> = Vec::with_capacity(count);

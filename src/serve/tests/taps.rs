@@ -11,8 +11,8 @@ use crate::{
 
 #[test]
 fn a_sample_rate_of_one_logs_every_query() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("queries.json");
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("queries.json");
     let server = server();
     let counters = server.counters().clone();
     let log = QueryLog { sample: NonZeroU32::MIN, file: Some(file.clone()), format: LineFormat::Json };
@@ -21,7 +21,7 @@ fn a_sample_rate_of_one_logs_every_query() {
         udp(&server, "www.example.com", "A");
         tcp(&server, "a b\".example.com", "HTTPS");
     }
-    // The writer stays; only its sample changes.
+    // Changing only the sampling rate keeps the writer thread, so no queued line is lost.
     let rarely = QueryLog { sample: NonZeroU32::new(1_000_000_000).expect("positive"), ..log.clone() };
     counters.taps().set(Some(&rarely), None).expect("set");
     server.stop();
@@ -41,13 +41,14 @@ fn a_sample_rate_of_one_logs_every_query() {
 
 #[test]
 fn rate_limited_queries_are_marked_in_the_log_and_in_dnstap() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let request = query("www.example.com", "A");
     for (slip, sent) in [
         (1, format!(r#""rcode":"NOERROR","flags":"aa,tc,rd,limited","size":{}"#, request.len())),
         (0, r#""rcode":"-","flags":"limited","size":0"#.to_owned()),
     ] {
-        let (file, tap) = (folder.path().join(format!("queries-{slip}")), folder.path().join(format!("tap-{slip}")));
+        let (file, tap) =
+            (directory.path().join(format!("queries-{slip}")), directory.path().join(format!("tap-{slip}")));
         let limited = exceed_rate_limit(slip, &file, &tap);
         let text = fs::read_to_string(&file).expect("the file");
         assert!(limited > 0 && text.lines().count() == 50, "{text}");
@@ -63,14 +64,14 @@ fn rate_limited_queries_are_marked_in_the_log_and_in_dnstap() {
 
 #[test]
 fn an_unwritable_output_is_rejected_and_the_previous_settings_stay() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let server = server();
     let taps = server.counters().taps();
-    let file = folder.path().join("queries");
+    let file = directory.path().join("queries");
     let log = QueryLog { sample: NonZeroU32::MIN, file: Some(file.clone()), format: LineFormat::Text };
     taps.set(Some(&log), None).expect("the file is opened");
-    let wrong = dnstap(DnstapOutput::File(folder.path().join("missing/tap")));
-    let refused = taps.set(None, Some(&wrong)).expect_err("no such folder");
+    let wrong = dnstap(DnstapOutput::File(directory.path().join("missing/tap")));
+    let refused = taps.set(None, Some(&wrong)).expect_err("no such directory");
     assert!(refused.to_string().ends_with("missing/tap cannot be opened for dnstap"), "{refused}");
     udp(&server, "www.example.com", "A");
     wait_for("written", server.counters(), |totals| totals.logged == 1);

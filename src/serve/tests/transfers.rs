@@ -1,4 +1,7 @@
 //! Zone transfers as secondaries get them (RFC 5936, RFC 1995), read by another parser.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use std::{
     collections::BTreeSet,
@@ -138,7 +141,7 @@ fn messages_are_full_compressed_and_have_the_same_header() {
     let (messages, _) = messages(&store, &request, &client(Transport::Tcp), &open_policy());
     assert!(messages.len() > 10);
     let octets: usize = messages.iter().map(Vec::len).sum();
-    // Type to RDATA are 14 octets, the first label 8 or 9, and a pointer 2.
+    // In each record, the fields from TYPE through RDATA take 14 octets, the first label 8 or 9, and a pointer 2.
     assert!(octets < 20_000 * 27, "{octets}");
     for (at, message) in messages.iter().enumerate() {
         assert!(message.len() <= 16_384);
@@ -208,7 +211,8 @@ fn ixfr_returns_the_soa_for_a_current_serial_and_the_zone_for_an_unknown_serial(
     for serial in [3, 4, 1_000_000] {
         assert_eq!(over_tcp(&store, &ixfr_request(serial)).len(), 1, "serial {serial}");
     }
-    // The last is half the space away: neither older nor newer (RFC 1982 section 3.2).
+    // The last serial is half the serial space away from the current serial: neither older nor newer (RFC 1982 section
+    // 3.2).
     for serial in [0, u32::MAX, (1 << 31) + 3] {
         let answer = over_tcp(&store, &ixfr_request(serial));
         assert_eq!(apply(&BTreeSet::new(), &answer), axfr_records(&store), "serial {serial}");
@@ -350,7 +354,8 @@ fn a_reader_that_stops_reading_does_not_keep_others_waiting() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 
-    /// A secondary that follows holds what the primary holds, and is never sent more than the whole zone.
+    /// A secondary that applies each IXFR ends up with the primary's records, and is never sent more than the whole
+    /// zone.
     #[test]
     fn a_secondary_that_follows_random_changes_holds_the_zone(
         steps in vec(vec((0_u32..30, proptest::option::weighted(0.7, 0_u8..3)), 1..12), 1..12),

@@ -1,4 +1,7 @@
-//! The views of the zone of a cluster set, by the source address of a query.
+//! Tests the per-cluster views of the Multi-Cluster Services zone `clusterset.local`.
+//!
+//! Each cluster imports a Service under its own address. The source address of a query identifies the client's cluster,
+//! and so selects the version of the zone (the *view*) that answers.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
@@ -18,11 +21,12 @@ use crate::support::{lines, name, query, reply, show, with_edns, zone};
 const WEB: &str = "web.shop.svc.clusterset.local";
 /// The cluster with index N has the clients in 10.N.0.0/16, and the address 192.0.2.N.
 const CLUSTERS: [&str; 3] = ["ohio", "paris", "tokyo"];
-/// A client subnet option for 10.1.0.0/24, and the same after an NSID option, which takes another path.
+/// A client subnet option for 10.1.0.0/24, and the same after an NSID option, which forces the responder's slow path.
 const SUBNET: [u8; 11] = [0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
 const NSID_AND_SUBNET: [u8; 15] = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
 
-/// Returns the snapshot in which the imports of these clusters are read. The default is `ohio`.
+/// Builds a snapshot in which only the clusters in `read` have listed their `ServiceImport` objects completely. Clients
+/// outside all clusters get the view of `ohio`.
 fn served(read: &[&str]) -> Snapshot {
     let cluster_set = Some(ClusterSetOptions { zone: name("clusterset.local"), cluster: "ohio".into() });
     let options = DiscoveryOptions { sources: [SourceKind::ClusterSet].into(), cluster_set, ..Default::default() };

@@ -48,8 +48,8 @@ impl Names {
         self.message += 1;
     }
 
-    /// Appends a record: `labels` precede the apex, and `record` is type to RDATA. False, with nothing appended, if
-    /// `out` would become longer than `limit`; then the message is complete.
+    /// Appends a record: `labels` precede the apex, and `record` holds the fields from TYPE through RDATA. False, with
+    /// nothing appended, if `out` would become longer than `limit`; then the message is complete.
     pub(super) fn put(&mut self, out: &mut Vec<u8>, limit: usize, labels: &[u8], record: &[u8]) -> bool {
         let start = out.len();
         self.put_name(out, labels);
@@ -107,7 +107,8 @@ impl Names {
             at += 1 + usize::from(labels[at]);
         }
         if at > 0 {
-            // All labels, not only those written: the remembered names include the rest.
+            // Store the full name, including a suffix that a pointer replaces, because the new slots refer to that
+            // suffix too.
             self.text.extend_from_slice(labels);
         }
         out.extend_from_slice(&labels[..at]);

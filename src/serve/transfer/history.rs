@@ -5,14 +5,16 @@
 //!            └─ forgotten ─┘  └── kept ──┘      (RFC 1995 section 5: old ones may be purged)
 //! ```
 //!
-//! A chain is limited by its number of differences, by octets, and by the size of its zone: beyond that, the whole zone
-//! is the shorter answer. All chains together are limited by octets: beyond that, the largest chain loses its oldest
-//! difference, whichever zone has changed, so that a zone that changes a lot leaves room for those that change little.
-//! If a difference is missing, the chain restarts after the gap, and secondaries from before it get the whole zone.
+//! A *difference* holds the records that were removed and added between two serials, and a zone's consecutive
+//! differences form its *chain*. A chain is limited by its number of differences, by octets, and by the size of its
+//! zone: beyond that, the whole zone is the shorter answer. All chains together are limited by octets: beyond that, the
+//! largest chain loses its oldest difference, whichever zone has changed, so that a zone that changes a lot leaves room
+//! for those that change little. If a difference is missing, the chain restarts after the gap, and secondaries from
+//! before it get the whole zone.
 //!
-//! Each serial of a chain stands for one content, so a chain spans less than half of all serials. If a zone changes
-//! without a later serial, a chain can only start at a serial that is later than all before: secondaries may have an
-//! earlier one with either content, and a difference would be wrong for some of them.
+//! Each serial in a chain must identify exactly one version of the zone. So a chain spans less than half of the serial
+//! space. If a zone changes without a serial increase, two secondaries may hold different data under the same serial,
+//! and a difference would be wrong for one of them. Such serials are *ambiguous*, and the next chain starts after them.
 //!
 //! Only transfer requests take a lock, for as long as it takes to copy a list of pointers.
 
@@ -42,7 +44,7 @@ pub struct TransferLimits {
     pub octets: usize,
     /// Most octets of all zones' differences.
     pub total_octets: usize,
-    /// Most concurrent transfers; each keeps the generation of its zone in memory.
+    /// Most concurrent transfers; each keeps one version of its zone in memory.
     pub concurrent: usize,
 }
 
@@ -105,7 +107,7 @@ struct Chain {
 }
 
 impl Default for TransferLimits {
-    /// 1,000 differences are more than a secondary misses that reacts to notifications. BIND keeps as much as the size
+    /// A secondary that reacts to NOTIFY falls far fewer than 1,000 differences behind. BIND keeps as much as the size
     /// of the zone, Knot 20 MB; BIND runs 10 transfers at a time by default, which is slow for 200 zones after a
     /// restart.
     fn default() -> Self {
@@ -175,7 +177,7 @@ impl TransferHistory {
         }
     }
 
-    /// The zone generations that are published for transfers.
+    /// The version of each zone that transfers use.
     pub fn published(&self) -> &PublishedZones {
         &self.published
     }

@@ -7,10 +7,10 @@
 //!         └─ otherwise ───────────────► as AXFR; over UDP the SOA, so that the client asks over a stream
 //! ```
 //!
-//! A [`Transfer`] is of a single generation, whatever is published while it runs: it holds the zone, not a copy of its
-//! records, and makes one message at a time when the stream can take it. Messages have about 16 KB, so that pointers
-//! reach all of each, and all of them have the question and AA (RFC 5936 section 2.2). Answers to IXFR are never longer
-//! than the zone.
+//! A [`Transfer`] sends one version of the zone, even if the zone changes meanwhile: it holds the zone, not a copy of
+//! its records, and makes one message at a time when the stream can take it. Messages have about 16 KB, so that
+//! compression pointers can reach every offset, and all of them have the question and AA (RFC 5936 section 2.2).
+//! Answers to IXFR are never longer than the zone.
 //!
 //! Refused: AXFR over UDP (RFC 5936 section 4.2), transfers over HTTPS, which allows one message for each request, and
 //! more concurrent transfers than [`TransferLimits`] allows.
@@ -38,11 +38,11 @@ pub use published::PublishedZones;
 const MESSAGE: usize = 16 * 1024;
 /// Longest possible message in octets (RFC 1035 section 4.2.2), for a record that is longer than the target.
 const LONGEST: usize = 65_535;
-/// A difference smaller than this fraction of a zone, by a rough estimate, is certainly shorter than the zone: the
-/// estimate counts empty non-terminals, of which a name has several at most.
+/// If a zone's estimated size is this many times that of the differences, IXFR is certainly shorter than AXFR, and no
+/// exact measurement is needed. The margin allows for the empty non-terminals that inflate the estimate.
 const SURELY_SHORTER: usize = 16;
 
-/// An answer of many messages, which are made while it is sent. It keeps the zone of one generation.
+/// An answer of many messages, which are made while it is sent. It keeps its version of the zone in memory.
 pub struct Transfer {
     /// Header and question of every message.
     head: Box<[u8]>,
@@ -143,8 +143,8 @@ impl fmt::Debug for Transfer {
     }
 }
 
-/// The answer for a client with this serial. Differences of more than `room` octets are no better than the whole zone:
-/// a datagram has room for neither, and a forged address must not make us measure megabytes.
+/// The answer for a client with this serial. Over UDP, `room` is the size limit of the datagram. Measuring stops there,
+/// so that a query from a forged address cannot make the server encode megabytes.
 pub(crate) fn ixfr_response(
     zone: &Arc<AuthoritativeZone>,
     history: &TransferHistory,
@@ -203,7 +203,7 @@ fn length(mut records: Records, enough: usize) -> usize {
     let mut message = Vec::with_capacity(MESSAGE);
     let mut sum = 0;
     loop {
-        // Paged like messages, so that compression saves as much.
+        // Split the records into messages as a real transfer does, so that name compression saves the same amount.
         message.clear();
         message.resize(HEADER, 0);
         names.clear();

@@ -1,4 +1,5 @@
-//! The zone generations that transfers use, which may lag behind those that answer queries.
+//! Selects the version (*generation*) of each zone that AXFR and IXFR send. It may be older than the version that
+//! answers queries. Here, to *publish* a generation means to release it for transfers.
 //!
 //! Several servers of one zone must transfer the same content for the same serial. Queries always use the newest
 //! generation, but transfers use the last generation that was published here.
@@ -14,7 +15,8 @@ use std::{
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::OwnerName;
 
-/// Each zone in every view, or once without views. The list is empty while nothing is published.
+/// By apex, the published generation for each split-horizon view, or a single entry if there are no views. The list is
+/// empty while nothing is published.
 type Generations = BTreeMap<OwnerName, Vec<Arc<AuthoritativeZone>>>;
 
 /// The published generation of each zone. A transfer request holds the lock only to copy a pointer, and queries never
@@ -47,7 +49,8 @@ impl PublishedZones {
         self.write(|zones| _ = zones.remove(apex));
     }
 
-    /// Sets whether transfers wait for the zones that have no generations of their own.
+    /// Sets the default for zones that were neither held back nor published. If `holds` is true, they cannot be
+    /// transferred yet; otherwise transfers use the generation that answers queries.
     #[doc(hidden)]
     pub fn hold_others(&self, holds: bool) {
         self.holds_others.store(holds, Ordering::SeqCst);

@@ -25,7 +25,8 @@ enum Position {
     FirstSoa,
     /// The whole zone.
     Zone(ZoneCursor),
-    /// Difference, part (0 to 3: old SOA, removed records, new SOA, added records), RRset, and record in it.
+    /// A position in an IXFR, as four indices: the difference between two serials, its part (0 to 3: old SOA, removed
+    /// records, new SOA, added records), the RRset in that part, and the record in that RRset.
     Difference(usize, u8, usize, usize),
     LastSoa,
     End,
@@ -40,8 +41,8 @@ impl Records {
         &self.zone
     }
 
-    /// Calls `take` for one record after the other, with the owner's labels below the apex, and type to RDATA. If it
-    /// returns false, the next call begins with that record. True once all were taken.
+    /// Calls `take` for one record after the other, with the owner's labels below the apex, and the record's fields
+    /// from TYPE through RDATA. If it returns false, the next call begins with that record. True once all were taken.
     pub(super) fn each(&mut self, mut take: impl FnMut(&[u8], &[u8]) -> bool) -> bool {
         let Self { zone, differences, position } = self;
         let soa = &zone.soa_record().octets()[POINTER..];

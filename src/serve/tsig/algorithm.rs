@@ -9,7 +9,8 @@ use thiserror::Error;
 
 /// Longest MAC in octets, that of SHA-512.
 pub(super) const MAX_MAC_LENGTH: usize = 64;
-/// "the larger of 10 (octets) and half the length of the hash function in use" (section 5.2.2.1).
+/// A truncated MAC must keep at least "the larger of 10 (octets) and half the length of the hash function in use"
+/// (section 5.2.2.1).
 const MIN_MAC_LENGTH: usize = 10;
 
 /// A TSIG algorithm (RFC 8945 section 6).

@@ -32,7 +32,7 @@ impl TsigFailures {
     }
 
     /// Counts a refusal, and logs it with the client and the key that it claims, but without secret or MAC.
-    pub(crate) fn note(&self, refusal: &Refusal, client: SocketAddr, now: u64) {
+    pub(crate) fn record(&self, refusal: &Refusal, client: SocketAddr, now: u64) {
         let error = refusal.error();
         self.counts[error as usize].fetch_add(1, Ordering::Relaxed);
         let Some(suppressed) = self.admit(now) else { return };
@@ -84,7 +84,7 @@ mod tests {
         assert_eq!(admitted(7), [0; 5]);
         assert_eq!(admitted(8), [95, 0, 0, 0, 0]);
         let refusal = Refusal::malformed(None);
-        failures.note(&refusal, ([192, 0, 2, 1], 53).into(), 8);
+        failures.record(&refusal, ([192, 0, 2, 1], 53).into(), 8);
         assert_eq!(TsigError::ALL.map(|error| failures.totals().of(error)), [1, 0, 0, 0, 0]);
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Malformed;
 pub(super) struct Record<'a> {
     /// Its offset in the message; everything before it was signed.
     pub(super) start: usize,
-    /// Its owner.
+    /// The name of the key, which is the record's owner.
     pub(super) key: OwnerName,
     pub(super) fields: Fields,
     pub(super) mac: &'a [u8],
@@ -36,7 +36,7 @@ pub(super) struct Record<'a> {
 /// The fields that are digested besides the key's name.
 #[derive(Clone)]
 pub(super) struct Fields {
-    /// Domain name in canonical form.
+    /// The algorithm's name in canonical wire format.
     pub(super) algorithm: Vec<u8>,
     /// Unix time in seconds.
     pub(super) time: u64,

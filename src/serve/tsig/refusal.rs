@@ -89,7 +89,7 @@ impl Refusal {
         Self { error: TsigError::Malformed, key, time: None, answer: ResponseTsig::None, expected: None }
     }
 
-    /// Time and fudge are returned as they came, since nothing else is known to be valid.
+    /// A refusal whose response has no MAC. The response echoes the time and fudge of the request.
     pub(super) fn unsigned(error: TsigError, record: Record<'_>) -> Self {
         let Record { key, fields, .. } = record;
         let time = Some(fields.time);

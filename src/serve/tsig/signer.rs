@@ -151,16 +151,16 @@ pub enum AnswerError {
     /// The message or its TSIG record is malformed.
     #[error("the answer cannot be read")]
     Malformed,
-    /// It has no TSIG record.
+    /// The answer has no TSIG record.
     #[error("the answer is not signed")]
     Unsigned,
-    /// It is signed with another key or algorithm.
+    /// The answer is signed with another key or algorithm.
     #[error("the answer is signed with another key, {0}")]
     OtherKey(OwnerName),
     /// Its MAC does not match.
     #[error("the signature of the answer is wrong")]
     BadSignature,
-    /// It was signed too long ago, or in the future.
+    /// The answer was signed too long ago, or in the future.
     #[error("the answer was signed at {signed}, too far from the current time, {now}")]
     BadTime {
         /// Unix time in seconds.
@@ -178,10 +178,9 @@ pub enum AnswerError {
 }
 
 impl AnswerCheck {
-    /// Signs a request at `now`, Unix time in seconds: appends a TSIG record and counts it in the header. A key of a
-    /// truncating algorithm signs with the full one, truncated as far: `hmac-sha256` with 16 octets for
-    /// `hmac-sha256-128`. This is what BIND writes and accepts for such a key; it does not know the registry's name for
-    /// it.
+    /// Signs a request at `now`, Unix time in seconds: appends a TSIG record and counts it in the header. For a key
+    /// such as `hmac-sha256-128`, the record names the base algorithm, `hmac-sha256`, and has a MAC of 16 octets. BIND
+    /// accepts only this form.
     pub fn sign(key: &Arc<Key>, request: &mut Vec<u8>, now: u64) -> Self {
         Self::sign_as(key, key.algorithm.untruncated(), request, now)
     }

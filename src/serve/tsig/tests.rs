@@ -435,7 +435,8 @@ fn secrets_and_macs_are_not_shown() {
 }
 
 proptest! {
-    /// The exceptions are the ID, which a forwarder may change, and the case of names.
+    /// Changing any bit of a signed message invalidates it. The exceptions are the ID, which a forwarder may change,
+    /// and the case of names.
     #[test]
     fn any_flipped_bit_makes_a_signature_wrong(
         algorithm in select(&Algorithm::ALL[..]),

@@ -1,6 +1,7 @@
 //! The buffers of one batch of requests, and of their answers.
 //!
-//! A batch has one datagram outside Linux, and where a sandbox such as gVisor refuses the system calls for several.
+//! Batching needs `recvmmsg` and `sendmmsg`. Outside Linux, or if a sandbox such as gVisor rejects these calls, each
+//! batch holds one datagram.
 
 use std::{net::UdpSocket, ops::Range};
 
@@ -118,7 +119,8 @@ impl<'s, A: Address> Answers<'s, A> {
                 _ => Ok(send_one()),
             }
             .unwrap_or_else(|error| {
-                // A client can cause EINVAL too, with port 0, but then the single call also fails.
+                // These errors may mean that `sendmmsg` is unsupported, but a client with source port 0 also causes
+                // EINVAL. So retry with a single send, and disable batching only if that succeeds.
                 let sent = if matches!(error, Errno::EINVAL | Errno::ENOSYS) { send_one() } else { 0 };
                 if sent > 0 {
                     self.sender = None;
@@ -162,7 +164,8 @@ mod tests {
         (server, client)
     }
 
-    /// Echoes a query to each address. The answers to those that are marked are too long for UDP.
+    /// Echoes a query to each address. If a query's flag is true, its answer is made too long for UDP, so that sending
+    /// fails.
     fn exchange<A: Address>(listen: &str, queries: &[(String, bool)]) {
         let (server, client) = sockets(listen);
         let at = |address: &str| SocketAddr::new(address.parse().unwrap(), server.local_addr().unwrap().port());

@@ -25,7 +25,7 @@ impl<A: SockaddrLike + Into<SocketAddr> + Copy + Send + Sync + 'static> Address 
 #[derive(Clone, Copy)]
 pub(super) struct Route<A> {
     pub(super) to: A,
-    /// `None` leaves it to the kernel.
+    /// The source address of the answer. With `None`, the kernel chooses it.
     pub(super) from: Option<Source>,
 }
 
@@ -36,7 +36,8 @@ impl<A: Address> Route<A> {
         Some(Self { to: request.address?, from })
     }
 
-    /// Sends one datagram; false if the kernel refuses it. With a source, nix allocates.
+    /// Sends one datagram; false if the kernel refuses it. If `from` is set, the `nix` crate allocates a buffer for the
+    /// control message.
     #[inline]
     pub(super) fn send(&self, socket: &UdpSocket, answer: &[u8]) -> bool {
         let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());

@@ -22,7 +22,7 @@ use crate::packet_info::Source;
 
 #[cfg(test)]
 thread_local! {
-    /// Makes the next of these calls fail.
+    /// Makes the next `recvmmsg` or `sendmmsg` call fail.
     pub(super) static NEXT_ERROR: std::cell::Cell<Option<Errno>> = const { std::cell::Cell::new(None) };
 }
 
@@ -31,7 +31,8 @@ pub(super) struct Receiver<'s, A> {
     headers: MultiHeaders<A>,
 }
 
-/// A header's control buffer must match its control message exactly, so each kind of source has its own headers.
+/// Sends batches of datagrams. The control buffer of a message header must have exactly the size of its control
+/// message, so there are separate headers for no source address, an IPv4 source and an IPv6 source.
 pub(super) struct Sender<'s, A> {
     socket: &'s UdpSocket,
     plain: MultiHeaders<A>,
@@ -65,7 +66,8 @@ impl<'s, A: Address> Receiver<'s, A> {
                 received(index, request.bytes, route);
             }
         }
-        // The kernel shrinks the room for control messages to what it has used, and nix does not restore it.
+        // The kernel shrinks the room for control messages to what it has used, and nix does not restore it. So
+        // allocate new headers if a control message was truncated.
         if lacks_room {
             *self = Self::new(self.socket);
         }
@@ -80,8 +82,8 @@ impl<'s, A: Address> Sender<'s, A> {
         Self { socket, plain, v4, v6 }
     }
 
-    /// Sends the first of these parts of `octets`, and those that follow it with the same source, because nix gives all
-    /// datagrams of a call one source. Returns how many were sent, or why the kernel refuses the first.
+    /// Sends the leading `answers` that share a source address, because `nix` allows only one source per call. Each
+    /// answer is a range of `octets`. Returns how many were sent, or the error for the first answer.
     #[inline]
     pub(super) fn send<const MAX: usize>(
         &mut self,

@@ -1,8 +1,12 @@
-//! Limits the share of a thread's time that goes into new signatures.
+//! Limits the share of a thread's time that goes into computing DNSSEC signatures.
+//!
+//! Queries for random names each need a new signature, and could otherwise keep the thread from answering other
+//! queries.
 
 use std::time::{Duration, Instant};
 
-/// After an idle time, the budget of this period may be spent in one burst. The socket buffer queues queries meanwhile.
+/// The burst limit: an idle thread may spend its share of this period at once. Meanwhile, other queries wait in the
+/// socket buffer.
 const PERIOD: Duration = Duration::from_millis(80);
 
 /// Limits signing to `1 / parts` of the elapsed time, so a slow or busy processor signs less.
@@ -10,21 +14,22 @@ const PERIOD: Duration = Duration::from_millis(80);
 pub(super) struct Budget {
     parts: u32,
     /// The time at which the budget will have recovered from all work so far.
-    paid_until: Option<Instant>,
+    recovered_at: Option<Instant>,
 }
 
 impl Budget {
     pub(super) fn one_part_in(parts: u32) -> Self {
-        Self { parts, paid_until: None }
+        Self { parts, recovered_at: None }
     }
 
     pub(super) fn is_spent(&self, now: Instant) -> bool {
-        self.paid_until.is_some_and(|until| until >= now + PERIOD)
+        self.recovered_at.is_some_and(|until| until >= now + PERIOD)
     }
 
     pub(super) fn charge(&mut self, start: Instant, end: Instant) {
-        // The thread may have been suspended. One such pause must not use up the budget.
+        // If the thread was descheduled while signing, the measured time is far too long. Cap the cost, so that one
+        // such pause does not exhaust the budget.
         let cost = ((end - start) * self.parts).min(PERIOD / 4);
-        self.paid_until = Some(self.paid_until.map_or(start, |until| until.max(start)) + cost);
+        self.recovered_at = Some(self.recovered_at.map_or(start, |until| until.max(start)) + cost);
     }
 }

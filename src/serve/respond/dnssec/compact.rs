@@ -8,14 +8,15 @@ use crate::wire::MAX_NAME;
 /// Marks a name that does not exist (RFC 9824 section 2).
 pub(super) const NXNAME: RecordType = RecordType(128);
 const MAX_LABEL: usize = 63;
-/// The types that a SkyDNS zone or a view may have at any name.
+/// The types that may exist at any name whose records are computed per query (SkyDNS) or differ by the client's
+/// cluster.
 const COMPUTED: [RecordType; 6] =
     [RecordType::A, RecordType::AAAA, RecordType::PTR, RecordType::MX, RecordType::TXT, RecordType::SRV];
 
 /// The types to list for a name that exists and lacks `query_type`.
 ///
-/// Resolvers may deny every type that is not listed (RFC 8198). So the list includes what another client or the next
-/// query might get, although that need not exist.
+/// Resolvers may deny every type that is not listed (RFC 8198). Answers can vary by client and by query, so the list
+/// also includes every type that another query might get.
 pub(super) fn types_at(
     snapshot: &Snapshot,
     zone: &AuthoritativeZone,

@@ -1,13 +1,14 @@
 //! Adds signatures and proofs to a finished answer (RFC 4035 section 3.1).
 //!
-//! The chain writes the same records for signed and unsigned zones. This module reads them back, so every kind of
-//! answer is signed in the same way, and unsigned zones pay nothing for it. Signatures come from the zone's signer or
-//! from its master file. Signed answers have no additional section, except the glue of referrals.
+//! The lookup (`Chain`) writes the same records for signed and unsigned zones. This module reads them back, so every
+//! kind of answer is signed in the same way, and unsigned zones pay nothing for it. Signatures come from the zone's
+//! signer or from its master file. Signed answers have no additional section, except the glue of referrals.
 //!
 //! Random names need a new signature for every query. So that they cannot crowd out the names that exist, each
 //! [`Class`] of RRsets has its own cache and its own share of the thread's time. A UDP answer that needs a new
-//! signature is truncated if that share is spent, or if rate limiting would discard it. Streams cannot truncate; their
-//! connections take turns.
+//! signature is truncated if that share is spent, or if rate limiting would discard it. A client cannot retry after
+//! truncation over TCP or another stream, so those answers are always signed; fair scheduling of the connections limits
+//! each client instead.
 
 mod budget;
 mod cache;
@@ -46,7 +47,8 @@ enum Class {
     Missing,
 }
 
-/// For each [`Class`]: half the bytes of its cache, and the divisor of its share of time.
+/// For each [`Class`]: the size in bytes of each of its cache's two generations, and N, where signing may take 1/N of
+/// the thread's time.
 const CLASSES: [(usize, u32); 4] = [(8 << 20, 2), (4 << 20, 8), (1 << 20, 8), (1 << 20, 8)];
 
 /// One responder's caches and buffers for signing.
@@ -56,7 +58,8 @@ pub(super) struct Signing {
     timer: fn() -> Instant,
     /// Set if the listener is rate limited.
     limiter: Option<(Arc<RateLimiter>, Arc<ArcSwap<Policy>>)>,
-    /// The current query was refused a signature, so further attempts to make its answer fit are useless.
+    /// True if the time budget or the rate limit denied a signature for the current query. The answer is then
+    /// truncated, and rewriting it with more compression would not help.
     pub(super) is_refused: bool,
     /// The records that are yet to be signed, and those of the current RRset.
     unsigned: Vec<Written>,
@@ -220,13 +223,15 @@ impl<'s> AnswerSigner<'s, '_> {
         if last.is_none() && !self.has_signed_record()? {
             return Ok(rcode);
         }
-        // A referral after an alias is dropped too: the resolver continues at the target.
+        // Remove everything after the answer section. That includes a referral after a CNAME, which the resolver gets
+        // when it queries the target.
         self.message.cut(end, 0);
         self.sign_answers()?;
         if let (Some(RecordType::SOA), Some((zone, apex))) = (authority, last) {
             rcode = self.deny(zone, name, apex, query_type, rcode)?;
         } else if authority == Some(RecordType::SOA) {
-            // The resolver queries the unsigned zone itself.
+            // The CNAME chain ends with a negative answer from an unsigned zone. Return only the aliases; the resolver
+            // queries the target itself.
             rcode = NOERROR;
         }
         self.put_proofs().map(|()| rcode)

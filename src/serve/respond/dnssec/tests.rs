@@ -1,4 +1,6 @@
-//! Floods of queries for a signed zone, with a clock that only signatures and the tests advance.
+//! Tests that a flood of queries cannot exhaust the time or the cache for DNSSEC signing.
+//!
+//! Time is simulated: it advances only when a signature is computed or a test sets it.
 
 use std::{cell::Cell, time::Duration};
 
@@ -127,7 +129,7 @@ fn existing_names_are_signed_during_a_flood(
 fn a_spent_budget_truncates_only_new_signatures_of_its_class_over_udp() {
     let mut server = Fixture::new(100, Policy::default());
     let complete = (0..1000).filter_map(|number| server.resolve(&format!("r{number}"), A)).count();
-    // 10 ms at once, and an eighth of the time that passes meanwhile.
+    // The budget allows a burst of 10 ms (100 signatures), plus an eighth of the time that passes during the burst.
     assert_eq!(complete, 115);
     assert!(server.resolve("r0", A).is_some() && server.resolve("new", A).is_none());
     assert!(server.resolve("new.wild", A).is_some() && server.resolve("new.wild", AAAA).is_some());

@@ -38,15 +38,16 @@ fn dnspython_reads_every_answer() {
         let (fixture, responders, answers) = &mut *all;
         let Some(reply) = respond(fixture, responders, exchange) else { return };
         let read = strict::read(reply.octets).expect("a well-formed answer");
-        // Without the request's MAC, dnspython reads no signed message, nor any with an unassigned opcode. Updates must
-        // have more than a question (RFC 2136 section 2.3), which is all that we echo.
+        // Skip the answers that dnspython cannot parse: signed messages, for which it needs the request's MAC;
+        // unassigned opcodes; and UPDATE responses, whose echoed question may not be a valid zone section (RFC 2136
+        // section 2.3).
         let is_known = matches!(reply.octets[2] >> 3 & 15, 0 | 1 | 2 | 4);
         if !read.tsig && is_known && !invariants::has_subnet_without_family(reply.octets, &read) {
             answers.borrow_mut().push((reply.rcode, reply.octets.to_vec()));
         }
     });
     let answers = answers.into_inner();
-    // bolero lists the targets, or reproduces a finding.
+    // When bolero only lists its targets or replays one input, there may be no answers to check.
     if fuzzing::is_driven() && answers.is_empty() {
         return;
     }

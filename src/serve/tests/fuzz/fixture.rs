@@ -1,4 +1,7 @@
 //! The zones, policies, listeners and keys that the fuzz targets use.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use std::{
     collections::BTreeMap,
@@ -18,7 +21,7 @@ use mcdns_serve::{
 
 use crate::fuzz::support;
 
-/// 2023-11-14.
+/// The fixed Unix time of the tests, on 2023-11-14.
 pub(crate) const NOW: u64 = 1_700_000_000;
 /// Labels of names that are asked for: those of the zones, and near misses.
 pub(crate) const LABELS: &[&str] = &[
@@ -138,8 +141,8 @@ pub(crate) const LISTENERS: usize = 4;
 const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 const COOKIES: CookieSecrets = CookieSecrets { current: *b"0123456789abcdef", other: Some([3; 16]) };
 
-/// Keys of clients: those of the ring; then one that may truncate its MACs, an unknown one, and one with another
-/// secret.
+/// The TSIG keys that clients sign with: the server's keys, an unknown key, and two keys with a wrong secret, of which
+/// the second truncates its MACs.
 pub(crate) static KEYS: LazyLock<Vec<Arc<Key>>> = LazyLock::new(|| {
     let good = ring_keys();
     let unknown = Key::new(support::name("unknown"), Algorithm::HmacSha256, SECRET);
@@ -202,7 +205,7 @@ fn example() -> String {
     for n in 0..120 {
         let _ = write!(zone, "many A 10.0.0.{n}\nmany MX {n} mail{n}.d\nmail{n}.d A 10.1.0.{n}\n");
     }
-    // More than one message of a transfer, and more than a pointer can reach in one answer.
+    // This RRset exceeds 16 KB, so it spans several transfer messages and passes the reach of compression pointers.
     for n in 0..90 {
         let _ = writeln!(zone, "far TXT \"{n:03} {}\"", "t".repeat(240));
     }

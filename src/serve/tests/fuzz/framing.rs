@@ -1,4 +1,4 @@
-//! A stream of messages, split anywhere: the answers must be the same as for single messages.
+//! Fuzzes TCP framing: however the client splits its writes, each message must get the same answer as on its own.
 
 use std::{
     io::{Read as _, Write as _},
@@ -81,7 +81,8 @@ fn exchange(address: SocketAddr, stream: &Stream) -> Vec<u8> {
     for message in &stream.messages {
         octets.extend(u16::try_from(message.len()).expect("a short message").to_be_bytes());
         octets.extend(message);
-        // The connection ends here, and if something was left unread, answers would be lost with it.
+        // The server closes the connection after this message. Send nothing more, because unread data would cause a
+        // reset that discards earlier answers.
         if invariants::expects_no_answer(message) {
             rest = &[];
             break;

@@ -6,7 +6,7 @@ use bolero::Driver;
 
 use crate::fuzz::fixture::{APEXES, LABELS, NAMES};
 
-/// Random choices, provided by bolero. All choices come from here, so that a finding can be reproduced from its seed,
+/// Random choices, provided by bolero. All choices come from here, so that a failure can be reproduced from its seed,
 /// and minimised.
 pub(crate) struct Random<'d, D>(pub(crate) &'d mut D);
 
@@ -16,7 +16,7 @@ impl<D: Driver> Random<'_, D> {
         self.0.gen_usize(Bound::Included(&0), Bound::Excluded(&end))
     }
 
-    /// True once in this many times. The smallest input is the common case.
+    /// True once in this many times. Shrinking tends towards false, which callers use for the ordinary case.
     pub(crate) fn once_in(&mut self, times: usize) -> Option<bool> {
         Some(self.below(times)? == times - 1)
     }

@@ -1,4 +1,4 @@
-//! Answers a request, and checks the answer.
+//! Passes a fuzzed request to a responder, and checks the answer or zone transfer that results.
 
 use mcdns_serve::{Answer, Client, Reply, Responder, Transfer};
 
@@ -8,7 +8,7 @@ use crate::fuzz::{
     invariants, strict,
 };
 
-/// Messages of a transfer that are checked.
+/// A transfer that reaches this many messages is considered endless.
 const MESSAGES: usize = 200;
 
 /// Answers the request, and checks the invariants of the response.

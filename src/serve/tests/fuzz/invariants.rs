@@ -51,7 +51,7 @@ pub(crate) fn check(exchange: &Exchange, options: &ListenerOptions, apexes: &[Ve
     if let Some(check) = &exchange.check
         && query.signed
     {
-        // Refused, or signed: never an answer that cannot be trusted.
+        // The answer to a signed request must have a valid signature, unless it is NOTAUTH or FORMERR.
         match check.check(octets, NOW) {
             Ok(()) => {}
             Err(error) => assert!(reply.rcode == 9 || reply.rcode == 1, "{error} with RCODE {}", reply.rcode),
@@ -72,7 +72,7 @@ fn check_header(request: &[u8], octets: &[u8], read: &ParsedMessage, reply: &Rep
     assert_eq!(octets[3] & 0xf0, request[3] & 0x10, "CD, and nothing in RA, Z and AD");
     let extended = read.opt.as_ref().map_or(0, |opt| u16::from(opt.extended));
     let rcode = extended << 4 | u16::from(octets[3] & 15);
-    // Without an OPT record there is no room for the rest; the only RCODE that needs it and can be without is BADVERS.
+    // The RCODE combines four bits from the header with the upper bits from the OPT record, if there is one.
     assert_eq!(rcode, reply.rcode, "the RCODE that is counted is the one that is sent");
     assert!(RCODES.contains(&rcode), "RCODE {rcode}");
     assert_eq!(octets[2] & 2 != 0, reply.truncated, "TC");
@@ -165,7 +165,7 @@ fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &ParsedMessage, reply:
     }
     match reply.rcode {
         3 => assert!(has(6) && read.authorities.len() == 1, "NXDOMAIN with an SOA"),
-        // The end of a chain may be in a foreign zone.
+        // Only an empty answer needs an SOA or a referral, because a CNAME chain may end outside the served zones.
         0 if question.class == 1 && read.answers.is_empty() && octets[2] & 0x78 == 0 => {
             assert!(has(6) || has(2), "neither answer nor referral nor SOA");
             assert!(has(2) || octets[2] & 4 != 0, "AA where there is an SOA");

@@ -24,11 +24,11 @@ impl Fixture {
     /// Status, headers in lower case, and body that curl got for `url`.
     fn curl(&self, url: &str, arguments: &[&str], body: &[u8]) -> (u16, String, Vec<u8>) {
         let port = self.port(Protocol::Https);
-        let [input, output] = ["request", "response"].map(|name| self.folder.path().join(name));
+        let [input, output] = ["request", "response"].map(|name| self.directory.path().join(name));
         fs::write(&input, body).expect("written");
         let mut curl = tool("curl");
         curl.args(["--silent", "--show-error", "--include", "--noproxy", "*", "--max-time", "20", "--cacert"])
-            .arg(self.folder.path().join("tls.crt"))
+            .arg(self.directory.path().join("tls.crt"))
             .args(["--resolve", &format!("ns1.example.com:{port}:127.0.0.1"), url])
             .args(arguments)
             .stdin(fs::File::open(input).expect("a file"))
@@ -71,7 +71,7 @@ fn openssl(port: u16, arguments: &[&str]) -> String {
 #[test]
 fn kdig_is_answered_over_every_encrypted_transport() {
     let fixture = Fixture::new();
-    let certificate = fixture.folder.path().join("tls.crt");
+    let certificate = fixture.directory.path().join("tls.crt");
     let authority = format!("+tls-ca={}", certificate.display());
     let cases: [(Protocol, &[&str]); 6] = [
         (Protocol::Tls, &["+tls"]),
@@ -206,11 +206,11 @@ fn openssl_and_kdig_accept_a_reloaded_certificate() {
         text[start..].split("-----END").next().expect("its end").replace('\n', "")
     };
     let written = || {
-        let text = fs::read_to_string(fixture.folder.path().join("tls.crt")).expect("a file");
+        let text = fs::read_to_string(fixture.directory.path().join("tls.crt")).expect("a file");
         text.split("-----END").next().expect("its end").replace(['\n', '\r'], "")
     };
     assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (written(), written()));
-    write_certificate(fixture.folder.path(), "ns1.example.com");
+    write_certificate(fixture.directory.path(), "ns1.example.com");
     assert!(fixture.server.reload_changed_certificates().is_empty());
     assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (written(), written()));
     assert!(fixture.kdig(Protocol::Quic, &["+quic", "www.example.com"]).contains("192.0.2.1"));

@@ -1,4 +1,7 @@
 //! BIND, NSD and Knot as secondaries: they are notified, fetch differences, and end up with the same zone.
+//!
+//! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
+//! the next wider name.
 
 use std::{
     collections::BTreeSet,
@@ -45,7 +48,7 @@ fn check_replication(
     settings: impl FnOnce(&str, u16, u16) -> String,
     command: impl FnOnce(&str) -> Command,
 ) {
-    let folder = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let secondary = free_address();
     let key = Key::new(name("transfer-key"), algorithm, SECRET);
     let notify = vec![Secondary { address: secondary, key: Some(name("transfer-key")), source: None }];
@@ -62,8 +65,8 @@ fn check_replication(
     let server = Server::bind(&listener, 1, &store, &policy).expect("a free port");
     let primary = server.addresses()[0];
 
-    let path = folder.path().to_str().expect("a path");
-    let file = folder.path().join("settings");
+    let path = dir.path().to_str().expect("a path");
+    let file = dir.path().join("settings");
     fs::write(&file, settings(path, secondary.port(), primary.port())).expect("written");
     let mut command = command(file.to_str().expect("a path"));
     let _running = Process::spawn_group(command.stdout(Stdio::null()).stderr(Stdio::null()));
@@ -112,9 +115,9 @@ fn check_replication(
 #[case(Algorithm::HmacSha384_192)]
 #[case(Algorithm::HmacSha512_256)]
 fn bind_replicates_by_signed_ixfr(#[case] algorithm: Algorithm) {
-    let settings = |folder: &str, port: u16, primary: u16| {
+    let settings = |dir: &str, port: u16, primary: u16| {
         format!(
-            "options {{\n  directory \"{folder}\";\n  pid-file none;\n  session-keyfile none;\n  \
+            "options {{\n  directory \"{dir}\";\n  pid-file none;\n  session-keyfile none;\n  \
              listen-on port {port} {{ 127.0.0.1; }};\n  listen-on-v6 {{ none; }};\n  recursion no;\n  notify no;\n  \
              dnssec-validation no;\n  empty-zones-enable no;\n  serial-query-rate 1000;\n}};\ncontrols {{ }};\n\
              key transfer-key {{ algorithm {algorithm}; secret \"{SECRET_BASE64}\"; }};\n\
@@ -132,13 +135,13 @@ fn bind_replicates_by_signed_ixfr(#[case] algorithm: Algorithm) {
 
 #[test]
 fn nsd_replicates_by_signed_ixfr() {
-    let settings = |folder: &str, port: u16, primary: u16| {
+    let settings = |dir: &str, port: u16, primary: u16| {
         format!(
-            "server:\n  ip-address: 127.0.0.1@{port}\n  username: \"\"\n  server-count: 1\n  zonesdir: \"{folder}\"\n  \
-             database: \"\"\n  pidfile: \"{folder}/nsd.pid\"\n  xfrdfile: \"{folder}/xfrd\"\n  xfrdir: \"{folder}\"\n  \
-             zonelistfile: \"{folder}/zones\"\n  rrl-ratelimit: 0\nremote-control:\n  control-enable: no\nkey:\n  \
+            "server:\n  ip-address: 127.0.0.1@{port}\n  username: \"\"\n  server-count: 1\n  zonesdir: \"{dir}\"\n  \
+             database: \"\"\n  pidfile: \"{dir}/nsd.pid\"\n  xfrdfile: \"{dir}/xfrd\"\n  xfrdir: \"{dir}\"\n  \
+             zonelistfile: \"{dir}/zones\"\n  rrl-ratelimit: 0\nremote-control:\n  control-enable: no\nkey:\n  \
              name: transfer-key\n  algorithm: hmac-sha256\n  secret: \"{SECRET_BASE64}\"\nzone:\n  name: \"{APEX}\"\n  \
-             zonefile: \"{folder}/zone\"\n  allow-notify: 127.0.0.1 transfer-key\n  \
+             zonefile: \"{dir}/zone\"\n  allow-notify: 127.0.0.1 transfer-key\n  \
              request-xfr: 127.0.0.1@{primary} transfer-key\n  provide-xfr: 127.0.0.1 transfer-key\n"
         )
     };
@@ -151,15 +154,15 @@ fn nsd_replicates_by_signed_ixfr() {
 
 #[test]
 fn knot_replicates_by_signed_ixfr() {
-    let settings = |folder: &str, port: u16, primary: u16| {
+    let settings = |dir: &str, port: u16, primary: u16| {
         format!(
-            "server:\n  listen: 127.0.0.1@{port}\n  rundir: \"{folder}\"\n  pidfile: \"{folder}/knot.pid\"\n\
-             database:\n  storage: \"{folder}\"\n  journal-db-max-size: 64M\n  timer-db-max-size: 16M\n  \
+            "server:\n  listen: 127.0.0.1@{port}\n  rundir: \"{dir}\"\n  pidfile: \"{dir}/knot.pid\"\n\
+             database:\n  storage: \"{dir}\"\n  journal-db-max-size: 64M\n  timer-db-max-size: 16M\n  \
              kasp-db-max-size: 16M\n  catalog-db-max-size: 16M\n\
              key:\n  - id: transfer-key\n    algorithm: hmac-sha256\n    secret: {SECRET_BASE64}\n\
              remote:\n  - id: primary\n    address: 127.0.0.1@{primary}\n    key: transfer-key\n\
              acl:\n  - id: all\n    address: 127.0.0.1\n    key: transfer-key\n    action: [notify, transfer]\n\
-             zone:\n  - domain: {APEX}\n    storage: \"{folder}\"\n    master: primary\n    acl: all\n"
+             zone:\n  - domain: {APEX}\n    storage: \"{dir}\"\n    master: primary\n    acl: all\n"
         )
     };
     check_replication(Algorithm::HmacSha256, settings, |file| {

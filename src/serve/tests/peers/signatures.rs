@@ -38,7 +38,7 @@ fn resolve(program: &str, address: SocketAddr, key: &str, more: &[&str]) -> Stri
     output.stdout + &output.stderr
 }
 
-/// dig truncates MACs if bits follow the name of the algorithm, but sends the name of the full one.
+/// Given an algorithm such as `hmac-sha256-128`, dig truncates the MAC but sends the name `hmac-sha256`.
 #[rstest]
 #[case("dig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha256-128", "hmac-sha384", "hmac-sha384-192", "hmac-sha512", "hmac-sha512-256"])]
 #[case("kdig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"])]
@@ -52,7 +52,8 @@ fn signatures_interoperate_with_dig_and_kdig(#[case] program: &str, #[case] algo
             let text = resolve(program, address, &key, &[transport, &["www.example.com", "A"]].concat());
             assert!(text.contains("192.0.2.1") && text.contains("NOERROR") && !has_error(&text), "{text}");
             assert!(text.contains("TSIG"), "{text}");
-            // First truncated over UDP, with a signature that must also be valid.
+            // Over UDP, this large answer is truncated before the client retries over TCP. Both signatures must be
+            // valid.
             let text = resolve(program, address, &key, &[transport, &["big.example.com", "TXT"]].concat());
             assert!(text.contains("text-number-099") && !has_error(&text), "{text}");
         }
@@ -65,7 +66,7 @@ fn signatures_interoperate_with_dig_and_kdig(#[case] program: &str, #[case] algo
     let text = resolve(program, address, &format!("hmac-sha256:nobody:{SECRET_TEXT}"), &["www.example.com", "A"]);
     assert!(text.contains("BADKEY") && !text.contains("192.0.2.1"), "{text}");
     let totals = server.vitals().tsig_failures().totals();
-    // A program may ask again.
+    // The clients may retry, so the counts can exceed 1.
     assert!(totals.of(TsigError::BadSignature) >= 1 && totals.of(TsigError::BadKey) >= 1);
 }
 

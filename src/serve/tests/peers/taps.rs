@@ -23,8 +23,8 @@ fn read(arguments: &[&str], file: &Path) -> String {
 
 #[test]
 fn a_receiver_captures_queries_and_responses() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (socket, file) = (folder.path().join("tap.sock"), folder.path().join("capture"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let (socket, file) = (directory.path().join("tap.sock"), directory.path().join("capture"));
     let server = server();
     let counters = server.counters().clone();
     // Nobody is listening yet: serving continues.
@@ -66,11 +66,11 @@ fn a_receiver_captures_queries_and_responses() {
 
 #[test]
 fn a_receiver_that_comes_back_is_served_again() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let socket = folder.path().join("tap.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let socket = directory.path().join("tap.sock");
     let server = server();
     let counters = server.counters();
-    let first = capture(&socket, &folder.path().join("first"));
+    let first = capture(&socket, &directory.path().join("first"));
     counters.taps().set(None, Some(&dnstap(DnstapOutput::Socket(socket.clone())))).expect("set");
     wait_for("connected", counters, |totals| totals.tap_connected == Some(true));
     udp(&server, "www.example.com", "A");
@@ -82,7 +82,7 @@ fn a_receiver_that_comes_back_is_served_again() {
     wait_for("dropped", counters, |totals| totals.tap_dropped > 0);
 
     fs::remove_file(&socket).expect("a killed receiver leaves its socket");
-    let file = folder.path().join("second");
+    let file = directory.path().join("second");
     let mut second = capture(&socket, &file);
     wait_for("connected again", counters, |totals| totals.tap_connected == Some(true));
     udp(&server, "www.example.com", "NS");
@@ -95,8 +95,8 @@ fn a_receiver_that_comes_back_is_served_again() {
 
 #[test]
 fn a_dnstap_file_is_readable_and_is_reopened_after_rotation() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (path, renamed) = (folder.path().join("tap"), folder.path().join("tap.1"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let (path, renamed) = (directory.path().join("tap"), directory.path().join("tap.1"));
     let server = server();
     let counters = server.counters().clone();
     let settings = Dnstap { queries: false, ..dnstap(DnstapOutput::File(path.clone())) };
@@ -121,16 +121,16 @@ fn a_dnstap_file_is_readable_and_is_reopened_after_rotation() {
     let again = crate::fixtures::taps::server();
     again.counters().taps().set(None, Some(&settings)).expect("the file is opened");
     again.stop();
-    assert_eq!(read(&[], &folder.path().join("tap.old")), after);
+    assert_eq!(read(&[], &directory.path().join("tap.old")), after);
     assert_eq!(read(&[], &path), "");
 }
 
 #[test]
 fn dnstap_has_no_response_for_a_query_that_rate_limiting_dropped() {
     for slip in [1, 0] {
-        let folder = tempfile::tempdir().expect("a folder");
-        let tap = folder.path().join("tap");
-        let limited = exceed_rate_limit(slip, &folder.path().join("queries"), &tap);
+        let directory = tempfile::tempdir().expect("a directory");
+        let tap = directory.path().join("tap");
+        let limited = exceed_rate_limit(slip, &directory.path().join("queries"), &tap);
         assert!(limited > 0);
         let copied = read(&[], &tap);
         let answers = copied.lines().filter(|line| line.contains(" AR ")).count();
