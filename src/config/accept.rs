@@ -1,4 +1,4 @@
-//! `findings.accept`: warnings that the operator has accepted, which then count as information.
+//! The setting `findings.accept`: warnings that the operator has acknowledged, which are downgraded to information.
 
 use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, nearest};
 
@@ -39,7 +39,8 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<A
         let Some(reason) = layers.parse_with(&entry.code, parse_reason) else { continue };
         layers.row(&entry.code, reason.as_str().to_owned());
         let subject = layers.file_value(&entry.subject).unwrap_or_else(|| "*".to_owned());
-        // A subject may contain a wildcard host name, whose `*` is literal.
+        // Only a trailing `*` is a pattern. `(*.` is allowed too, because a finding's subject may have a wildcard host
+        // name in parentheses.
         if subject.trim_end_matches('*').replace("(*.", "").contains('*') {
             layers.refuse(&entry.subject, "has a * before its end", "write a prefix, such as `Service blog/*`");
         }

@@ -1,4 +1,4 @@
-//! `admin`: who may use the admin port, and how commands identify themselves to it.
+//! The `admin` settings: who may use the admin HTTP port, and how CLI commands authenticate to it.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use super::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AdminSettings {
-    /// `authenticate`: true (`all`) if reads need the same credentials as actions.
+    /// `authenticate`: true (`all`) if read-only requests need the same credentials as requests that change something.
     pub protects_reads: Setting<bool>,
     /// `trustLoopback`: whether requests from loopback need no token.
     pub trust_loopback: Setting<bool>,

@@ -1,4 +1,4 @@
-//! `clients`: the locations of clients, for proximity routing.
+//! The `clients` settings: where DNS clients are located, for proximity routing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ pub struct ClientSettings {
     pub networks: Vec<ClientNetwork>,
     /// `geoipDatabase`: a MaxMind database.
     pub geoip_database: Setting<Option<PathBuf>>,
-    /// `regions`: coordinates by region, in normal form.
+    /// `regions`: coordinates by lower-case region name.
     pub regions: BTreeMap<Box<str>, Coordinates>,
 }
 
@@ -62,7 +62,7 @@ fn read_network(layers: &mut Layers<'_>, entry: &Field<schema::ClientNetwork>) -
     Some(ClientNetwork { cidr: cidr?, cluster: cluster.map(Into::into), region, availability_zone })
 }
 
-/// A region or availability zone, in normal form.
+/// Parses the name of a region or availability zone into a lower-case DNS label.
 pub(super) fn level(text: &str) -> Result<Box<str>, ParseError> {
     level_label(text).ok_or_else(|| {
         let help = "write up to 63 letters, digits and inner hyphens, such as us-east-2";

@@ -1,4 +1,5 @@
-//! `deletionGuard`: when mass deletions are held.
+//! The `deletionGuard` settings. When many objects are deleted at once, the deletion guard "holds" the deletion: mcdns
+//! keeps serving their records, in case it was a mistake.
 
 use std::time::Duration;
 
@@ -10,13 +11,14 @@ use super::{
 /// `deletionGuard`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeletionGuardSettings {
-    /// `minObjects`: fewest deleted or dependent objects that are held; 0 turns the guard off.
+    /// `minObjects`: a deletion is held only if it removes at least this many objects, or if at least this many depend
+    /// on a deleted object such as a Domain. 0 turns the guard off.
     pub min_objects: Setting<u32>,
-    /// `percent`: share of a kind in one cluster that must be deleted, from 1 to 100.
+    /// `percent`: the share of one cluster's objects of one kind, from 1 to 100, that makes a deletion a mass deletion.
     pub percent: Setting<u32>,
-    /// `settle`: how long a deletion in the host waits for more to follow.
+    /// `settle`: how long a deletion in the host cluster is delayed, to see whether it is the start of a mass deletion.
     pub settle: Setting<Duration>,
-    /// `window`: deletions in the host that are at most this far apart count together.
+    /// `window`: deletions in the host cluster are counted as one event if they are at most this far apart.
     pub window: Setting<Duration>,
 }
 

@@ -1,7 +1,8 @@
 //! Digests of the settings that must be equal at all linked sites.
 //!
-//! Sites with different releases compare the digests, so the hashed lines must not change. A new setting needs a new
-//! topic, or a line that is omitted at its default value.
+//! The settings are grouped into "topics", such as `zones`. Each topic is written as sorted lines of text and hashed.
+//! Sites with different releases compare the digests, so the lines must not change. A new setting needs a new topic, or
+//! a line that is omitted at its default value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,8 @@ type Lines = BTreeSet<String>;
 
 /// Returns the digest of each topic.
 pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
-    // Sites compare only the topics that both have, and may have different publishers.
+    // Sites may have different publishers, and compare only the topics that both have. Each publisher therefore gets
+    // its own topics.
     let publishers = settings.publish.value.to.iter().filter_map(|publisher| {
         Some((
             format!("view of publisher {}", publisher.name),
@@ -48,7 +50,8 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
         ("zones", settings.zones.iter().flat_map(zone).collect()),
         ("signing", signing.collect()),
         ("updates", updates.collect()),
-        // An older release has no topic `views`, so it detects the difference through this topic.
+        // An older release does not compare the topic `views`. Using views also changes `answers`, so that such a site
+        // still notices the difference.
         ("answers", answers.into_iter().chain(settings.views().first().map(|_| "views".to_owned())).collect()),
         ("views", definitions(settings.views()).collect()),
     ]
@@ -72,7 +75,7 @@ fn selector(name: &str, selector: &LabelSelector) -> Lines {
     selector.requirements.iter().map(line).collect()
 }
 
-/// Paths and secondaries may differ between sites without changing an answer.
+/// The lines to hash for a zone. File paths and secondaries are omitted, because they do not affect answers.
 fn zone(ZoneSettings { apex, file, name_servers, soa, .. }: &ZoneSettings) -> Lines {
     let timers =
         [("refresh", soa.refresh), ("retry", soa.retry), ("expire", soa.expire), ("negativeTtl", soa.negative_ttl)];

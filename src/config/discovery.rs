@@ -75,7 +75,8 @@ impl DiscoverySettings {
         }
     }
 
-    /// Restores the `running` values, because watches and adapters are chosen at startup. Returns the changed settings.
+    /// After a reload, resets these settings to their `running` values, because sources are chosen only at startup.
+    /// Returns the settings that had changed and so need a restart.
     pub(super) fn keep_fixed(&mut self, running: &Self, rows: &[Row]) -> Vec<Fixed> {
         let changed = self.values().into_iter().zip(running.values()).filter(|(new, old)| new != old);
         let fixed =
@@ -155,7 +156,8 @@ pub(super) fn check(layers: &mut Layers<'_>, sources: &schema::Sources, settings
         let help = "set it to the `metadata.name` of the Domain that the names belong to";
         refuse_source(*source, "gives three-level names, which need `sources.discovery.domain`", help);
     }
-    // A federation directory has members of its own.
+    // A host-only server does not contact member clusters, so sources that read them cannot work. The exception is a
+    // federation directory, which supplies the members' objects from files.
     if settings.kubernetes.host_only.value && settings.directory.value.is_none() {
         for source in enabled.iter().filter(|source| !matches!(source, Karmada | Nacos)) {
             let help = "disable the source, or leave out `sources.kubernetes.hostOnly` and --host-only";

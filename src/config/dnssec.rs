@@ -66,9 +66,10 @@ pub(super) fn read(layers: &mut Layers<'_>, zone: &schema::Zone) -> Option<Dnsse
     is_enabled.then(|| DnssecSettings { algorithm, max_ttl, parent_servers: servers.unwrap_or_default() })
 }
 
-/// Refuses secondaries of signed zones, and returns warnings about their publishers.
+/// Checks the zones that are signed online, whose copies on other servers would be unsigned. Secondaries are an error.
+/// Each publisher of such a zone gets a finding, which is returned.
 pub(super) fn check(layers: &mut Layers<'_>, serve: &schema::Serve, settings: &Settings) -> Vec<Finding> {
-    // The default rule allows only loopback, which does not indicate a secondary.
+    // A transfer rule implies that there is a secondary, unless it is the default rule, which allows only loopback.
     let is_open =
         |rule: &mcdns_serve::AccessRule| rule.networks != mcdns_serve::Network::LOOPBACK || !rule.keys.is_empty();
     let mut warnings = Vec::new();

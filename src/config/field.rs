@@ -22,7 +22,8 @@ use crate::{
     tree::{Content, Node},
 };
 
-/// A key or list item, present or not: the index of its [`Location`], and its format or children.
+/// A key or list item of the settings, whether or not the file has it. Holds the index of its [`Location`], and `T`: a
+/// marker for the format of a scalar, or the child fields.
 #[derive(Deserialize)]
 pub(crate) struct Field<T>(pub(crate) usize, T);
 
@@ -111,7 +112,8 @@ struct Cursor<'w, 'a> {
     walk: &'w Walk<'a>,
     index: usize,
     content: &'a Content,
-    /// The name of the enclosing [`Values`] or [`Entries`], in which a scalar may replace a list or mapping.
+    /// The type name, if the field is inside [`Values`] or [`Entries`]. Those accept a scalar instead of a list or
+    /// mapping.
     wrapper: Option<&'static str>,
 }
 
@@ -140,7 +142,7 @@ impl IntoDeserializer<'_> for Cursor<'_, '_> {
 impl<'de> Deserializer<'de> for Cursor<'_, '_> {
     type Error = Error;
 
-    /// A [`Field`]: the cursor supplies first its index and then its content.
+    /// Deserializes a [`Field`]. The same cursor supplies both elements: the location index, and then the content.
     fn deserialize_tuple_struct<V: Visitor<'de>>(self, _: &str, _: usize, visitor: V) -> Result<V::Value, Error> {
         visitor.visit_seq(SeqDeserializer::new([self, self].into_iter()))
     }

@@ -202,7 +202,7 @@ fn hidden<T>(_: &T) -> String {
     mcdns_model::redact::HIDDEN.to_owned()
 }
 
-/// Text is read as written, even where YAML sees a number or a boolean.
+/// The schema of a text setting. It allows numbers and booleans, because a value such as `9.20` is read as text.
 fn text() -> Schema {
     json_schema!({"type": ["string", "number", "boolean"]})
 }

@@ -1,4 +1,5 @@
-//! Reads the settings of an installation in a cluster, whose referenced files are not on this machine.
+//! Parses the settings file of an mcdns installation in Kubernetes, for CLI commands that run outside the cluster.
+//! Validation is limited, because the certificates and other files that the settings name exist only in the Pods.
 
 use std::{ffi::OsString, sync::Arc};
 
@@ -8,7 +9,7 @@ use super::{
     Flags, SYSTEM_NAMESPACE, Settings, SettingsError, discovery, field, kubernetes, layers::Layers, site, tree::Node,
 };
 
-/// Returns the options of discovery in the text of a settings file. `name` is its name in findings.
+/// Reads the discovery options from the text of a settings file. `name` is the file name for error messages.
 ///
 /// # Errors
 ///
@@ -32,8 +33,8 @@ impl Settings {
         self.source.file.is_some()
     }
 
-    /// Parses an installation's settings file; `name` is the file name in origins. The values are not validated,
-    /// because the files that they refer to exist only in the Pods.
+    /// Parses an installation's settings file; `name` is the file name to show as the origin of values. The values are
+    /// not validated, because the files that they refer to exist only in the Pods.
     #[doc(hidden)]
     pub fn installed(
         text: &str,
@@ -49,8 +50,9 @@ impl Settings {
         Ok(Self { rows: layers.rows, ..settings })
     }
 
-    /// Overlays the settings that affect answers, except master files, from an installation's settings file.
-    /// Environment variables still override them. Returns `None` if the text is not YAML.
+    /// Returns a copy of these settings in which those that affect DNS answers come from `text`, an installation's
+    /// settings file. Environment variables still override them, and master files are dropped. Returns `None` if the
+    /// text is not YAML.
     #[doc(hidden)]
     pub fn with_installed(&self, text: &str) -> Option<Self> {
         let installed = Self::installed(text, "settings.yaml", self.source.environment.iter().cloned()).ok()?;
@@ -103,7 +105,7 @@ pub struct InstalledSite {
     pub lease: String,
 }
 
-/// Returns the site in the text of a settings file. Other settings are not checked.
+/// Reads the site's name, role and Lease from the text of a settings file. Other settings are not checked.
 pub fn installed_site(text: &str, name: &str) -> Result<InstalledSite, SettingsError> {
     let name: Arc<str> = name.into();
     let root = Node::parse(text, &name).map_err(|finding| SettingsError::new(vec![*finding]))?;

@@ -10,17 +10,18 @@ use super::{
     schema,
 };
 
-/// A server that is merely busy would lose a shorter lease.
+/// The minimum duration of the leader election Lease. With less, a leader that is merely busy would lose it.
 const SHORTEST_LEASE: Duration = Duration::from_secs(3);
 /// The maximum of `sources.kubernetes.lease.duration`.
 pub const LONGEST_LEASE: Duration = Duration::from_mins(2);
-/// At a lower rate, the health of members would be written too late for other replicas to use it.
+/// The minimum of `writesPerSecond`. At a lower rate, the health of member clusters would be written too late for other
+/// replicas to use it.
 pub(super) const LOWEST_WRITE_RATE: u32 = 10;
 
 /// Who maintains the status of KubeFedClusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HealthMode {
-    /// Another program, as long as it has written the status within three periods; otherwise mcdns.
+    /// mcdns maintains it, unless another program such as KubeFed has written it within three health check periods.
     Auto,
     /// mcdns maintains it.
     Own,
@@ -39,7 +40,8 @@ pub struct KubernetesSettings {
     pub kubeconfig: Setting<Option<PathBuf>>,
     /// `context`: the kubeconfig context; by default the current context.
     pub context: Setting<Option<String>>,
-    /// `hostOnly`: members are not contacted and nothing is written; targets come from the status of records.
+    /// `hostOnly`: the server reads only the host cluster and writes nothing. It takes addresses from the status of
+    /// record objects there, instead of contacting member clusters.
     pub host_only: Setting<bool>,
     /// `health.mode`: who maintains the status of KubeFedClusters.
     pub mode: Setting<HealthMode>,

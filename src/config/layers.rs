@@ -1,6 +1,8 @@
 //! Resolves each setting from four layers, in order of precedence: flag, environment, file, default.
 //!
 //! Overridden values are parsed too, so that their errors are reported before they ever take effect.
+//!
+//! Each resolved value is added to the "table of settings", which `mcdns settings` prints.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,13 +24,14 @@ use super::{
 const VARIABLE_PREFIX: &str = "MCDNS_";
 /// The path of the settings file. The command-line parser reads this variable.
 const SETTINGS_VARIABLE: &str = "MCDNS_SETTINGS";
-/// The default of `site.name`. It lacks the prefix, so that releases without that setting ignore it.
+/// Supplies the default of `site.name`. Older releases reject unknown `MCDNS_` variables, so this name starts with
+/// `DEFAULT_` and they ignore it.
 pub(super) const SITE_VARIABLE: &str = "DEFAULT_MCDNS_SITE_NAME";
-/// The default of `serve.lameDuck`, without the prefix for the same reason.
+/// Supplies the default of `serve.lameDuck`.
 pub(super) const LAME_DUCK_VARIABLE: &str = "DEFAULT_MCDNS_SERVE_LAME_DUCK";
-/// The default of `selfCheck.interval`, likewise.
+/// Supplies the default of `selfCheck.interval`.
 pub(super) const SELF_CHECK_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_INTERVAL";
-/// The default of `selfCheck.service`, likewise.
+/// Supplies the default of `selfCheck.service`.
 pub(super) const SERVICE_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_SERVICE";
 
 /// Where a value comes from.
@@ -157,7 +160,7 @@ impl<'a> Layers<'a> {
         self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
     }
 
-    /// Parses a scalar, or else the variable `name`.
+    /// Reads a scalar from its own variable or the file. If neither sets it, reads the variable `name`.
     pub(super) fn find_or_variable<F: Format>(&mut self, field: &Field<F>, name: &str) -> Option<Setting<F::Value>> {
         let default = self.environment.remove(name).and_then(|text| self.parse_variable::<F>(name.to_owned(), &text));
         self.variable_or_file(field).or(default)
@@ -204,7 +207,7 @@ impl<'a> Layers<'a> {
         let Some((name, text)) = self.variable(field) else {
             return in_file.map(|value| Setting { value, origin: self.origin(field) });
         };
-        // A variable of separators alone sets an empty list.
+        // A variable that contains only commas sets an empty list.
         let items = parse::items(&text).into_iter().filter(|item| !item.replace(',', "").trim().is_empty());
         let value = items.filter_map(|item| parse(item).map_err(|error| self.refuse_variable(&name, error)).ok());
         Some(Setting { value: value.collect(), origin: Origin::Environment(name) })
@@ -318,7 +321,8 @@ impl<'a> Layers<'a> {
         });
     }
 
-    /// Whether the file has the section, or a setting already read from it has a variable or flag.
+    /// Whether the user configured a section: the file has it, or a variable or flag sets one of its keys. Call this
+    /// after reading the section's keys.
     pub(super) fn mentions<T>(&self, section: &Field<T>) -> bool {
         let prefix = format!("{}.", self.path(section));
         self.has(section) || self.rows.iter().any(|row| row.path.starts_with(&prefix) && row.origin != Origin::Default)

@@ -155,11 +155,12 @@ pub struct Settings {
     pub signing: BTreeMap<OwnerName, DnssecSettings>,
     /// The zones with an explicit `dnssec.enabled: false`.
     pub signing_disabled: BTreeSet<OwnerName>,
-    /// `memberSelector`: which objects in member clusters count, by their labels.
+    /// `memberSelector`: the label selector for objects in member clusters.
     pub member_selector: Setting<LabelSelector>,
-    /// `emptyLevels`.
+    /// `emptyLevels`: whether the name of a region or availability zone without targets is a fallback CNAME, or
+    /// omitted.
     pub empty_levels: Setting<EmptyLevels>,
-    /// `statusEntries`.
+    /// `statusEntries`: which clusters are listed in the status of record objects.
     pub status_entries: Setting<StatusEntries>,
     /// `allowLoopbackTargets`: whether loopback addresses may be published and probed.
     pub allow_loopback_targets: Setting<bool>,
@@ -199,7 +200,8 @@ pub struct Settings {
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
     publish_scopes: publish::DestinationScopes,
-    /// Set by [`Settings::with_installed`], which does not take the publishers themselves.
+    /// The installation's `provider_zones`. [`Settings::with_installed`] stores them here, because it does not copy the
+    /// `publish` section that they are computed from.
     installed_provider_zones: Option<BTreeSet<OwnerName>>,
     rows: Vec<Row>,
     source: Source,
@@ -253,7 +255,7 @@ pub struct SettingsError {
 }
 
 impl SettingsError {
-    /// Findings quote the values that they refuse, so this hides the credentials in them.
+    /// Creates the error. Messages quote invalid values, so credentials in URLs are redacted here.
     fn new(mut findings: Vec<Finding>) -> Self {
         for Finding { field, message, help, .. } in &mut findings {
             for text in field.iter_mut().chain([message]).chain(help) {
@@ -421,7 +423,7 @@ impl Settings {
         options
     }
 
-    /// The options that queries are steered with.
+    /// The options that make answers vary by query: client locations and address rotation.
     pub fn client_options(&self) -> ClientOptions {
         ClientOptions {
             networks: self.clients.networks.clone(),
@@ -436,13 +438,15 @@ impl Settings {
         self.listen.value.clone()
     }
 
-    /// Resets the settings that need a restart to their `running` values. Returns those that had changed.
+    /// After a reload, resets the "fixed" settings, which need a restart, to their `running` values. Returns those that
+    /// had changed.
     pub fn keep_fixed(&mut self, running: &Self) -> Vec<Fixed> {
         static KEYS: LazyLock<(Field<Document>, Vec<Location<'static>>, Vec<Finding>)> =
             LazyLock::new(|| field::locate(&Arc::default(), None));
         let (document, locations, _) = &*KEYS;
         let mut changed = Vec::new();
-        // `new, old, section => a, b = c` keeps `new.a` (key `section.a`) and `new.b` (key `section.c`).
+        // `keep!(new, old, section => a, b = c)` resets `new.a` and `new.b` to their values in `old`. Changes are
+        // reported under the keys `section.a` and `section.c`.
         macro_rules! keep {
             (@key $section:expr, $name:ident) => { $section.$name.0 };
             (@key $section:expr, $name:ident $key:ident) => { $section.$key.0 };

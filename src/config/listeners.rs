@@ -19,7 +19,7 @@ use super::{
 /// Smallest UDP payload that a server may be set to (RFC 6891 section 6.2.5), and the largest that is not certain to be
 /// fragmented.
 const PAYLOADS: std::ops::RangeInclusive<u16> = 512..=4096;
-/// The keepalive option counts in units of 100 ms, in 16 bits (RFC 7828 section 3.1).
+/// The longest idle timeout that the EDNS keepalive option can express: 16 bits of 100 ms (RFC 7828 section 3.1).
 const MAX_IDLE: Duration = Duration::from_millis(6_553_500);
 /// The default path for DNS over HTTPS, from the example in RFC 8484 section 4.1.1.
 const DOH_PATH: &str = "/dns-query";
@@ -42,7 +42,7 @@ pub(super) const TRANSPORTS: [(&str, Transport); 5] = [
     ("doq", Transport::Doq),
 ];
 
-/// Reads all listeners; flags are addresses for UDP and TCP.
+/// Reads all listeners. `flags` are the addresses of `--listen`, each of which serves UDP and TCP.
 pub(super) fn read(
     layers: &mut Layers<'_>,
     field: &Field<Entries<schema::Listen>>,
@@ -151,7 +151,7 @@ fn read_transports(layers: &mut Layers<'_>, field: &Field<Values<Protocol>>) -> 
     layers.check(field, Err(error))
 }
 
-/// Reads a key that encrypted transports require and others forbid.
+/// Reads a listener's `certificate` or `key`, which encrypted transports require and others forbid.
 fn read_pem<F: Format>(layers: &mut Layers<'_>, field: &Field<F>, encrypted: bool) -> Option<F::Value> {
     match (encrypted, layers.has(field)) {
         (true, false) => layers.refuse(field, "is missing", "write certificate: CHAIN.pem and key: KEY.pem"),

@@ -1,4 +1,4 @@
-//! `sources.nacos`: the Nacos registries whose services get names.
+//! The `sources.nacos` settings: the Nacos service registries whose services get DNS names.
 
 use std::{fmt, net::Ipv6Addr, path::PathBuf};
 
@@ -11,7 +11,7 @@ use super::{
     schema,
 };
 
-/// Nacos serves gRPC this far above its HTTP port.
+/// The gRPC port of a Nacos server is its HTTP port plus this offset.
 const GRPC_OFFSET: u16 = 1000;
 
 /// An entry of `sources.nacos`.
@@ -43,7 +43,7 @@ impl NacosServer {
         self.port + GRPC_OFFSET
     }
 
-    /// The message does not repeat the text, which may be a URL with a password.
+    /// Parses `HOST:PORT`. The error does not quote the text, which may be a URL with a password.
     fn parse(text: &str) -> Result<Self, ParseError> {
         let server = text.rsplit_once(':').and_then(|(host, port)| {
             let port = port.parse().ok().filter(|port| (1..=u16::MAX - GRPC_OFFSET).contains(port))?;

@@ -23,7 +23,7 @@ pub struct Misfit {
     pub help: String,
 }
 
-/// The name that this crate uses for the released type.
+/// The internal name of `Misfit`, whose public name is kept for compatibility.
 pub(crate) type ParseError = Misfit;
 
 impl ParseError {
@@ -156,7 +156,8 @@ pub(crate) fn items(text: &str) -> Vec<&str> {
     let mut start = 0;
     let has_password = text.contains('@');
     for (comma, _) in text.match_indices(',') {
-        // A comma may be part of a password, so then only another URL starts an item.
+        // A password in a URL may contain commas. If the text has credentials, a comma separates items only when
+        // another URL follows it.
         if !has_password
             || ["http://", "https://"].iter().any(|scheme| text[comma + 1..].trim_start().starts_with(scheme))
         {

@@ -1,4 +1,5 @@
-//! `probes`: the allowed targets of health checks, and the exchange of their results with other servers.
+//! The `probes` settings: the allowed targets of health checks, and the exchange of their results with other mcdns
+//! servers ("peers"). A "vantage point" is a named location that servers probe from.
 
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf};
 
@@ -23,7 +24,8 @@ pub struct ProbeSettings {
     pub allowed_networks: Setting<Vec<IpNet>>,
     /// `allowedPorts`: the only ports that are probed; empty means all.
     pub allowed_ports: Setting<Vec<RangeInclusive<u16>>>,
-    /// `vantagePoint`: the name under which this server votes. It is set if there are peers or a listener.
+    /// `vantagePoint`: the location of this server. Each location has one vote on a target's health. Always set if
+    /// there are peers or a listener.
     pub vantage_point: Setting<Option<String>>,
     /// `peers`: servers whose results are read.
     pub peers: Setting<Vec<Uri>>,
@@ -53,7 +55,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Probes) -> ProbeSe
         key: layers.optional(&section.key, None),
         ca: layers.optional(&section.ca, None),
     };
-    // An invalid value would also be reported as missing.
+    // Skip the check after a parse error, or the invalid value would also be reported as missing.
     if layers.findings.len() == errors {
         settings.check(layers, section);
     }

@@ -1,4 +1,4 @@
-//! `publish`: which systems records are published to, and under which name.
+//! The `publish` settings: the DNS providers that records are written to, and the owner ID of those records.
 //!
 //! Each provider (`etcd`, `route53`, `rfc2136`, `webhook`) parses its own section. This module passes the section on
 //! unparsed, with its location for error messages.
@@ -25,10 +25,10 @@ use super::{
     tree::{Content, Node},
 };
 
-/// Keys that a provider's own settings are written under, except `rfc2136`: the length is part of the released type.
+/// The keys of the provider sections. `rfc2136` is valid too, but adding it would change the type of this public array.
 pub const PROVIDERS: [&str; 4] = ["etcd", "route53", "webhook", "memory"];
 
-/// The values of `levels`, widest first.
+/// The values of `levels`. A service has a global name, and a name for each region and availability zone.
 pub(crate) const LEVELS: [&str; 3] = ["global", "region", "availabilityZone"];
 
 /// `publish`; nothing is published if `to` is empty.
@@ -55,7 +55,7 @@ pub struct DestinationSettings {
     pub provider: ProviderSection,
 }
 
-/// The settings of an entry that the released [`DestinationSettings`] has no fields for.
+/// Further settings of an entry of `publish.to`. Adding them to [`DestinationSettings`] would break its public API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DestinationScope {
     view: Option<String>,
@@ -85,8 +85,8 @@ impl Settings {
         self.publish_scopes.get(name).is_some_and(|scope| scope.mode == Mode::DryRun)
     }
 
-    /// The zones whose clients query a provider: all their views are published, and mcdns neither signs them nor
-    /// publishes a delegation to itself.
+    /// The zones for which clients query a provider instead of mcdns. That is assumed if every view of the zone is
+    /// published, mcdns does not sign it, and no publisher delegates it to mcdns.
     #[doc(hidden)]
     pub fn provider_zones(&self) -> BTreeSet<OwnerName> {
         if let Some(zones) = &self.installed_provider_zones {
@@ -236,7 +236,8 @@ fn delegated_zone(text: &str) -> Result<OwnerName, ParseError> {
     parse::apex(text)
 }
 
-/// Adds a provider's settings to the table as written. Secrets are in separate files, so only URLs need redacting.
+/// Adds a provider's settings to the output of `mcdns settings`. Secrets are in separate files, so only URLs need
+/// redacting.
 fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
     match &node.content {
         Content::Map(entries) if !entries.is_empty() => {

@@ -17,7 +17,8 @@ use crate::{
 pub(super) struct SecretSections {
     file: Arc<str>,
     root: Option<Node>,
-    /// The name of each entry of `serve.keys`. A library caller may have edited [`Settings::keys`] since.
+    /// The name of each entry of `serve.keys`, in file order. Keys are matched by name, because a library caller may
+    /// have reordered or edited [`Settings::keys`].
     key_names: Vec<OwnerName>,
 }
 
@@ -62,7 +63,7 @@ impl Settings {
                 changed |= key != *current;
                 *current = key;
             } else {
-                // Grants and transfer rules refer to the name.
+                // A renamed key is rejected, because update permissions and transfer rules refer to the old name.
                 let message = format!("now has the key `{}` instead of `{}`", key.name(), current.name());
                 layers.refuse(&entry.secret_file, &message, "keep the name, or add the new key to serve.keys");
             }

@@ -1,4 +1,4 @@
-//! Kubernetes label selectors, which only the file can set.
+//! Parses Kubernetes label selectors in the settings file. They have no flags or environment variables.
 
 use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
 

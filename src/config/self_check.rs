@@ -1,4 +1,5 @@
-//! `selfCheck`: the leader's checks of delegations, the DNS Service and the tiers of linked sites.
+//! The `selfCheck` settings. The leader periodically checks the installation, including the delegations of its zones
+//! and the Kubernetes Service in front of its DNS server.
 
 use std::{net::SocketAddr, time::Duration};
 

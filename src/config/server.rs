@@ -21,7 +21,7 @@ use super::{
 const MAX_NSID_LENGTH: usize = 128;
 /// A character-string (RFC 1035 section 3.3).
 const MAX_TEXT_LENGTH: usize = 255;
-/// An upper bound above any core count. Each worker has its own sockets and buffers.
+/// The maximum of `serve.workers`. It is limited because each worker has its own sockets and buffers.
 const MAX_WORKERS: usize = 1024;
 
 /// `serve`, except listeners, keys, zones and transfers.
@@ -101,7 +101,7 @@ impl ServerSettings {
     }
 }
 
-/// Chosen once for the life of the process, so that cookies stay valid over a reload.
+/// The default cookie secret. It is generated once per process, so that cookies stay valid across a reload.
 fn random_secret() -> Option<[u8; COOKIE_SECRET]> {
     static SECRET: OnceLock<Option<[u8; COOKIE_SECRET]>> = OnceLock::new();
     *SECRET.get_or_init(|| {
@@ -154,7 +154,7 @@ fn read_query_log(layers: &mut Layers<'_>, section: &schema::QueryLog) -> Settin
     file.map(|file| Some(QueryLog { file: target(file?), format: format.value, sample: sample.value }))
 }
 
-/// `log` means the log of the program; a file of that name can be written as `./log`.
+/// Parses `serve.queryLog.file`. The value `log` selects the program's own log; write `./log` for a file of that name.
 pub(super) fn log_path(text: &str) -> Result<PathBuf, ParseError> {
     if text == "log" { Ok(text.into()) } else { path(text) }
 }
@@ -289,11 +289,11 @@ pub(super) fn workers(text: &str) -> Result<usize, ParseError> {
 
 pub(super) fn path(text: &str) -> Result<PathBuf, ParseError> {
     let path = PathBuf::from(parse::not_empty(text)?);
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    if fs::metadata(folder).is_ok_and(|folder| folder.is_dir()) {
+    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    if fs::metadata(directory).is_ok_and(|directory| directory.is_dir()) {
         return Ok(path);
     }
-    let message = format!("{text} cannot be created, because there is no folder {}", folder.display());
+    let message = format!("{text} cannot be created, because there is no folder {}", directory.display());
     Err(ParseError::new(message, "create the folder, or name another one"))
 }
 

@@ -23,16 +23,18 @@ pub struct SiteSettings {
     pub name: Setting<Option<String>>,
     /// `role`.
     pub role: Setting<SiteRole>,
-    /// `join`: whether the site waits for a link.
+    /// `join`: whether the site creates no keys, publishes nothing and stays unready until it is linked to another
+    /// site.
     pub join: Setting<bool>,
-    /// `copies`: which copy of a configuration object applies.
+    /// `copies`: if linked sites have different versions of a configuration object, whether this site uses the newest
+    /// version or its own.
     pub copies: Setting<CopyMode>,
     /// The `id` of each entry of `sources.nacos`.
     pub(super) nacos_ids: Vec<Option<String>>,
 }
 
 impl Settings {
-    /// Whether this process only reports to other sites.
+    /// Whether this site is an agent, which reports its clusters to other sites and serves no DNS.
     pub fn is_agent(&self) -> bool {
         self.site.role.value == SiteRole::Agent
     }

@@ -34,7 +34,7 @@ pub struct TransferSettings {
     pub sources: Option<Vec<IpAddr>>,
 }
 
-/// The three settings that grant access, as far as they are set.
+/// The settings that grant transfer access; `None` if unset.
 struct Access {
     allow: Option<Vec<Network>>,
     keys: Option<Vec<OwnerName>>,

@@ -56,7 +56,8 @@ pub(super) struct Key {
 impl Node {
     /// Parses a settings file. An empty file is an empty mapping.
     pub(super) fn parse(text: &str, file: &Arc<str>) -> Result<Self, Box<Finding>> {
-        // The budget counts expanded aliases, so their number needs no limit of its own.
+        // The size limits apply after YAML aliases are expanded, so the parser's limit on aliases per anchor is turned
+        // off.
         let budget = serde_saphyr::budget! {
             max_total_scalar_bytes: FILE_LIMIT as usize,
             max_nodes: NODE_LIMIT,

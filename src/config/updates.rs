@@ -1,4 +1,4 @@
-//! `serve.zones[].update`: which keys may change which records.
+//! The setting `serve.zones[].update`: which TSIG keys may change which records by dynamic update (RFC 2136).
 
 use std::{collections::BTreeSet, fmt};
 
@@ -31,7 +31,7 @@ pub struct Grant {
 pub struct NamePattern(pub OwnerName);
 
 impl Grant {
-    /// True if it applies to a name.
+    /// Whether one of the grant's patterns matches the name.
     pub fn covers(&self, name: &OwnerName) -> bool {
         self.names.iter().any(|pattern| pattern.matches(name))
     }
@@ -46,7 +46,8 @@ impl Grant {
 impl NamePattern {
     fn matches(&self, name: &OwnerName) -> bool {
         let labels: Vec<_> = name.labels().collect();
-        // How many labels of the name the pattern can have consumed so far, in rising order.
+        // A `*` can match several labels, so this tracks every position in the name at which the pattern so far can
+        // end, in ascending order.
         let mut ends = vec![0];
         for wanted in self.0.labels() {
             ends = match ends.first() {

@@ -1,4 +1,4 @@
-//! `serve.views`, and the settings that name a view.
+//! Parses the split-horizon views in `serve.views`, and checks the settings that refer to a view.
 
 use mcdns_model::{
     check::suggestion,
@@ -70,7 +70,8 @@ fn read_view(layers: &mut Layers<'_>, entry: &schema::View) -> Option<View> {
     Some(View { name: name?.into(), clients, addresses })
 }
 
-/// A key without a value is an empty list, so that commenting out its last item does not select everything.
+/// Reads a view's `clients` or `addresses`. An absent key selects all addresses. A null value is an empty list instead,
+/// so that commenting out the last item does not select everything.
 fn read_ranges(layers: &mut Layers<'_>, field: &Field<Values<Range>>) -> Option<Vec<AddressRange>> {
     layers.node(field)?;
     let ranges = layers.parse_list(field, range).unwrap_or_default();
@@ -81,7 +82,8 @@ fn read_ranges(layers: &mut Layers<'_>, field: &Field<Values<Range>>) -> Option<
 /// Refuses references to views that do not exist, and views that nothing uses.
 pub(super) fn check(layers: &mut Layers<'_>, document: &Document, settings: &Settings) {
     let (views, chosen) = (settings.views(), &settings.views.dns_endpoints);
-    // An invalid view has been reported, and an agent uses none.
+    // Skip the checks if a view failed to parse, which is already reported, or if this site is an agent and so serves
+    // no DNS.
     if views.len() != document.serve.views.len() || settings.is_agent() {
         return;
     }
@@ -123,7 +125,8 @@ fn find<'a>(views: &'a [View], name: &str) -> Result<&'a str, ParseError> {
     })
 }
 
-/// True if an earlier view has all clients, or each range of `view` lies within one range of an earlier view.
+/// Whether no client can select `view`: earlier views match all clients, or each client range of `view` lies within a
+/// range of an earlier view.
 fn is_shadowed(view: &View, earlier: &[View]) -> bool {
     let is_taken = |range: &AddressRange| {
         earlier.iter().filter_map(|other| other.clients.as_ref()).flatten().any(|other| other.covers(range))

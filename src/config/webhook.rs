@@ -1,4 +1,4 @@
-//! `webhook`: lets external-dns publish records here.
+//! The `webhook` settings, which let external-dns write records into mcdns through its webhook provider protocol.
 
 use std::net::SocketAddr;
 

@@ -45,7 +45,8 @@ impl ZoneSettings {
         }
     }
 
-    /// Whether it sets any records of the zone; not allowed for a zone that is served from a master file alone.
+    /// Whether these settings add records to the zone: a master file, name servers or SOA fields. They apply
+    /// only to `mcdns run`; `mcdns serve` ignores them.
     pub fn shapes_records(&self) -> bool {
         self.file.is_some() || !self.name_servers.is_empty() || self.soa != SoaOptions::default()
     }

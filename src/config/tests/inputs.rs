@@ -122,9 +122,9 @@ fn credentials_in_an_etcd_url_are_reported_as_unused() {
 #[case::utf16_le(|text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect())]
 #[case::utf16_be(|text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect())]
 fn files_are_read_as_windows_saves_them(#[case] encode: fn(&str) -> Vec<u8>) {
-    let folder = tempfile::tempdir().expect("a directory");
+    let directory = tempfile::tempdir().expect("a directory");
     let write = |name: &str, text: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         fs::write(&path, encode(&text.replace('\n', "\r\n"))).expect("written");
         path
     };

@@ -59,15 +59,16 @@ pub(super) fn resolve_with_files(
     flags: &Flags,
 ) -> Result<Settings, String> {
     let directory = tempfile::tempdir().expect("a directory");
-    let folder = directory.path().display().to_string();
+    let directory_path = directory.path().display().to_string();
     for (name, content) in files {
         fs::write(directory.path().join(name), content).expect("written");
     }
     let path = directory.path().join("settings.yaml");
-    fs::write(&path, text.replace("@/", &format!("{folder}/"))).expect("written");
+    fs::write(&path, text.replace("@/", &format!("{directory_path}/"))).expect("written");
     let environment = environment.iter().map(|(name, value)| (OsString::from(name), OsString::from(value)));
-    Settings::resolve(Some(&path), environment, flags)
-        .map_err(|error| error.to_string().replace(&path.display().to_string(), "settings.yaml").replace(&folder, "@"))
+    Settings::resolve(Some(&path), environment, flags).map_err(|error| {
+        error.to_string().replace(&path.display().to_string(), "settings.yaml").replace(&directory_path, "@")
+    })
 }
 
 pub(super) fn plain(text: &str) -> Result<Settings, String> {

@@ -42,7 +42,7 @@ fn address(text: &str) -> IpAddr {
     text.parse().expect("an address")
 }
 
-/// Value of a row of the table.
+/// The value that `mcdns settings` prints for a key.
 fn row(settings: &Settings, path: &str) -> String {
     let table = settings.describe();
     let line = table.lines().find(|line| line.split_whitespace().next() == Some(path));
@@ -343,8 +343,8 @@ fn query_logs_have_an_output_and_a_sampling_rate() {
 
 #[test]
 fn a_reload_uses_the_same_file_environment_and_flags() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("settings.yaml");
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("settings.yaml");
     let write = |text: &str| fs::write(&file, format!("version: 1\n{text}")).expect("written");
     write("serve: {nsid: one, listen: [127.0.0.1:1]}\n");
     let environment = [(OsString::from("MCDNS_LOG_LEVEL"), OsString::from("debug"))];
