@@ -24,7 +24,8 @@ pub(crate) struct Benchmarks {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u32>,
-    /// With `scale`, `memory`, `discovery` and `writes`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale`, `memory`, `discovery` and `writes`: run only the generated inputs whose name contains this text;
+    /// can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// The program to measure, such as that of `cargo xtask dist` [default: the release build].
@@ -45,16 +46,16 @@ pub(crate) struct Benchmarks {
     markdown: bool,
 }
 
-/// One benchmark; the package `bench` has the same names.
+/// A benchmark. Its name is passed to the `bench` binary, which must accept the same names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Benchmark {
     /// Processor time per query, memory, loading and transfers, against other name servers.
     Dns,
-    /// The computation of a large federation, in this process, and one change in it.
+    /// The time that the engine takes to compute a large federation, and to apply one change.
     Compute,
-    /// From a large federation directory to the first right answer.
+    /// The time from starting with a large federation directory to the first correct answer.
     Directory,
-    /// From a written file to the changed answer.
+    /// The time from editing a file in the federation directory to the changed answer.
     Follow,
     /// The pages of the web console, and whether open consoles delay answers.
     Console,
@@ -66,11 +67,11 @@ pub(crate) enum Benchmark {
     Control,
     /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
-    /// Writes to the host when a member fails, and report bytes for a changed answer.
+    /// Writes to the host cluster when a member fails, and the bytes of site reports written per changed answer.
     Writes,
     /// Whether memory still rises after half an hour of changes.
     Churn,
-    /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
+    /// Writes of the site report, and how soon a host-only server and a new replica have read it.
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
@@ -80,7 +81,7 @@ pub(crate) enum Benchmark {
     Route53,
     /// How soon a change reaches BIND by dynamic update, and what a restart writes.
     Rfc2136,
-    /// Steered answers against gdnsd and Knot.
+    /// Weighted and proximity answers, compared with gdnsd and Knot.
     Traffic,
     /// The time to fail over, and probes at scale against gdnsd.
     Probes,
@@ -94,30 +95,30 @@ pub(crate) enum Benchmark {
 }
 
 /// Makes a release build and runs the selected benchmarks.
-pub(crate) fn measure(top: &Path, options: &Benchmarks) -> anyhow::Result<()> {
+pub(crate) fn measure(workspace_root: &Path, options: &Benchmarks) -> anyhow::Result<()> {
     let includes = |benchmark| options.names.is_empty() || options.names.contains(&benchmark);
     let with_servers = includes(Benchmark::Dns);
-    let mut folders: Vec<PathBuf> = search_path();
-    tools::debian::provide(top)?;
+    let mut directories: Vec<PathBuf> = search_path();
+    tools::debian::provide(workspace_root)?;
     if includes(Benchmark::Traffic)
         || includes(Benchmark::Probes)
         || includes(Benchmark::Dnssec)
         || includes(Benchmark::Memory)
     {
-        tools::debian::provide_steering_servers(top)?;
+        tools::debian::provide_steering_servers(workspace_root)?;
     }
     if with_servers || includes(Benchmark::ClusterSet) {
-        folders.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
+        directories.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
     }
-    run(&mut cargo(top, &["build", "--release", "--package", "mcdns", "--package", "bench"]))?;
-    let program = Path::new(&target(top)?).join("release/bench");
-    let mut bench = command(top, &program.to_string_lossy(), &[]);
-    bench.args(options.arguments()).env("PATH", env::join_paths(folders)?);
+    run(&mut cargo(workspace_root, &["build", "--release", "--package", "mcdns", "--package", "bench"]))?;
+    let program = Path::new(&target(workspace_root)?).join("release/bench");
+    let mut bench = command(workspace_root, &program.to_string_lossy(), &[]);
+    bench.args(options.arguments()).env("PATH", env::join_paths(directories)?);
     if options.beside_release {
         bench.arg("--beside").arg(tools::optimised_last_release()?);
     }
     if with_servers {
-        bench.arg(format!("--instructions={:.0}", instructions::measure(top)?));
+        bench.arg(format!("--instructions={:.0}", instructions::measure(workspace_root)?));
     }
     run(&mut bench)
 }

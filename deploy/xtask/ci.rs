@@ -7,12 +7,12 @@ use clap::ValueEnum as _;
 
 use crate::{console::say, e2e, process::command, steps::Step, suite};
 
-/// Runs the end-to-end tests and the step `peers`. They wait for much of the time, so the lints run meanwhile, at the
-/// lowest priority.
-pub(crate) fn run(top: &Path) -> Result<()> {
-    let mut binaries = e2e::prepare(top, &e2e::Options::default())?;
-    binaries.extend(suite::peers(top)?);
-    let mut lints = command(top, "nice", &["-n", "19"]);
+/// Runs the end-to-end tests and the `peers` tests, which use third-party DNS servers and clients. These tests spend
+/// much of their time waiting, so the lints run at the same time, at the lowest CPU priority.
+pub(crate) fn run(workspace_root: &Path) -> Result<()> {
+    let mut binaries = e2e::prepare(workspace_root, &e2e::Options::default())?;
+    binaries.extend(suite::peers(workspace_root)?);
+    let mut lints = command(workspace_root, "nice", &["-n", "19"]);
     lints.arg(env::current_exe()?).arg("test");
     for step in Step::value_variants().iter().filter(|step| **step < Step::Tests) {
         lints.args(["--only", &step.to_string()]);

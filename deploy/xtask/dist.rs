@@ -51,20 +51,20 @@ pub(crate) struct Binary {
 
 impl Binary {
     /// An existing binary.
-    pub(crate) fn of(top: &Path, file: &Path) -> Result<Self> {
+    pub(crate) fn of(workspace_root: &Path, file: &Path) -> Result<Self> {
         let path = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
         // `ldd` lists no path, or fails, for a static binary.
-        let listed = output(command(top, "ldd", &[]).arg(&path)).unwrap_or_default();
+        let listed = output(command(workspace_root, "ldd", &[]).arg(&path)).unwrap_or_default();
         let libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect();
         let (version, commit) = version_and_commit(&path)?;
         Ok(Self { path, version, commit, libraries })
     }
 
     /// Builds the binary with the Cargo profile `profile`, unless `options` ask for another.
-    pub(crate) fn provide(top: &Path, options: &Options, profile: &str) -> Result<Self> {
+    pub(crate) fn provide(workspace_root: &Path, options: &Options, profile: &str) -> Result<Self> {
         let binary = match &options.binary {
-            Some(file) => Self::of(top, file),
-            None => Self::of(top, &compile(top, if options.check { "dev" } else { profile })?),
+            Some(file) => Self::of(workspace_root, file),
+            None => Self::of(workspace_root, &compile(workspace_root, if options.check { "dev" } else { profile })?),
         }?;
         anyhow::ensure!(
             binary.version == VERSION,
@@ -77,40 +77,44 @@ impl Binary {
 }
 
 /// Builds the artifacts for this platform, and verifies them.
-pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
-    let binary = Binary::provide(top, options, "dist")?;
-    let out = Path::new(&target(top)?).join(if options.check { "dist-check" } else { ARTIFACTS });
+pub(crate) fn build(workspace_root: &Path, options: &Options) -> Result<()> {
+    let binary = Binary::provide(workspace_root, options, "dist")?;
+    let out = Path::new(&target(workspace_root)?).join(if options.check { "dist-check" } else { ARTIFACTS });
     if out.exists() {
         fs::remove_dir_all(&out).with_context(|| format!("cannot remove {}", out.display()))?;
     }
-    let name = format!("mcdns-{VERSION}-{}", output(&mut command(top, "rustc", &["--print", "host-tuple"]))?.trim());
+    let name = format!(
+        "mcdns-{VERSION}-{}",
+        output(&mut command(workspace_root, "rustc", &["--print", "host-tuple"]))?.trim()
+    );
     let (archive, content) = (format!("{name}.tar.gz"), out.join(&name));
 
-    stage(top, &binary.path, &content).with_context(|| format!("cannot fill {}", content.display()))?;
+    stage(workspace_root, &binary.path, &content).with_context(|| format!("cannot fill {}", content.display()))?;
     run(&mut command(&out, "tar", &["-czf", &archive, &name]))?;
     fs::remove_dir_all(&content)?;
     run(&mut command(&out, "tar", &["-xzf", &archive]))?;
     version_and_commit(&content.join("kubectl-mcdns")).context("the unpacked binary does not run")?;
     fs::remove_dir_all(&content)?;
 
-    package_chart(top, &out, &binary.commit, "mcdns")?;
+    package_chart(workspace_root, &out, &binary.commit, "mcdns")?;
     if cfg!(target_os = "linux") {
-        image::write(top, &binary, &out)?;
+        image::write(workspace_root, &binary, &out)?;
         if options.check {
-            publish::check(top, &out, &binary.commit)?;
+            publish::check(workspace_root, &out, &binary.commit)?;
         }
     }
     say(format_args!("wrote {} to {}", write_checksums(&out)?.join(", "), out.display()));
     Ok(())
 }
 
-/// On Linux the archive has the static binary of the image, which runs on any distribution.
-fn compile(top: &Path, profile: &str) -> Result<PathBuf> {
+/// Builds mcdns and returns the path of the binary. On Linux it is linked statically, as for the image, so that it runs
+/// on any distribution.
+fn compile(workspace_root: &Path, profile: &str) -> Result<PathBuf> {
     if cfg!(target_os = "linux") {
-        return image::build_static(top, profile);
+        return image::build_static(workspace_root, profile);
     }
-    run(&mut cargo(top, &["build", "--locked", "--package", "mcdns", "--profile", profile]))?;
-    Ok(Path::new(&target(top)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
+    run(&mut cargo(workspace_root, &["build", "--locked", "--package", "mcdns", "--profile", profile]))?;
+    Ok(Path::new(&target(workspace_root)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
 }
 
 fn version_and_commit(binary: &Path) -> Result<(String, String)> {
@@ -120,26 +124,26 @@ fn version_and_commit(binary: &Path) -> Result<(String, String)> {
     parts.map(|(version, commit)| (version.to_owned(), commit.to_owned())).with_context(unexpected)
 }
 
-/// Writes the content of the archive to `folder`.
-fn stage(top: &Path, binary: &Path, folder: &Path) -> Result<()> {
-    fs::create_dir_all(folder.join("completions"))?;
-    fs::copy(binary, folder.join("mcdns"))?;
-    symlink("mcdns", folder.join("kubectl-mcdns"))?;
+/// Writes the content of the archive to `directory`.
+fn stage(workspace_root: &Path, binary: &Path, directory: &Path) -> Result<()> {
+    fs::create_dir_all(directory.join("completions"))?;
+    fs::copy(binary, directory.join("mcdns"))?;
+    symlink("mcdns", directory.join("kubectl-mcdns"))?;
     for (shell, file) in COMPLETIONS {
-        let script = output(&mut command(top, &binary.to_string_lossy(), &["completions", shell]))?;
-        fs::write(folder.join("completions").join(file), script)?;
+        let script = output(&mut command(workspace_root, &binary.to_string_lossy(), &["completions", shell]))?;
+        fs::write(directory.join("completions").join(file), script)?;
     }
     for file in ["LICENSE", "README.md"] {
-        fs::copy(top.join(file), folder.join(file))?;
+        fs::copy(workspace_root.join(file), directory.join(file))?;
     }
     Ok(())
 }
 
 /// Packages the chart in `out`, annotated with `commit` and with `repository` as its default image.
-pub(crate) fn package_chart(top: &Path, out: &Path, commit: &str, repository: &str) -> Result<PathBuf> {
+pub(crate) fn package_chart(workspace_root: &Path, out: &Path, commit: &str, repository: &str) -> Result<PathBuf> {
     let scratch = tempfile::tempdir()?;
     let source = scratch.path().join("mcdns");
-    output(command(top, "cp", &["-R", "deploy/chart"]).arg(&source))?;
+    output(command(workspace_root, "cp", &["-R", "deploy/chart"]).arg(&source))?;
     let replace = |file: &str, old: &str, new: &str| {
         let text = fs::read_to_string(source.join(file))?;
         ensure!(text.contains(old), "{file} of the chart lacks {old:?}");

@@ -19,7 +19,7 @@ use crate::{
 
 const MANUAL: &str = "docs/";
 const SUMMARY: &str = "SUMMARY.md";
-/// Output of earlier releases, which names the pages of its time.
+/// The recorded output of earlier releases. It is not checked, because it may name pages that have since moved.
 const RECORDED: &str = "tests/compatibility";
 
 /// How to build the site.
@@ -31,28 +31,32 @@ pub(crate) struct Options {
 }
 
 /// Builds `target/site`, and reports every broken link before it fails.
-pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
-    let (scratch, site) = (tempfile::tempdir()?, Path::new(&target(top)?).join("site"));
+pub(crate) fn build(workspace_root: &Path, options: &Options) -> Result<()> {
+    let (scratch, site) = (tempfile::tempdir()?, Path::new(&target(workspace_root)?).join("site"));
     let mut files = Vec::new();
-    scan::walk(top, &mut files)?;
-    files.retain(|file| !file.starts_with(&site) && !file.starts_with(top.join(RECORDED)));
+    scan::walk(workspace_root, &mut files)?;
+    files.retain(|file| !file.starts_with(&site) && !file.starts_with(workspace_root.join(RECORDED)));
     let mut markdown = with_extension(&files, "md");
 
     let book = scratch.path().join("book");
-    let source_url = options.source_url.clone().unwrap_or_else(|| format!("file://{}", top.display()));
-    let mut problems = stage(top, &markdown, &book, &source_url)?;
+    let source_url = options.source_url.clone().unwrap_or_else(|| format!("file://{}", workspace_root.display()));
+    let mut problems = stage(workspace_root, &markdown, &book, &source_url)?;
     run(command(&book, &tools::MDBOOK.provide()?.to_string_lossy(), &["build", "--dest-dir"]).arg(&site))?;
 
-    // lychee checks the anchors of pages that other files name.
+    // Source files and messages also refer to pages of the manual. References with an anchor are collected in a
+    // Markdown file, so that lychee checks them too.
     let mut anchors = String::new();
     for file in &files {
         let Ok(text) = fs::read_to_string(file) else { continue };
         for (number, line) in (1..).zip(text.lines()) {
             for named in named_pages(line) {
-                if !top.join(named.split('#').next().unwrap_or(named)).exists() {
-                    problems.push(format!("{}:{number}: {named} does not exist", file.strip_prefix(top)?.display()));
+                if !workspace_root.join(named.split('#').next().unwrap_or(named)).exists() {
+                    problems.push(format!(
+                        "{}:{number}: {named} does not exist",
+                        file.strip_prefix(workspace_root)?.display()
+                    ));
                 } else if named.contains('#') {
-                    writeln!(anchors, "* [page](<file://{}>)", top.join(named).display())?;
+                    writeln!(anchors, "* [page](<file://{}>)", workspace_root.join(named).display())?;
                 }
             }
         }
@@ -63,12 +67,16 @@ pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
 
     let mut built = Vec::new();
     scan::walk(&site, &mut built)?;
-    // The page for missing pages has links relative to the root of a web server.
+    // The links of the 404 page are relative to the root of a web server, so they cannot be checked on disk.
     built.retain(|file| !file.ends_with("404.html"));
     for (what, inputs) in [("the Markdown", markdown), ("the site", with_extension(&built, "html"))] {
         say(format_args!("links in {what}:"));
         let flags = ["--offline", "--include-fragments", "--no-progress", "--mode=plain"];
-        if !command(top, &tools::LYCHEE.provide()?.to_string_lossy(), &flags).args(inputs).status()?.success() {
+        if !command(workspace_root, &tools::LYCHEE.provide()?.to_string_lossy(), &flags)
+            .args(inputs)
+            .status()?
+            .success()
+        {
             problems.push(format!("broken links in {what}; see above"));
         }
     }
@@ -82,11 +90,11 @@ fn with_extension(files: &[PathBuf], extension: &str) -> Vec<PathBuf> {
 }
 
 /// Copies the manual to `book` with links that work on the site. Reports the pages that the site would leave out.
-fn stage(top: &Path, markdown: &[PathBuf], book: &Path, source_url: &str) -> Result<Vec<String>> {
-    output(command(top, "cp", &["-R", MANUAL]).arg(book))?;
+fn stage(workspace_root: &Path, markdown: &[PathBuf], book: &Path, source_url: &str) -> Result<Vec<String>> {
+    output(command(workspace_root, "cp", &["-R", MANUAL]).arg(book))?;
     let summary = fs::read_to_string(book.join(SUMMARY)).with_context(|| format!("cannot read {MANUAL}{SUMMARY}"))?;
     let mut problems = Vec::new();
-    let pages = markdown.iter().filter_map(|file| file.strip_prefix(top.join(MANUAL)).ok());
+    let pages = markdown.iter().filter_map(|file| file.strip_prefix(workspace_root.join(MANUAL)).ok());
     for page in pages.filter(|page| *page != Path::new(SUMMARY)) {
         if !summary.contains(&format!("]({})", page.display())) {
             problems.push(format!("{MANUAL}{} is not listed in {SUMMARY}", page.display()));
@@ -97,8 +105,9 @@ fn stage(top: &Path, markdown: &[PathBuf], book: &Path, source_url: &str) -> Res
     Ok(problems)
 }
 
-/// Adapts the links of a page that is `depth` levels below the top of the repository. Links that leave the manual lead
-/// to `source_url`. mdBook renames `README.md` to `index.md`, but not in links.
+/// Rewrites the links of a page that is `depth` levels below the repository root. Links to files outside the manual are
+/// pointed at `source_url`. Links to `README.md` become `index.md`, because mdBook renames that file without updating
+/// links.
 fn relink(text: &str, depth: usize, source_url: &str) -> String {
     let mut parts = text.split("](");
     let mut relinked = parts.next().unwrap_or_default().to_owned();
@@ -106,7 +115,7 @@ fn relink(text: &str, depth: usize, source_url: &str) -> String {
         let (link, rest) = part.split_at(part.find([')', '#']).unwrap_or(0));
         let link = match (link.strip_prefix(&"../".repeat(depth)), link.strip_suffix("README.md")) {
             (Some(path), _) => format!("{}/{path}", source_url.trim_end_matches('/')),
-            (None, Some(folder)) if !folder.contains(':') => format!("{folder}index.md"),
+            (None, Some(directory)) if !directory.contains(':') => format!("{directory}index.md"),
             _ => link.to_owned(),
         };
         relinked.extend(["](", &link, rest]);

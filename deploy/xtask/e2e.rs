@@ -20,11 +20,11 @@ use crate::{
     suite,
 };
 
-/// The tests that need network namespaces. They run only by name.
-const SITE_PROOFS: &str = "site_proofs::";
-/// The test of the alerts with Prometheus. It runs only by name.
+/// The name prefix of the tests that fail and partition linked sites in network namespaces. A default run skips them.
+const SITE_OUTAGES: &str = "site_proofs::";
+/// The name prefix of the test of the alerts with a real Prometheus. A default run skips it.
 const ALERTS: &str = "alerts::";
-/// The tests on a real node. They run only if a name starts with this.
+/// The name prefix of the tests on a real Kubernetes node. They run only if a `NAME` argument starts with it.
 const NODE: &str = "node::";
 
 /// Which tests to run, and against what.
@@ -78,8 +78,8 @@ impl Options {
     }
 
     /// The options of the step `sites`. Each of its tests has four API servers.
-    pub(crate) fn site_proofs() -> Self {
-        Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(1), ..Self::default() }
+    pub(crate) fn site_outages() -> Self {
+        Self { names: vec![SITE_OUTAGES.to_owned()], at_once: Some(1), ..Self::default() }
     }
 
     /// The options of the step `alerts`.
@@ -99,7 +99,7 @@ impl Options {
     /// The groups of tests that a run without names leaves out. Each takes minutes to run, or to build its program.
     fn skipped(&self) -> impl Iterator<Item = &'static str> {
         let groups = [
-            (SITE_PROOFS, false),
+            (SITE_OUTAGES, false),
             (ALERTS, false),
             ("traces::", self.traces),
             ("velero::", self.velero),
@@ -114,7 +114,7 @@ impl Options {
         tests.envs(self.at_once.map(|threads| ("RUST_TEST_THREADS", threads.to_string())));
         // The tests on a node print how many queries each operation lost.
         tests.args(if self.selects_node() { &["--show-output"][..] } else { &["--skip", NODE] });
-        let has_full_timers = self.long_outages || self.names.iter().any(|name| name.starts_with(SITE_PROOFS));
+        let has_full_timers = self.long_outages || self.names.iter().any(|name| name.starts_with(SITE_OUTAGES));
         tests.args(&self.names).envs((!has_full_timers).then_some(("MCDNS_E2E_SHORT_TIMERS", "1")));
         tests.args(self.skipped().flat_map(|group| ["--skip", group]));
         for (variable, file) in
@@ -129,8 +129,8 @@ impl Options {
 }
 
 /// Runs the selected tests.
-pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Results> {
-    let mut binaries = prepare(top, options)?;
+pub(crate) fn run(workspace_root: &Path, options: &Options) -> anyhow::Result<Results> {
+    let mut binaries = prepare(workspace_root, options)?;
     if options.list {
         binaries.iter_mut().try_for_each(|binary| process::run(binary.arg("--list")))?;
         return Ok(Results::default());
@@ -143,16 +143,17 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Results> {
 }
 
 /// Builds the selected tests, and installs their tools.
-pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Command>> {
-    let mut binaries = suite::build(top, &["--workspace", "--test", "e2e"])?;
-    // The scenarios take longer than all other binaries together, so they start first.
-    binaries.sort_by_key(|binary| binary.get_current_dir() != Some(&top.join("tests/e2e")));
+pub(crate) fn prepare(workspace_root: &Path, options: &Options) -> anyhow::Result<Vec<Command>> {
+    let mut binaries = suite::build(workspace_root, &["--workspace", "--test", "e2e"])?;
+    // The test binary of `tests/e2e` takes longer than all others together, so it starts first.
+    binaries.sort_by_key(|binary| binary.get_current_dir() != Some(&workspace_root.join("tests/e2e")));
     binaries.iter_mut().try_for_each(|binary| options.configure(binary))?;
     if options.list {
         return Ok(binaries);
     }
-    tools::debian::provide(top)?;
-    // A test installs the tools it needs. A full run needs all, and a concurrent Go build would cause timeouts.
+    tools::debian::provide(workspace_root)?;
+    // Each test installs its tools on demand, but a Go build would make concurrent tests time out. A full run therefore
+    // installs all tools first.
     if options.names.is_empty() {
         let all = [
             KUBE_APISERVER,
@@ -175,7 +176,7 @@ pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Comma
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
     if options.selects_node() {
-        let artifacts = node::prepare(top, options.other_version.clone())?;
+        let artifacts = node::prepare(workspace_root, options.other_version.clone())?;
         for binary in &mut binaries {
             binary.env("MCDNS_E2E_NODE_ARTIFACTS", &artifacts);
         }
@@ -184,9 +185,11 @@ pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Comma
 }
 
 /// Compares mcdns with CoreDNS on many more random queries than the end-to-end tier sends.
-pub(crate) fn compare_with_coredns(top: &Path) -> anyhow::Result<()> {
-    tools::debian::provide(top)?;
-    process::run(cargo(top, &["test", "--package", "interop", "--test", "*"]).env("MCDNS_INTEROP_QUERIES", "2000"))
+pub(crate) fn compare_with_coredns(workspace_root: &Path) -> anyhow::Result<()> {
+    tools::debian::provide(workspace_root)?;
+    process::run(
+        cargo(workspace_root, &["test", "--package", "interop", "--test", "*"]).env("MCDNS_INTEROP_QUERIES", "2000"),
+    )
 }
 
 #[cfg(test)]

@@ -8,8 +8,8 @@ use crate::process::{cargo, output};
 
 /// Fails if a selection of packages enables other features than the whole workspace does, or if `cargo test` omits a
 /// crate of the product.
-pub(crate) fn check(top: &Path) -> Result<()> {
-    let (workspace, default) = (tree(top, &["--workspace"])?, tree(top, &["--depth", "0"])?);
+pub(crate) fn check(workspace_root: &Path) -> Result<()> {
+    let (workspace, default) = (tree(workspace_root, &["--workspace"])?, tree(workspace_root, &["--depth", "0"])?);
     let mut selections = vec![vec!["--edges", "no-dev"]];
     for line in workspace.iter().filter(|line| line.starts_with("mcdns")) {
         let (name, _) = line.split_once(' ').context("unexpected output of `cargo tree`")?;
@@ -17,7 +17,7 @@ pub(crate) fn check(top: &Path) -> Result<()> {
         selections.push(vec!["--package", name]);
     }
     for selection in selections {
-        let different: Vec<_> = tree(top, &selection)?.difference(&workspace).cloned().collect();
+        let different: Vec<_> = tree(workspace_root, &selection)?.difference(&workspace).cloned().collect();
         ensure!(
             different.is_empty(),
             "`cargo tree {}` has fewer features than the workspace, so these crates would be built twice:\n  {}\n\
@@ -30,7 +30,7 @@ pub(crate) fn check(top: &Path) -> Result<()> {
 }
 
 /// A line for each package in the build, with its features.
-fn tree(top: &Path, selection: &[&str]) -> Result<BTreeSet<String>> {
-    let tree = output(cargo(top, &["tree", "--prefix", "none", "--format", "{p} [{f}]"]).args(selection))?;
+fn tree(workspace_root: &Path, selection: &[&str]) -> Result<BTreeSet<String>> {
+    let tree = output(cargo(workspace_root, &["tree", "--prefix", "none", "--format", "{p} [{f}]"]).args(selection))?;
     Ok(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect())
 }

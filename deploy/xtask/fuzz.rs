@@ -6,8 +6,8 @@
 //!                                         target/fuzz-findings/<target>.txt ◄── a batch that fails
 //! ```
 //!
-//! Each batch is a process, which frees leaked memory and lets a hang be detected. The targets are those of `cargo
-//! test`, with higher limits that bolero reads from the environment.
+//! A target is an ordinary test that uses the fuzzing library bolero; this command only raises its number of
+//! executions. Each batch runs in its own process, which frees leaked memory and lets a hang be detected.
 
 use std::{
     fs,
@@ -69,8 +69,8 @@ struct Finding {
 }
 
 /// Builds and runs the selected targets. Fails at the end if any target had a finding.
-pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<()> {
-    let all = targets(top)?;
+pub(crate) fn run(workspace_root: &Path, options: &Options) -> anyhow::Result<()> {
+    let all = targets(workspace_root)?;
     let chosen: Vec<&Target> = all.iter().filter(|target| options.selects(target)).collect();
     if chosen.is_empty() {
         bail!("no target matches; see `cargo xtask fuzz --list`");
@@ -81,11 +81,11 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    let folder = Path::new(&self::target(top)?).join("fuzz-findings");
+    let directory = Path::new(&self::target(workspace_root)?).join("fuzz-findings");
     let began = Instant::now();
     let mut findings = 0;
     for target in &chosen {
-        if let Some(finding) = target.fuzz(top, &folder, options.executions)? {
+        if let Some(finding) = target.fuzz(workspace_root, &directory, options.executions)? {
             findings += 1;
             target.report(&finding);
         }
@@ -114,13 +114,13 @@ impl Target {
     }
 
     /// Runs the target `executions` times, or until the first finding.
-    fn fuzz(&self, top: &Path, folder: &Path, executions: u64) -> anyhow::Result<Option<Finding>> {
+    fn fuzz(&self, workspace_root: &Path, directory: &Path, executions: u64) -> anyhow::Result<Option<Finding>> {
         say(format_args!("\n{}", self.name()));
         let (mut done, mut batch_size, began) = (0, FIRST_BATCH_SIZE.min(executions), Instant::now());
         while done < executions {
             let started = Instant::now();
-            let output = folder.join(self.file());
-            if !self.run_batch(top, &output, batch_size)? {
+            let output = directory.join(self.file());
+            if !self.run_batch(workspace_root, &output, batch_size)? {
                 let text = String::from_utf8_lossy(&fs::read(&output)?).into_owned();
                 return Ok(Some(Finding { file: output, seed: seed(&text) }));
             }
@@ -134,15 +134,15 @@ impl Target {
     }
 
     /// Runs one batch with its output in `log`. Returns false if it fails or hangs.
-    fn run_batch(&self, top: &Path, log: &Path, executions: u64) -> anyhow::Result<bool> {
-        fs::create_dir_all(log.parent().context("a file in a folder")?)?;
+    fn run_batch(&self, workspace_root: &Path, log: &Path, executions: u64) -> anyhow::Result<bool> {
+        fs::create_dir_all(log.parent().context("a file in a directory")?)?;
         let file = fs::File::create(log).with_context(|| format!("{} cannot be written", log.display()))?;
-        let package = top.join(self.folder());
+        let package = workspace_root.join(self.directory());
         let mut child = Command::new(&self.program)
             .args(["--exact", &self.test, "--nocapture", "--test-threads=1"])
             .env("BOLERO_RANDOM_ITERATIONS", executions.to_string())
             .env("RUST_BACKTRACE", "1")
-            // Otherwise each batch would begin with the same input.
+            // With an inherited seed, every batch would generate the same inputs.
             .env_remove(SEED)
             .current_dir(package)
             .stdin(Stdio::null())
@@ -179,24 +179,27 @@ impl Target {
     }
 
     /// Where cargo would run the tests of the package.
-    fn folder(&self) -> String {
+    fn directory(&self) -> String {
         format!("src/{}", self.package.trim_start_matches("mcdns-"))
     }
 }
 
 /// Builds the test binaries and lists their fuzz targets.
-fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
+fn targets(workspace_root: &Path) -> anyhow::Result<Vec<Target>> {
     let mut arguments = vec!["test", "--profile", PROFILE, "--no-run", "--message-format", "json"];
     arguments.extend(PROGRAMS.iter().flat_map(|program| ["--test", program]));
     for package in PACKAGES {
         arguments.extend(["--package", package]);
     }
     say(format_args!("$ cargo {}", arguments.join(" ")));
-    let messages = output(cargo(top, &arguments).env_remove("CARGO_BOLERO_SELECT"))?;
+    let messages = output(cargo(workspace_root, &arguments).env_remove("CARGO_BOLERO_SELECT"))?;
     let mut targets = Vec::new();
     for program in messages.lines().filter_map(program) {
         let listing = output(
-            Command::new(&program).args(["fuzz::", "--nocapture"]).env("CARGO_BOLERO_SELECT", "all").current_dir(top),
+            Command::new(&program)
+                .args(["fuzz::", "--nocapture"])
+                .env("CARGO_BOLERO_SELECT", "all")
+                .current_dir(workspace_root),
         )?;
         targets.extend(listing.lines().filter_map(|line| parse_target(line, &program)));
     }
@@ -261,7 +264,7 @@ mod tests {
     fn targets_are_parsed_from_the_output_of_bolero() {
         let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-answer","is_harnessed":true,"test_name":"a::b"}"#;
         let target = parse_target(line, Path::new("/x")).expect("a target");
-        assert_eq!((target.name().as_str(), target.folder().as_str()), ("mcdns-answer::a::b", "src/answer"));
+        assert_eq!((target.name().as_str(), target.directory().as_str()), ("mcdns-answer::a::b", "src/answer"));
         assert_eq!(parse_target("running 3 tests", Path::new("/x")), None);
         let message = r#"{"reason":"compiler-artifact","target":{"name":"integration"},"executable":"/x"}"#;
         assert_eq!(program(message), Some("/x".into()));

@@ -19,8 +19,8 @@ impl Helm {
     }
 
     /// Runs `helm lint --strict` with these values files.
-    pub(crate) fn lint(&self, top: &Path, chart: &str, values: &[&Path]) -> anyhow::Result<()> {
-        let mut lint = command(top, &self.0.to_string_lossy(), &["lint", "--strict", "--quiet", chart]);
+    pub(crate) fn lint(&self, workspace_root: &Path, chart: &str, values: &[&Path]) -> anyhow::Result<()> {
+        let mut lint = command(workspace_root, &self.0.to_string_lossy(), &["lint", "--strict", "--quiet", chart]);
         lint.args(["--namespace", "kube-federation-system"]);
         for file in values {
             lint.arg("--values").arg(file);
@@ -29,8 +29,14 @@ impl Helm {
     }
 
     /// Runs `helm template`, which renders everything except the CRDs.
-    pub(crate) fn template(&self, top: &Path, chart: &str, values: &[&Path], set: &[&str]) -> anyhow::Result<String> {
-        let mut template = command(top, &self.0.to_string_lossy(), &["template", "mcdns", chart]);
+    pub(crate) fn template(
+        &self,
+        workspace_root: &Path,
+        chart: &str,
+        values: &[&Path],
+        set: &[&str],
+    ) -> anyhow::Result<String> {
+        let mut template = command(workspace_root, &self.0.to_string_lossy(), &["template", "mcdns", chart]);
         template.args(["--namespace", "kube-federation-system", "--kube-version", KUBERNETES]);
         for file in values {
             template.arg("--values").arg(file);

@@ -1,8 +1,8 @@
 //! The container image, built without a container engine.
 //!
-//! The container file stays the one definition: its script builds the static binary, and its last stage becomes the
-//! single layer and the configuration of an archive in the OCI image layout. The same binary and CA certificates always
-//! give the same digest.
+//! `deploy/image/Containerfile` remains the only definition of the image. This module runs the same build script, and
+//! turns the last stage of that file into a single-layer archive in the OCI image layout. The same binary and CA
+//! certificates always give the same digest.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,7 @@ use crate::{
 };
 
 const CONTAINERFILE: &str = "deploy/image/Containerfile";
-/// The federation that the check serves.
+/// The demo manifests that the image serves during its smoke test.
 const FEDERATION: &str = "deploy/demo/two-regions";
 /// The end of the file name of an image.
 pub(crate) const SUFFIX: &str = ".oci.tar";
@@ -50,14 +50,14 @@ struct CopyInstruction {
 }
 
 /// `cargo xtask image`: writes the image of a `release` build, and pushes it to `repository` if there is one.
-pub(crate) fn build(top: &Path, options: &Options, repository: Option<&str>) -> Result<()> {
+pub(crate) fn build(workspace_root: &Path, options: &Options, repository: Option<&str>) -> Result<()> {
     ensure!(cfg!(target_os = "linux"), "this needs Linux; elsewhere, run `docker build --file {CONTAINERFILE} .`");
-    let folder = Path::new(&target(top)?).join("image");
-    let archive = write(top, &Binary::provide(top, options, "release")?, &folder)?;
+    let directory = Path::new(&target(workspace_root)?).join("image");
+    let archive = write(workspace_root, &Binary::provide(workspace_root, options, "release")?, &directory)?;
     say(format_args!("wrote {}", archive.display()));
     if options.check {
         let registry = Loopback::start()?;
-        check(top, &Image::open(&archive)?.push(&registry.repository())?)?;
+        check(workspace_root, &Image::open(&archive)?.push(&registry.repository())?)?;
     }
     if let Some(repository) = repository {
         registry::push_all(&[Image::open(&archive)?], repository)?;
@@ -67,10 +67,10 @@ pub(crate) fn build(top: &Path, options: &Options, repository: Option<&str>) -> 
 }
 
 /// Builds the statically linked Linux binary.
-pub(crate) fn build_static(top: &Path, profile: &str) -> Result<PathBuf> {
-    let target = target(top)?;
+pub(crate) fn build_static(workspace_root: &Path, profile: &str) -> Result<PathBuf> {
+    let target = target(workspace_root)?;
     let out = Path::new(&target).join("image/out");
-    let mut build = command(top, "deploy/image/build.sh", &[architecture()?, profile]);
+    let mut build = command(workspace_root, "deploy/image/build.sh", &[architecture()?, profile]);
     run(build.arg(&out).env("CARGO_TARGET_DIR", &target))?;
     Ok(out.join("mcdns"))
 }
@@ -83,9 +83,10 @@ fn architecture() -> Result<&'static str> {
     }
 }
 
-/// Writes the image of `binary` to `folder`, and returns its path.
-pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBuf> {
-    let text = fs::read_to_string(top.join(CONTAINERFILE)).with_context(|| format!("cannot read {CONTAINERFILE}"))?;
+/// Writes the image of `binary` to `directory`, and returns its path.
+pub(crate) fn write(workspace_root: &Path, binary: &Binary, directory: &Path) -> Result<PathBuf> {
+    let text = fs::read_to_string(workspace_root.join(CONTAINERFILE))
+        .with_context(|| format!("cannot read {CONTAINERFILE}"))?;
     let mut stage = last_stage(&text)?;
     ensure!(stage.from == "scratch", "the image must start from scratch, not from {}", stage.from);
     ensure!(
@@ -115,7 +116,7 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
         "config": {
             "User": stage.user,
             "Entrypoint": [stage.entrypoint],
-            // Container engines add this when they build; `kubectl exec POD -- mcdns` relies on it.
+            // Container engines set this default `PATH` when they build; `kubectl exec POD -- mcdns` relies on it.
             "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
             "ExposedPorts": ports,
             "Labels": {"org.opencontainers.image.version": version, REVISION: binary.commit},
@@ -132,15 +133,15 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
     manifest["platform"] = json!({"architecture": architecture()?, "os": "linux"});
     manifest["annotations"] = json!({
         "org.opencontainers.image.ref.name": format!("mcdns:{version}"),
-        // containerd imports a name literally, and the kubelet asks for its long form.
+        // The kubelet looks an image up by its fully qualified name, and containerd does not qualify names on import.
         "io.containerd.image.name": format!("docker.io/library/mcdns:{version}"),
         REVISION: binary.commit,
     });
     fs::write(layout.join("index.json"), json!({"schemaVersion": 2, "manifests": [manifest]}).to_string())?;
     fs::write(layout.join("oci-layout"), json!({"imageLayoutVersion": "1.0.0"}).to_string())?;
 
-    fs::create_dir_all(folder)?;
-    let archive = folder.join(format!("mcdns-{version}-linux-{}{SUFFIX}", architecture()?));
+    fs::create_dir_all(directory)?;
+    let archive = directory.join(format!("mcdns-{version}-linux-{}{SUFFIX}", architecture()?));
     let mut tar = command(&layout, "tar", &TAR);
     tar.args(["--owner=0", "--group=0", "--sort=name", "-cf"]).arg(&archive);
     output(tar.args(["oci-layout", "index.json", "blobs"]))?;
@@ -181,13 +182,13 @@ fn add_blob(layout: &Path, name: &str, kind: &str) -> Result<Value> {
     Ok(json!({"mediaType": media_type, "digest": format!("sha256:{digest}"), "size": size}))
 }
 
-fn sha256(folder: &Path, name: &str) -> Result<String> {
-    let line = output(&mut command(folder, "sha256sum", &[name]))?;
+fn sha256(directory: &Path, name: &str) -> Result<String> {
+    let line = output(&mut command(directory, "sha256sum", &[name]))?;
     Ok(line.split(' ').next().unwrap_or_default().to_owned())
 }
 
 /// Pulls the image `reference`, and runs its entry point in new namespaces with only the files of the image.
-pub(crate) fn check(top: &Path, reference: &str) -> Result<()> {
+pub(crate) fn check(workspace_root: &Path, reference: &str) -> Result<()> {
     let platform = format!("--platform=linux/{}", architecture()?);
     run(&mut registry::crane(&["validate", "--remote", reference])?)?;
     let config: Value = serde_json::from_str(&output(&mut registry::crane(&["config", &platform, reference])?)?)?;
@@ -198,7 +199,7 @@ pub(crate) fn check(top: &Path, reference: &str) -> Result<()> {
     run(command(root.path(), "tar", &["--no-same-owner", "-xf"]).arg(&files))?;
     fs::remove_file(files)?;
     let namespaces = ["--user", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child"];
-    let mut check = command(top, "unshare", &namespaces);
+    let mut check = command(workspace_root, "unshare", &namespaces);
     run(check.arg("deploy/image/check.sh").arg(root.path()).args([entrypoint, FEDERATION]))
         .context("the image does not run")
 }
@@ -246,9 +247,10 @@ mod tests {
 
     #[test]
     fn the_build_script_produces_every_file_that_is_copied() {
-        let top = crate::top().unwrap();
-        let stage = last_stage(&fs::read_to_string(top.join(CONTAINERFILE)).expect("the file")).expect("a stage");
-        let script = fs::read_to_string(top.join("deploy/image/build.sh")).expect("the script");
+        let workspace_root = crate::workspace_root().unwrap();
+        let stage =
+            last_stage(&fs::read_to_string(workspace_root.join(CONTAINERFILE)).expect("the file")).expect("a stage");
+        let script = fs::read_to_string(workspace_root.join("deploy/image/build.sh")).expect("the script");
         let made: Vec<&str> = stage.copies.iter().filter_map(|copy| copy.from.strip_prefix("/out/")).collect();
         assert!(made.contains(&"mcdns"), "{made:?}");
         for name in made {
@@ -259,21 +261,22 @@ mod tests {
 
     #[test]
     fn the_image_is_reproducible_and_its_user_owns_only_the_writable_directories() {
-        let (top, scratch) = (crate::top().unwrap(), tempfile::tempdir().unwrap());
+        let (workspace_root, scratch) = (crate::workspace_root().unwrap(), tempfile::tempdir().unwrap());
         let binary = Binary {
-            path: top.join("deploy/image/build.sh"),
+            path: workspace_root.join("deploy/image/build.sh"),
             version: VERSION.into(),
             commit: "abc1234".into(),
             libraries: vec![],
         };
-        let [first, second] = ["a", "b"].map(|folder| write(&top, &binary, &scratch.path().join(folder)).unwrap());
+        let [first, second] =
+            ["a", "b"].map(|directory| write(&workspace_root, &binary, &scratch.path().join(directory)).unwrap());
         assert!(fs::read(&first).unwrap() == fs::read(second).unwrap(), "two builds differ");
 
-        let read = |name: &str| output(command(&top, "tar", &["-xOf"]).arg(&first).arg(name)).unwrap();
+        let read = |name: &str| output(command(&workspace_root, "tar", &["-xOf"]).arg(&first).arg(name)).unwrap();
         let blob = |descriptor: &Value| format!("blobs/{}", descriptor["digest"].as_str().unwrap().replace(':', "/"));
         let index: Value = serde_json::from_str(&read("index.json")).unwrap();
         let manifest: Value = serde_json::from_str(&read(&blob(&index["manifests"][0]))).unwrap();
-        let mut list = command(&top, "sh", &["-c", r#"tar -xOf "$0" "$1" | tar --numeric-owner -tvz"#]);
+        let mut list = command(&workspace_root, "sh", &["-c", r#"tar -xOf "$0" "$1" | tar --numeric-owner -tvz"#]);
         let list = output(list.arg(&first).arg(blob(&manifest["layers"][0]))).unwrap();
         let owned = list.lines().filter(|line| line.starts_with("drwxr-xr-x 65532/65532 "));
         assert_eq!(owned.filter_map(|line| line.rsplit(' ').next()).collect::<Vec<_>>(), ["tmp/", "var/lib/mcdns/"]);

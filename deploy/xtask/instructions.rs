@@ -1,8 +1,8 @@
 //! Counts the CPU instructions per query with callgrind, and compares them with a committed baseline.
 //!
 //! Unlike timings, the count barely varies between machines and runs, so a regression shows in the commit that causes
-//! it. Kernel instructions are excluded. `hot_path` runs with two query counts, and the difference cancels out the cost
-//! of building the zone.
+//! it. Kernel instructions are excluded. The benchmark program `hot_path` builds a zone and answers queries from it. It
+//! runs with two query counts, and the difference cancels out the cost of building the zone.
 
 use std::{fs, path::Path, thread};
 
@@ -23,8 +23,9 @@ const QUERIES: [u64; 2] = [10_000, 250_000];
 const SAMPLES: u32 = 5;
 /// A larger relative increase fails the check. A larger decrease suggests updating the baseline.
 const TOLERANCE: f64 = 0.03;
-/// The other cases of `hot_path`, each with the most instructions that it may take. The target for steered
-/// answers is 1,400; `affinity` and `geoip` miss it, and their ceilings are 3 % above their counts.
+/// The maximum instructions per query for further cases of `hot_path`. `beside` queries plain names in a zone that also
+/// has traffic policies; the other cases query names with a policy. Their goal is 1,400. `affinity` and `geoip` miss
+/// it, so their limits are 3 % above their measured counts.
 const CEILINGS: [(&str, f64); 5] =
     [("beside", 1_070.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
 
@@ -32,18 +33,18 @@ const CEILINGS: [(&str, f64); 5] =
 const VIEWS_FACTOR: f64 = 1.15;
 
 /// Fails if a count exceeds its ceiling or the baseline. With `update`, rewrites the baseline instead of comparing.
-pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
-    let counted = measure(top)?;
+pub(crate) fn check(workspace_root: &Path, update: bool) -> anyhow::Result<()> {
+    let counted = measure(workspace_root)?;
     let mut exceeded = Vec::new();
     for (case, ceiling) in CEILINGS.into_iter().chain([("views", counted * VIEWS_FACTOR)]) {
-        let counted = measure_case(top, case)?;
+        let counted = measure_case(workspace_root, case)?;
         say(format_args!("{counted:.0} instructions per query in the case `{case}`, at most {ceiling:.0}"));
         exceeded.extend((counted > ceiling).then_some(case));
     }
     if !exceeded.is_empty() {
         bail!("too many instructions in these cases: {}; a plain query takes {counted:.0}", exceeded.join(", "));
     }
-    let file = top.join(BASELINE_FILE);
+    let file = workspace_root.join(BASELINE_FILE);
     if update {
         fs::write(&file, format!("{counted:.0}\n"))?;
         say(format_args!("{counted:.0} instructions per query, written to {BASELINE_FILE}"));
@@ -65,16 +66,16 @@ pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
 }
 
 /// Instructions per plain query.
-pub(crate) fn measure(top: &Path) -> anyhow::Result<f64> {
-    run(&mut cargo(top, &["build", "--release", "--package", "hot-path"]))?;
-    measure_case(top, "plain")
+pub(crate) fn measure(workspace_root: &Path) -> anyhow::Result<f64> {
+    run(&mut cargo(workspace_root, &["build", "--release", "--package", "hot-path"]))?;
+    measure_case(workspace_root, "plain")
 }
 
 /// Mean instructions per query in one case of `hot_path`, which must have been built.
-fn measure_case(top: &Path, case: &str) -> anyhow::Result<f64> {
-    let program = Path::new(&target(top)?).join("release/hot_path");
+fn measure_case(workspace_root: &Path, case: &str) -> anyhow::Result<f64> {
+    let program = Path::new(&target(workspace_root)?).join("release/hot_path");
     let sample = || {
-        let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
+        let [short, long] = QUERIES.map(|queries| count(workspace_root, &program, queries, case));
         Ok(per_query(short?, long?))
     };
     let total: anyhow::Result<f64> = thread::scope(|scope| {
@@ -85,11 +86,11 @@ fn measure_case(top: &Path, case: &str) -> anyhow::Result<f64> {
 }
 
 /// The total instructions of one run.
-fn count(top: &Path, program: &Path, queries: u64, case: &str) -> anyhow::Result<u64> {
+fn count(workspace_root: &Path, program: &Path, queries: u64, case: &str) -> anyhow::Result<u64> {
     let program = program.to_string_lossy();
     let (services, queries) = (SERVICES.to_string(), queries.to_string());
     let script = "valgrind --tool=callgrind --callgrind-out-file=/dev/null \"$@\" 2>&1";
-    let text = output(&mut command(top, "sh", &["-c", script, "sh", &program, &services, &queries, case]))?;
+    let text = output(&mut command(workspace_root, "sh", &["-c", script, "sh", &program, &services, &queries, case]))?;
     collected(&text).with_context(|| format!("callgrind reported no instruction count: {text}"))
 }
 

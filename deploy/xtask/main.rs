@@ -132,32 +132,34 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let top = top()?;
+    let workspace_root = workspace_root()?;
     match &arguments.command {
-        Command::Test { only, all } => steps::test(&top, only, *all),
-        Command::E2e(options) => e2e::run(&top, options).map(|results| console::say(format_args!("\n{results}"))),
-        Command::Ci => ci::run(&top),
-        Command::Dist(options) => dist::build(&top, options),
-        Command::Publish(options) => publish::run(&top, options),
-        Command::Docs(options) => docs::build(&top, options),
-        Command::Interop => e2e::compare_with_coredns(&top),
+        Command::Test { only, all } => steps::test(&workspace_root, only, *all),
+        Command::E2e(options) => {
+            e2e::run(&workspace_root, options).map(|results| console::say(format_args!("\n{results}")))
+        }
+        Command::Ci => ci::run(&workspace_root),
+        Command::Dist(options) => dist::build(&workspace_root, options),
+        Command::Publish(options) => publish::run(&workspace_root, options),
+        Command::Docs(options) => docs::build(&workspace_root, options),
+        Command::Interop => e2e::compare_with_coredns(&workspace_root),
         Command::Aws { options } => {
             // The program replaces this process, so that after Ctrl-C the shell waits for its cleanup.
             let mut program = process::cargo(Path::new("."), &["run", "--package", "aws-check", "--"]);
             Err(program.args(options).exec()).context("cannot start Cargo")
         }
-        Command::Generate { check } => generate::run(&top, *check),
-        Command::Image { options, push } => image::build(&top, options, push.as_deref()),
-        Command::CheckDependencies => dependencies::run(&top),
-        Command::Bench(options) => bench::measure(&top, options),
-        Command::Fuzz(options) => fuzz::run(&top, options),
-        Command::Instructions { update } => instructions::check(&top, *update),
-        Command::Golden { update } => suite::golden(&top, *update),
+        Command::Generate { check } => generate::run(&workspace_root, *check),
+        Command::Image { options, push } => image::build(&workspace_root, options, push.as_deref()),
+        Command::CheckDependencies => dependencies::run(&workspace_root),
+        Command::Bench(options) => bench::measure(&workspace_root, options),
+        Command::Fuzz(options) => fuzz::run(&workspace_root, options),
+        Command::Instructions { update } => instructions::check(&workspace_root, *update),
+        Command::Golden { update } => suite::golden(&workspace_root, *update),
     }
 }
 
 /// The workspace root, two levels above this package.
-fn top() -> anyhow::Result<PathBuf> {
-    let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    top.canonicalize().with_context(|| format!("cannot find the workspace at {}", top.display()))
+fn workspace_root() -> anyhow::Result<PathBuf> {
+    let workspace_root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    workspace_root.canonicalize().with_context(|| format!("cannot find the workspace at {}", workspace_root.display()))
 }

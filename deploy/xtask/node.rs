@@ -1,4 +1,4 @@
-//! Prepares the tools and images for the tests on a real node.
+//! Prepares the tools and images for the end-to-end tests that run mcdns in Pods on a real Kubernetes node.
 
 use std::{
     fs,
@@ -13,28 +13,29 @@ use crate::{
     process::{command, run, target},
 };
 
-/// Returns a directory with the image `current.tar` of the existing debug build, and with the image `previous.tar` and the chart
-/// `previous-chart.tgz` of the binary `previous`, which defaults to the last release.
-pub(crate) fn prepare(top: &Path, previous: Option<PathBuf>) -> Result<PathBuf> {
-    tools::node::provide(top)?;
+/// Writes three files, and returns their directory. `current.tar` is the image of the existing debug build.
+/// `previous.tar` and `previous-chart.tgz` are the image and Helm chart that upgrade tests start from. They belong to
+/// the binary `previous`, which defaults to the last release.
+pub(crate) fn prepare(workspace_root: &Path, previous: Option<PathBuf>) -> Result<PathBuf> {
+    tools::node::provide(workspace_root)?;
     tools::COREDNS.provide()?;
     let previous = previous.map_or_else(|| tools::LAST_RELEASE.provide(), |file| Ok(file.canonicalize()?))?;
-    let target = PathBuf::from(target(top)?);
-    let folder = target.join("node");
-    fs::create_dir_all(&folder)?;
-    write_image(top, &target.join("debug/mcdns"), &folder.join("current.tar"))?;
-    let commit = write_image(top, &previous, &folder.join("previous.tar"))?;
+    let target = PathBuf::from(target(workspace_root)?);
+    let directory = target.join("node");
+    fs::create_dir_all(&directory)?;
+    write_image(workspace_root, &target.join("debug/mcdns"), &directory.join("current.tar"))?;
+    let commit = write_image(workspace_root, &previous, &directory.join("previous.tar"))?;
     let archive = ["archive", "--prefix=mcdns/", &format!("{commit}:deploy/chart"), "--output"];
-    run(command(top, "git", &archive).arg(folder.join("previous-chart.tgz")))?;
-    Ok(folder)
+    run(command(workspace_root, "git", &archive).arg(directory.join("previous-chart.tgz")))?;
+    Ok(directory)
 }
 
-/// Packs `program` without its symbols, which are most of its size. Returns its commit.
-fn write_image(top: &Path, program: &Path, archive: &Path) -> Result<String> {
+/// Writes a container image of `program`, stripped of symbols to save space. Returns the Git commit it was built from.
+fn write_image(workspace_root: &Path, program: &Path, archive: &Path) -> Result<String> {
     let scratch = tempfile::tempdir()?;
     let stripped = scratch.path().join("mcdns");
-    run(command(top, "strip", &["-o"]).arg(&stripped).arg(program))?;
-    let binary = Binary::of(top, &stripped)?;
-    fs::copy(image::write(top, &binary, scratch.path())?, archive)?;
+    run(command(workspace_root, "strip", &["-o"]).arg(&stripped).arg(program))?;
+    let binary = Binary::of(workspace_root, &stripped)?;
+    fs::copy(image::write(workspace_root, &binary, scratch.path())?, archive)?;
     Ok(binary.commit)
 }

@@ -25,34 +25,34 @@ pub(crate) struct Options {
 }
 
 /// Publishes the artifacts in `target/dist-artifacts`, which may come from several machines.
-pub(crate) fn run(top: &Path, options: &Options) -> Result<()> {
-    let out = Path::new(&target(top)?).join(ARTIFACTS);
-    push(top, &out, &options.repository)?;
+pub(crate) fn run(workspace_root: &Path, options: &Options) -> Result<()> {
+    let out = Path::new(&target(workspace_root)?).join(ARTIFACTS);
+    push(workspace_root, &out, &options.repository)?;
     let files = dist::write_checksums(&out)?;
     if let Some(tag) = &options.github_release {
         let create = ["release", "create", tag, "--verify-tag", "--title", tag, "--generate-notes"];
-        process::run(command(top, "gh", &create).args(files.iter().map(|file| out.join(file))))?;
+        process::run(command(workspace_root, "gh", &create).args(files.iter().map(|file| out.join(file))))?;
     }
     say(format_args!("published {0}:{VERSION} and oci://{0}/charts/mcdns", options.repository));
     Ok(())
 }
 
 /// Publishes `out` to a registry on loopback, then renders the chart and runs the image from there.
-pub(crate) fn check(top: &Path, out: &Path, commit: &str) -> Result<()> {
+pub(crate) fn check(workspace_root: &Path, out: &Path, commit: &str) -> Result<()> {
     let registry = Loopback::start()?;
     let repository = registry.repository();
-    push(top, out, &repository)?;
+    push(workspace_root, out, &repository)?;
     let (reference, chart) = (format!("{repository}:{VERSION}"), format!("oci://{repository}/charts/mcdns"));
     let read = |arguments: &[&str]| output(helm(&repository, arguments)?.args([&chart, "--version", VERSION]));
     let rendered = read(&["template", "mcdns", "--kube-version", crate::helm::KUBERNETES])?;
     ensure!(rendered.contains(&format!("image: {reference}\n")), "the chart does not install {reference}");
     let described = read(&["show", "chart"])?.replace('"', "");
     ensure!(described.contains(&format!("{REVISION}: {commit}\n")), "the chart does not name the commit {commit}");
-    image::check(top, &reference)
+    image::check(workspace_root, &reference)
 }
 
 /// Pushes each image, an index of them with the tag `VERSION`, and a chart that installs it.
-fn push(top: &Path, out: &Path, repository: &str) -> Result<()> {
+fn push(workspace_root: &Path, out: &Path, repository: &str) -> Result<()> {
     let archives = dist::artifacts(out)?.into_iter().filter(|name| name.ends_with(image::SUFFIX));
     let images = archives.map(|name| Image::open(&out.join(name))).collect::<Result<Vec<_>>>()?;
     let commit =
@@ -63,7 +63,7 @@ fn push(top: &Path, out: &Path, repository: &str) -> Result<()> {
         out.display()
     );
     registry::push_all(&images, repository)?;
-    let chart = dist::package_chart(top, out, commit, repository)?;
+    let chart = dist::package_chart(workspace_root, out, commit, repository)?;
     process::run(helm(repository, &["push"])?.arg(chart).arg(format!("oci://{repository}/charts")))
 }
 
@@ -74,8 +74,8 @@ fn helm(repository: &str, arguments: &[&str]) -> Result<Command> {
     Ok(helm)
 }
 
-/// Requires a registry host, because clients would otherwise choose a public one. GitHub names may have capitals, which
-/// registries reject.
+/// Parses `REGISTRY/PATH`. The host is required, because clients would otherwise default to a public registry. The
+/// result is in lower case, because registries reject the capitals that GitHub repository names may have.
 pub(crate) fn parse_repository(text: &str) -> Result<String> {
     let (host, path) = text.split_once('/').unwrap_or_default();
     let is_valid = host.contains(['.', ':']) && !path.contains([':', '@']) && !path.split('/').any(str::is_empty);

@@ -1,4 +1,4 @@
-//! OCI registries, reached through `crane`.
+//! Pushes container images to OCI registries with the `crane` CLI, and runs a local registry for tests.
 
 use std::{
     fs,
@@ -72,7 +72,7 @@ impl Loopback {
     pub(crate) fn start() -> Result<Self> {
         let mut serve = crane(&["registry", "serve", "--address"])?;
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        // The server logs every request.
+        // Standard error is discarded, because the server logs every request there.
         let server = serve.arg(address.to_string()).stderr(Stdio::null()).spawn()?;
         let (registry, started) = (Self { server, address }, Instant::now());
         while TcpStream::connect(address).is_err() {

@@ -19,7 +19,7 @@ pub(crate) struct Results {
 }
 
 impl Results {
-    /// An ignored test is a failure, and so is a run without tests.
+    /// Returns an error if a test was ignored, or if no test passed.
     pub(crate) fn checked(self) -> anyhow::Result<Self> {
         ensure!(self.ignored == 0, "{} tests are ignored; fix or remove them", self.ignored);
         ensure!(self.passed > 0, "no test ran");
@@ -71,8 +71,8 @@ impl fmt::Display for Results {
     }
 }
 
-/// The start of each panic message in a test binary's output. The error repeats them, because the original can be
-/// thousands of lines above the end of the log.
+/// Extracts the first lines of each panic message from a test binary's output. xtask repeats them in its final error,
+/// because the originals can be thousands of lines above the end of the log.
 pub(crate) fn panics(stdout: &str) -> String {
     let messages = stdout.split("\nthread '").skip(1).filter(|message| message.contains(" panicked at "));
     let start = |message: &str| {

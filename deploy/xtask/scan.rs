@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use crate::console::say;
 
 /// Directories without source files.
-const SKIPPED_FOLDERS: [&str; 3] = ["target", ".git", "node_modules"];
+const SKIPPED_DIRECTORIES: [&str; 3] = ["target", ".git", "node_modules"];
 /// The extensions of the files to scan.
 const TEXT_EXTENSIONS: [&str; 8] = ["rs", "toml", "md", "sh", "yaml", "yml", "json", "py"];
 
@@ -43,8 +43,8 @@ struct Hit {
 }
 
 /// Scans every text file of the workspace.
-pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
-    let (read, hits) = scan_tree(top)?;
+pub(crate) fn run(workspace_root: &Path) -> anyhow::Result<()> {
+    let (read, hits) = scan_tree(workspace_root)?;
     for hit in &hits {
         say(format_args!("{hit}"));
     }
@@ -56,13 +56,13 @@ pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
 }
 
 /// Returns the number of scanned files, and the matches.
-fn scan_tree(top: &Path) -> anyhow::Result<(usize, Vec<Hit>)> {
+fn scan_tree(workspace_root: &Path) -> anyhow::Result<(usize, Vec<Hit>)> {
     let mut files = Vec::new();
-    walk(top, &mut files)?;
+    walk(workspace_root, &mut files)?;
     let mut hits = Vec::new();
     let mut read = 0;
     for file in files {
-        let name = file.strip_prefix(top).unwrap_or(&file);
+        let name = file.strip_prefix(workspace_root).unwrap_or(&file);
         let is_text = name.extension().is_some_and(|extension| TEXT_EXTENSIONS.iter().any(|text| extension == *text));
         if !is_text {
             continue;
@@ -89,15 +89,15 @@ fn scan(file: &Path, text: &str, hits: &mut Vec<Hit>) {
     }
 }
 
-/// Collects the files below `folder`, except build output.
-pub(crate) fn walk(folder: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
-    let mut entries: Vec<_> = fs::read_dir(folder)
+/// Collects the files below `directory`, except build output.
+pub(crate) fn walk(directory: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+    let mut entries: Vec<_> = fs::read_dir(directory)
         .and_then(Iterator::collect::<Result<_, _>>)
-        .with_context(|| format!("cannot list {}", folder.display()))?;
+        .with_context(|| format!("cannot list {}", directory.display()))?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let kind = entry.file_type()?;
-        if kind.is_dir() && !SKIPPED_FOLDERS.iter().any(|name| entry.file_name() == *name) {
+        if kind.is_dir() && !SKIPPED_DIRECTORIES.iter().any(|name| entry.file_name() == *name) {
             walk(&entry.path(), files)?;
         } else if kind.is_file() {
             files.push(entry.path());
@@ -160,12 +160,12 @@ mod tests {
 
     #[test]
     fn build_output_is_not_read() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        fs::create_dir(folder.path().join("target")).expect("a folder");
-        fs::write(folder.path().join("target/a.md"), concat!("TO", "DO")).expect("a file");
-        assert_eq!(scan_tree(folder.path()).expect("it is read"), (0, Vec::new()));
-        fs::write(folder.path().join("a.md"), concat!("TO", "DO")).expect("a file");
-        let (read, hits) = scan_tree(folder.path()).expect("it is read");
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir(directory.path().join("target")).expect("a directory");
+        fs::write(directory.path().join("target/a.md"), concat!("TO", "DO")).expect("a file");
+        assert_eq!(scan_tree(directory.path()).expect("it is read"), (0, Vec::new()));
+        fs::write(directory.path().join("a.md"), concat!("TO", "DO")).expect("a file");
+        let (read, hits) = scan_tree(directory.path()).expect("it is read");
         assert_eq!((read, hits.len()), (1, 1));
     }
 }

@@ -37,7 +37,7 @@ pub(crate) enum Step {
     Generated,
     /// Type-check and lint the script and style sheet of the web console.
     Script,
-    /// Build the site, and check links, anchors and the pages that other files name.
+    /// Build the documentation site, and check its links and all references to its pages.
     Docs,
     /// Lint the GitHub workflows.
     Workflows,
@@ -57,13 +57,13 @@ pub(crate) enum Step {
     Documentation,
     /// Repeat the steps `tests` and `peers` with a new seed for the property tests.
     NewSeed,
-    /// Run the simulations of a site, of linked sites and of keys with many more seeds.
+    /// Run the simulations of one site, of linked sites and of DNSSEC keys with many more seeds.
     Simulation,
     /// Run the load tests, one at a time.
     Stress,
     /// Run the end-to-end tests with full-length outages and an upgrade from the last release.
     E2e,
-    /// Lose and partition the regions of linked sites, in network namespaces.
+    /// Simulate regional outages and network partitions between linked sites, in network namespaces.
     Sites,
     /// Cause faults at two linked sites, and compare the alerts of a real Prometheus with a table.
     Alerts,
@@ -76,7 +76,7 @@ pub(crate) enum Step {
 }
 
 /// Runs the steps in `only`; without any, the default or `all` steps.
-pub(crate) fn test(top: &Path, only: &[Step], all: bool) -> anyhow::Result<()> {
+pub(crate) fn test(workspace_root: &Path, only: &[Step], all: bool) -> anyhow::Result<()> {
     let selected = |step: &Step| if only.is_empty() { all || *step <= Step::Peers } else { only.contains(step) };
     let steps: Vec<Step> = Step::value_variants().iter().copied().filter(selected).collect();
     let started = Instant::now();
@@ -85,7 +85,7 @@ pub(crate) fn test(top: &Path, only: &[Step], all: bool) -> anyhow::Result<()> {
     for (index, step) in steps.iter().enumerate() {
         say(format_args!("\n=== {}/{} {step}: {}", index + 1, steps.len(), step.purpose()));
         let began = Instant::now();
-        let result = step.run(top, &mut results);
+        let result = step.run(workspace_root, &mut results);
         let took = began.elapsed();
         if let Err(error) = result {
             say(format_args!("=== {step} FAILED after {}: {error:#}\n", time(took)));
@@ -110,49 +110,49 @@ impl Step {
         self.to_possible_value().and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
     }
 
-    fn run(self, top: &Path, results: &mut Results) -> anyhow::Result<()> {
+    fn run(self, workspace_root: &Path, results: &mut Results) -> anyhow::Result<()> {
         let add = |more| *results += more;
         match self {
-            Self::Tools => tools::debian::provide(top),
-            Self::Scan => scan::run(top),
-            Self::Format => run(&mut cargo(top, &["fmt", "--all", "--check"])),
-            Self::Dependencies => dependencies::run(top),
-            Self::Features => features::check(top),
-            Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
-            Self::Script => console_assets::run(top),
-            Self::Docs => docs::build(top, &docs::Options::default()),
-            Self::Workflows => workflows::lint(top),
+            Self::Tools => tools::debian::provide(workspace_root),
+            Self::Scan => scan::run(workspace_root),
+            Self::Format => run(&mut cargo(workspace_root, &["fmt", "--all", "--check"])),
+            Self::Dependencies => dependencies::run(workspace_root),
+            Self::Features => features::check(workspace_root),
+            Self::Generated => generate::run(workspace_root, true).and_then(|()| grafana::test_alerts(workspace_root)),
+            Self::Script => console_assets::run(workspace_root),
+            Self::Docs => docs::build(workspace_root, &docs::Options::default()),
+            Self::Workflows => workflows::lint(workspace_root),
             Self::Clippy => {
-                run(cargo(top, &["clippy", "--workspace", "--quiet"]).args([
+                run(cargo(workspace_root, &["clippy", "--workspace", "--quiet"]).args([
                     "--all-targets",
                     "--",
                     "--deny",
                     "warnings",
                 ]))?;
-                run(cargo(top, &["clippy", "--workspace", "--quiet"])
+                run(cargo(workspace_root, &["clippy", "--workspace", "--quiet"])
                     .args(["--test", "peers", "--test", "e2e", "--test", "stress", "--", "--deny", "warnings"]))
             }
             Self::Documentation => {
-                run(cargo(top, &["doc", "--no-deps", "--workspace", "--document-private-items", "--quiet"])
+                run(cargo(workspace_root, &["doc", "--no-deps", "--workspace", "--document-private-items", "--quiet"])
                     .env("RUSTDOCFLAGS", "--deny warnings"))
             }
             Self::Deny => {
                 let check = ["--log-level", "error", "check", "licenses", "bans", "sources"];
-                run(&mut command(top, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
+                run(&mut command(workspace_root, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
             }
-            Self::Platforms => platforms::check(top),
-            Self::Macos => platforms::check_macos(top),
-            Self::Tests => suite::run(suite::self_contained(top)?, BINARIES_AT_ONCE).map(add),
-            Self::Peers => suite::run(suite::peers(top)?, BINARIES_AT_ONCE).map(add),
+            Self::Platforms => platforms::check(workspace_root),
+            Self::Macos => platforms::check_macos(workspace_root),
+            Self::Tests => suite::run(suite::self_contained(workspace_root)?, BINARIES_AT_ONCE).map(add),
+            Self::Peers => suite::run(suite::peers(workspace_root)?, BINARIES_AT_ONCE).map(add),
             Self::NewSeed => {
                 let seed = UNIX_EPOCH.elapsed()?.as_secs().to_string();
                 say(format_args!("PROPTEST_RNG_SEED={seed}"));
                 let repeat = format!("to repeat this failure, run its test with PROPTEST_RNG_SEED={seed}");
-                suite::run_with(top, &[("PROPTEST_RNG_SEED", &seed)]).context(repeat).map(add)
+                suite::run_with(workspace_root, &[("PROPTEST_RNG_SEED", &seed)]).context(repeat).map(add)
             }
             Self::Simulation => {
                 let mut binaries = suite::build(
-                    top,
+                    workspace_root,
                     &["-p", "mcdns-authority", "-p", "mcdns-runtime", "--lib", "--test", "simulation"],
                 )?;
                 for binary in &mut binaries {
@@ -168,18 +168,18 @@ impl Step {
                 suite::run(binaries, BINARIES_AT_ONCE).map(add)
             }
             Self::Stress => {
-                let mut binaries = suite::build(top, &["--workspace", "--test", "stress"])?;
+                let mut binaries = suite::build(workspace_root, &["--workspace", "--test", "stress"])?;
                 for binary in &mut binaries {
                     binary.env("RUST_TEST_THREADS", "1");
                 }
                 suite::run(binaries, 1).map(add)
             }
-            Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
-            Self::Sites => e2e::run(top, &e2e::Options::site_proofs()).map(add),
-            Self::Alerts => e2e::run(top, &e2e::Options::alerts()).map(add),
-            Self::Node => e2e::run(top, &e2e::Options::node()).map(add),
-            Self::Instructions => instructions::check(top, false),
-            Self::Image => dist::build(top, &dist::Options { check: true, binary: None }),
+            Self::E2e => e2e::run(workspace_root, &e2e::Options::full()?).map(add),
+            Self::Sites => e2e::run(workspace_root, &e2e::Options::site_outages()).map(add),
+            Self::Alerts => e2e::run(workspace_root, &e2e::Options::alerts()).map(add),
+            Self::Node => e2e::run(workspace_root, &e2e::Options::node()).map(add),
+            Self::Instructions => instructions::check(workspace_root, false),
+            Self::Image => dist::build(workspace_root, &dist::Options { check: true, binary: None }),
         }
     }
 }

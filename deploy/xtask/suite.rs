@@ -1,7 +1,8 @@
 //! Builds and runs test binaries.
 //!
-//! A crate has at most one test binary per tier: `integration`, `peers`, `e2e` and `stress`. All but the first are
-//! declared with `test = false`, so that Cargo builds and runs them only when they are named.
+//! A crate has at most one test binary of each kind: `integration` (no external programs), `peers` (third-party DNS
+//! servers and clients), `e2e` and `stress`. All but the first are declared with `test = false`, so that Cargo builds
+//! and runs them only when they are named.
 
 use std::{
     fs, iter,
@@ -19,12 +20,12 @@ use crate::{
     results::{Results, panics},
 };
 
-/// Cargo runs one binary at a time, which leaves the cores idle while its last tests wait.
+/// How many test binaries run concurrently. With only one, as in Cargo, the cores are idle while its last tests wait.
 pub(crate) const BINARIES_AT_ONCE: usize = 2;
 
 /// Builds the test binaries that these arguments of `cargo test` select, and returns a command for each.
-pub(crate) fn build(top: &Path, selection: &[&str]) -> Result<Vec<Command>> {
-    let mut build = cargo(top, &["test", "--no-run", "--message-format=json-render-diagnostics"]);
+pub(crate) fn build(workspace_root: &Path, selection: &[&str]) -> Result<Vec<Command>> {
+    let mut build = cargo(workspace_root, &["test", "--no-run", "--message-format=json-render-diagnostics"]);
     let messages = output(build.args(selection).stderr(Stdio::inherit()))?;
     let mut binaries: Vec<Command> = messages.lines().filter_map(test_binary).collect();
     // The largest binaries tend to take longest, so they start first.
@@ -34,18 +35,18 @@ pub(crate) fn build(top: &Path, selection: &[&str]) -> Result<Vec<Command>> {
 }
 
 /// The test binaries and doctests of plain `cargo test`.
-pub(crate) fn self_contained(top: &Path) -> Result<Vec<Command>> {
-    let mut binaries = build(top, &[])?;
-    // This includes the crates that turn off `doctest` because they have no example.
-    binaries.push(cargo(top, &["test", "--doc"]));
+pub(crate) fn self_contained(workspace_root: &Path) -> Result<Vec<Command>> {
+    let mut binaries = build(workspace_root, &[])?;
+    // `--doc` also covers the crates that set `doctest = false` because they have no example yet.
+    binaries.push(cargo(workspace_root, &["test", "--doc"]));
     Ok(binaries)
 }
 
 /// The tests that need Debian packages, and the tests of the harness and of xtask.
-pub(crate) fn peers(top: &Path) -> Result<Vec<Command>> {
-    tools::debian::provide(top)?;
-    let mut binaries = build(top, &["--workspace", "--test", "peers"])?;
-    binaries.extend(build(top, &["--workspace", "--exclude", "mcdns*"])?);
+pub(crate) fn peers(workspace_root: &Path) -> Result<Vec<Command>> {
+    tools::debian::provide(workspace_root)?;
+    let mut binaries = build(workspace_root, &["--workspace", "--test", "peers"])?;
+    binaries.extend(build(workspace_root, &["--workspace", "--exclude", "mcdns*"])?);
     Ok(binaries)
 }
 
@@ -81,16 +82,16 @@ fn run_binary(mut binary: Command) -> Result<String, String> {
 }
 
 /// Runs the tests of `cargo xtask test` with additional environment variables.
-pub(crate) fn run_with(top: &Path, variables: &[(&str, &str)]) -> Result<Results> {
-    let mut binaries = peers(top)?;
-    binaries.extend(self_contained(top)?);
+pub(crate) fn run_with(workspace_root: &Path, variables: &[(&str, &str)]) -> Result<Results> {
+    let mut binaries = peers(workspace_root)?;
+    binaries.extend(self_contained(workspace_root)?);
     for binary in &mut binaries {
         binary.envs(variables.iter().copied());
     }
     run(binaries, BINARIES_AT_ONCE)
 }
 
-/// The command that runs the test binary which a message of Cargo announces.
+/// Parses a JSON message of Cargo. If it reports a built test binary, returns the command that runs it.
 fn test_binary(message: &str) -> Option<Command> {
     let message: serde_json::Value = serde_json::from_str(message).ok()?;
     let is_test = message["profile"]["test"] == true || message["target"]["kind"][0] == "test";
@@ -105,13 +106,13 @@ fn test_binary(message: &str) -> Option<Command> {
 }
 
 /// Compares with the goldens, or rewrites them.
-pub(crate) fn golden(top: &Path, update: bool) -> Result<()> {
+pub(crate) fn golden(workspace_root: &Path, update: bool) -> Result<()> {
     if !update {
-        return run_with(top, &[]).map(drop);
+        return run_with(workspace_root, &[]).map(drop);
     }
-    let result = run_with(top, &[("INSTA_UPDATE", "always"), ("UPDATE_GOLDENS", "1")]);
+    let result = run_with(workspace_root, &[("INSTA_UPDATE", "always"), ("UPDATE_GOLDENS", "1")]);
     say(format_args!("\nReview these changes before you commit them:"));
     let diff = ["--no-pager", "diff", "--stat", "--", "zones", "tests/golden", "docs", "*.snap"];
-    process::run(&mut command(top, "git", &diff))?;
+    process::run(&mut command(workspace_root, "git", &diff))?;
     result.map(drop).context("a test fails even with the new goldens")
 }

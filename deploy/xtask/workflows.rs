@@ -10,14 +10,15 @@ use crate::{
 };
 
 /// Runs actionlint. Its optional linters stay off, so that the result does not depend on the `PATH`.
-pub(crate) fn lint(top: &Path) -> Result<()> {
+pub(crate) fn lint(workspace_root: &Path) -> Result<()> {
     let actionlint = tools::ACTIONLINT.provide()?;
-    run(command(top, &actionlint.to_string_lossy(), &["-shellcheck=", "-pyflakes="]).args(files(top)?))
+    run(command(workspace_root, &actionlint.to_string_lossy(), &["-shellcheck=", "-pyflakes="])
+        .args(files(workspace_root)?))
 }
 
-fn files(top: &Path) -> Result<Vec<PathBuf>> {
+fn files(workspace_root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    scan::walk(&top.join(".github/workflows"), &mut files)?;
+    scan::walk(&workspace_root.join(".github/workflows"), &mut files)?;
     Ok(files)
 }
 
@@ -32,7 +33,7 @@ mod tests {
 
     #[test]
     fn workflows_run_only_cargo_test_and_valid_xtask_commands() {
-        for file in files(&crate::top().unwrap()).unwrap() {
+        for file in files(&crate::workspace_root().unwrap()).unwrap() {
             let text = fs::read_to_string(&file).unwrap().replace("$GITHUB_REF_NAME", &format!("v{VERSION}"));
             let commands: Vec<_> = text.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
             assert!(!commands.is_empty(), "{} runs nothing", file.display());

@@ -22,8 +22,8 @@ pub(super) struct Workspace {
 pub(super) struct Package {
     pub(super) name: String,
     /// Relative to the workspace root, with `/`; empty for the root package.
-    pub(super) folder: String,
-    /// The root file of its library, relative to its folder.
+    pub(super) directory: String,
+    /// The root file of its library, relative to its directory.
     pub(super) library: Option<String>,
     pub(super) uses: Vec<Dependency>,
     /// Its transitive dependencies. Filled in only if a rule restricts them.
@@ -51,7 +51,7 @@ impl Workspace {
     /// Parses the output of `cargo metadata --no-deps`. `read` returns the text of a manifest.
     pub(super) fn parse(metadata: &str, read: impl Fn(&Path) -> anyhow::Result<String>) -> anyhow::Result<Self> {
         let metadata: Metadata = serde_json::from_str(metadata).context("cargo metadata is not as expected")?;
-        let top = metadata.workspace_root;
+        let workspace_root = metadata.workspace_root;
         let mut packages = Vec::new();
         let mut license = None;
         for entry in metadata.packages {
@@ -59,8 +59,8 @@ impl Workspace {
             let manifest = text
                 .parse::<toml::Table>()
                 .with_context(|| format!("{} is not valid TOML", entry.manifest_path.display()))?;
-            let folder = entry.manifest_path.parent().unwrap_or(&top).to_owned();
-            let relative = folder.strip_prefix(&top).unwrap_or(&folder).to_string_lossy().into_owned();
+            let directory = entry.manifest_path.parent().unwrap_or(&workspace_root).to_owned();
+            let relative = directory.strip_prefix(&workspace_root).unwrap_or(&directory).to_string_lossy().into_owned();
             if relative.is_empty() {
                 license.clone_from(&entry.license);
             }
@@ -68,9 +68,9 @@ impl Workspace {
             packages.push(Package {
                 name: entry.name,
                 library: library
-                    .map(|target| target.src_path.strip_prefix(&folder).unwrap_or(&target.src_path))
+                    .map(|target| target.src_path.strip_prefix(&directory).unwrap_or(&target.src_path))
                     .map(|path| path.to_string_lossy().into_owned()),
-                folder: relative,
+                directory: relative,
                 uses: entry.dependencies.into_iter().map(Dependency::from).collect(),
                 transitive: BTreeSet::new(),
                 manifest,

@@ -34,21 +34,21 @@ pub(crate) struct Violation {
     reason: String,
 }
 
-/// Reads the workspace at `top` and reports each broken rule.
-pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
-    let metadata = output(&mut cargo(top, &["metadata", "--format-version", "1", "--no-deps"]))?;
+/// Reads the workspace and reports each broken rule.
+pub(crate) fn run(workspace_root: &Path) -> anyhow::Result<()> {
+    let metadata = output(&mut cargo(workspace_root, &["metadata", "--format-version", "1", "--no-deps"]))?;
     let mut workspace = Workspace::parse(&metadata, |manifest| {
         fs::read_to_string(manifest).with_context(|| format!("cannot read {}", manifest.display()))
     })?;
     for package in &mut workspace.packages {
-        if rules_for(&package.folder).is_some_and(|rules| !rules.banned_transitively.is_empty()) {
-            package.transitive = transitive(top, &package.name)?;
+        if rules_for(&package.directory).is_some_and(|rules| !rules.banned_transitively.is_empty()) {
+            package.transitive = transitive(workspace_root, &package.name)?;
         }
     }
     let mut violations = check(&workspace);
-    let is_layered = |folder: &str| PURE.contains(&folder) || folder == "src/publish";
-    for package in workspace.packages.iter().filter(|package| is_layered(&package.folder)) {
-        if let Some(cycle) = modules::cycle(&top.join(&package.folder))? {
+    let is_layered = |directory: &str| PURE.contains(&directory) || directory == "src/publish";
+    for package in workspace.packages.iter().filter(|package| is_layered(&package.directory)) {
+        if let Some(cycle) = modules::cycle(&workspace_root.join(&package.directory))? {
             let problem = format!("its modules import each other: {}", cycle.join(" -> "));
             violations.push(violation(package, problem, "move what both need into a module below them"));
         }
@@ -68,11 +68,11 @@ pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
 fn check(workspace: &Workspace) -> Vec<Violation> {
     let mut violations = Vec::new();
     for package in &workspace.packages {
-        match rules_for(&package.folder) {
+        match rules_for(&package.directory) {
             Some(rules) => check_dependencies(package, rules, workspace, &mut violations),
             None => violations.push(violation(
                 package,
-                format!("the folder `{}` has no dependency rules", package.folder),
+                format!("the directory `{}` has no dependency rules", package.directory),
                 "add them to deploy/xtask/dependencies/table.rs",
             )),
         }
@@ -114,8 +114,8 @@ fn check_internal_dependency(
         return;
     }
     // A package without rules is reported separately.
-    let Some(target) = rules_for(&imported.folder) else { return };
-    if target.folder == INTERFACE {
+    let Some(target) = rules_for(&imported.directory) else { return };
+    if target.directory == INTERFACE {
         if dependency.kind != DependencyKind::Development && rules.purpose != Purpose::Testing {
             let problem = format!("uses {} ({})", imported.name, dependency.kind);
             violations.push(violation(
@@ -157,7 +157,7 @@ fn check_manifest(package: &Package, workspace: &Workspace, violations: &mut Vec
         ("license", "all packages have one licence"),
         ("publish", "no package goes to a registry by accident"),
     ] {
-        // A `[patch]` has the version of the crate that it replaces.
+        // This package replaces a third-party crate through `[patch]`, so it needs that crate's version.
         let exempt = key == "version" && package.name == "tonic-prost-build";
         if !exempt && !inherits(package.manifest.get("package").and_then(|table| table.get(key))) {
             violations.push(violation(package, format!("lacks `{key}.workspace = true`"), reason));
@@ -180,8 +180,8 @@ fn check_manifest(package: &Package, workspace: &Workspace, violations: &mut Vec
             }
         }
     }
-    let entry = match rules_for(&package.folder) {
-        Some(rules) if rules.folder.is_empty() => "src/lib.rs",
+    let entry = match rules_for(&package.directory) {
+        Some(rules) if rules.directory.is_empty() => "src/lib.rs",
         _ => "lib.rs",
     };
     if let Some(library) = &package.library
@@ -191,19 +191,20 @@ fn check_manifest(package: &Package, workspace: &Workspace, violations: &mut Vec
         violations.push(violation(
             package,
             problem,
-            format!("a library starts at `{entry}`, so that folders nest without `src` in `src`"),
+            format!("a library starts at `{entry}`, so that directories nest without `src` in `src`"),
         ));
     }
     if workspace.license.as_deref() != Some("Apache-2.0") {
         let problem = format!("the workspace has the licence {:?}", workspace.license);
-        violations.push(violation(package, problem, "LICENSE at the top is Apache-2.0"));
+        violations.push(violation(package, problem, "LICENSE at the root is Apache-2.0"));
     }
 }
 
 /// The transitive dependencies of a package when it is built alone. A workspace build would add those of features that
 /// other packages enable.
-fn transitive(top: &Path, package: &str) -> anyhow::Result<BTreeSet<String>> {
-    let tree = output(&mut cargo(top, &["tree", "--package", package, "--edges", "normal", "--prefix", "none"]))?;
+fn transitive(workspace_root: &Path, package: &str) -> anyhow::Result<BTreeSet<String>> {
+    let tree =
+        output(&mut cargo(workspace_root, &["tree", "--package", package, "--edges", "normal", "--prefix", "none"]))?;
     let names = tree.lines().filter_map(|line| line.split_whitespace().next());
     Ok(names.filter(|name| *name != package).map(str::to_owned).collect())
 }

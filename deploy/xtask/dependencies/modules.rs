@@ -20,14 +20,14 @@ struct Contents {
     modules: Vec<String>,
 }
 
-/// Returns the modules on a cycle in the crate whose `lib.rs` is in `folder`, with the first one repeated at the end.
-pub(super) fn cycle(folder: &Path) -> anyhow::Result<Option<Vec<String>>> {
-    let graph = imports(folder)?;
+/// Returns the modules on a cycle in the crate whose `lib.rs` is in `directory`, with the first repeated at the end.
+pub(super) fn cycle(directory: &Path) -> anyhow::Result<Option<Vec<String>>> {
+    let graph = imports(directory)?;
     Ok(graph.keys().find_map(|start| search(&graph, &mut vec![start.clone()], &mut BTreeSet::new())))
 }
 
-fn imports(folder: &Path) -> anyhow::Result<Graph> {
-    let root = parse(&folder.join("lib.rs"))?;
+fn imports(directory: &Path) -> anyhow::Result<Graph> {
+    let root = parse(&directory.join("lib.rs"))?;
     let mut exports = Vec::new();
     for item in &root.items {
         if let Item::Use(item) = item {
@@ -35,7 +35,8 @@ fn imports(folder: &Path) -> anyhow::Result<Graph> {
         }
     }
     let modules = Contents::of(&root).modules;
-    // The module behind a name at the root: that module itself, or the one that the name is re-exported from.
+    // Resolves `crate::NAME` to a top-level module: the module of that name, or the module that `lib.rs` re-exports the
+    // name from.
     let origin = |name: &String| {
         let exported = |name: &str| exports.iter().find(|path| path.last().is_some_and(|last| last == name))?.first();
         modules.iter().find(|module| *module == name).or_else(|| exported(name)).or_else(|| exported("*"))
@@ -43,7 +44,7 @@ fn imports(folder: &Path) -> anyhow::Result<Graph> {
     let mut graph = Graph::new();
     for module in &modules {
         let mut names = BTreeSet::new();
-        root_names(&folder.join(module), 1, &mut names)?;
+        root_names(&directory.join(module), 1, &mut names)?;
         graph.insert(module.clone(), names.iter().filter_map(origin).filter(|to| *to != module).cloned().collect());
     }
     Ok(graph)
@@ -64,7 +65,7 @@ fn root_names(module: &Path, depth: usize, names: &mut BTreeSet<String>) -> anyh
     modules.iter().try_for_each(|child| root_names(&module.join(child), depth + 1, names))
 }
 
-/// Extends `path` until it returns to its first module.
+/// Searches depth first for a chain of imports from the last module of `path` back to its first.
 fn search(graph: &Graph, path: &mut Vec<String>, seen: &mut BTreeSet<String>) -> Option<Vec<String>> {
     graph.get(path.last()?)?.iter().find_map(|next| {
         path.push(next.clone());
@@ -128,17 +129,17 @@ mod tests {
     use super::*;
 
     fn cycle_with(child_of_b: &str) -> Option<String> {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("b")).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("b")).unwrap();
         for (file, text) in [
             ("lib.rs", "mod a; mod b; pub use a::{First, Second};"),
             ("a.rs", "use super::b::Third;"),
             ("b/mod.rs", "mod child;"),
             ("b/child.rs", child_of_b),
         ] {
-            fs::write(folder.path().join(file), text).unwrap();
+            fs::write(directory.path().join(file), text).unwrap();
         }
-        cycle(folder.path()).unwrap().map(|modules| modules.join(" "))
+        cycle(directory.path()).unwrap().map(|modules| modules.join(" "))
     }
 
     #[test]

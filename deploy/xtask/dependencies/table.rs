@@ -7,8 +7,8 @@ use std::fmt;
 /// The allowed and banned dependencies of a crate.
 #[derive(Debug)]
 pub(super) struct CrateRules {
-    /// Relative to the workspace root, and empty for the root package. A final `*` matches any one folder.
-    pub(super) folder: &'static str,
+    /// Relative to the workspace root, and empty for the root package. A final `*` matches any one directory.
+    pub(super) directory: &'static str,
     /// The workspace crates that its production code may use.
     pub(super) may_use: CrateSet,
     /// Additional workspace crates that its tests may use.
@@ -22,7 +22,7 @@ pub(super) struct CrateRules {
     pub(super) reason: &'static str,
 }
 
-/// A set of workspace crates, by folder.
+/// A set of workspace crates, by directory.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum CrateSet {
     All,
@@ -45,7 +45,7 @@ pub(super) struct Ban {
     pub(super) reason: &'static str,
 }
 
-/// The crates without I/O. Their top-level modules form no cycle either.
+/// The pure crates, which do no I/O. Each is also checked for import cycles between its top-level modules.
 pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
 /// The released interface of the pure crates. Every test may use it, and the program must not.
 pub(super) const INTERFACE: &str = "src/core";
@@ -97,9 +97,9 @@ const PRESENTATION: Ban = Ban {
     reason: "it belongs to the root package; a library returns typed errors and prints nothing",
 };
 
-const fn pure(folder: &'static str, may_use: CrateSet) -> CrateRules {
+const fn pure(directory: &'static str, may_use: CrateSet) -> CrateRules {
     CrateRules {
-        folder,
+        directory,
         may_use,
         tests_may_use: CrateSet::These(&["tests/fuzzing"]),
         purpose: Purpose::Product,
@@ -111,7 +111,7 @@ const fn pure(folder: &'static str, may_use: CrateSet) -> CrateRules {
 
 pub(super) const RULES: &[CrateRules] = &[
     CrateRules {
-        folder: "",
+        directory: "",
         may_use: CrateSet::All,
         tests_may_use: CrateSet::These(&["tests/support", "tests/conformance"]),
         purpose: Purpose::Product,
@@ -126,7 +126,7 @@ pub(super) const RULES: &[CrateRules] = &[
     pure("src/engine", CrateSet::These(&["src/dns", "src/model", "src/answer", "src/plan"])),
     pure(INTERFACE, CrateSet::PureAnd(&[])),
     CrateRules {
-        folder: "src/api",
+        directory: "src/api",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -140,7 +140,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it only defines the types of Kubernetes objects",
     },
     CrateRules {
-        folder: "src/report",
+        directory: "src/report",
         may_use: CrateSet::PureAnd(&["src/api"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -149,7 +149,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the format of reports is pure, and shared by their reader and their writer",
     },
     CrateRules {
-        folder: "src/sites",
+        directory: "src/sites",
         may_use: CrateSet::PureAnd(&["src/report"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -158,7 +158,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "decisions about linked sites are pure, so that a simulation can drive them",
     },
     CrateRules {
-        folder: "src/sources",
+        directory: "src/sources",
         may_use: CrateSet::PureAnd(&[
             "src/api",
             "src/report",
@@ -182,7 +182,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "sources hand facts to the core and see neither a provider nor the server",
     },
     CrateRules {
-        folder: "src/control",
+        directory: "src/control",
         may_use: CrateSet::PureAnd(&[
             "src/api",
             "src/backoff",
@@ -203,7 +203,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "control writes to Kubernetes and sees neither a provider nor the server",
     },
     CrateRules {
-        folder: "src/skydns",
+        directory: "src/skydns",
         may_use: CrateSet::PureAnd(&[]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -212,7 +212,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "SkyDNS keys and values are pure",
     },
     CrateRules {
-        folder: "src/publish",
+        directory: "src/publish",
         may_use: CrateSet::PureAnd(&["src/backoff"]),
         tests_may_use: SUPPORT,
         purpose: Purpose::Product,
@@ -226,7 +226,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "publishing knows plans and the trait, and no vendor",
     },
     CrateRules {
-        folder: "src/serve",
+        directory: "src/serve",
         may_use: CrateSet::PureAnd(&["src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         purpose: Purpose::Product,
@@ -240,7 +240,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the server answers from a snapshot and does not know where it comes from",
     },
     CrateRules {
-        folder: "src/state",
+        directory: "src/state",
         may_use: CrateSet::PureAnd(&["src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         purpose: Purpose::Product,
@@ -249,7 +249,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the state directory does not know who reads it",
     },
     CrateRules {
-        folder: "src/backoff",
+        directory: "src/backoff",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -258,7 +258,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it only computes delays",
     },
     CrateRules {
-        folder: "src/etcd",
+        directory: "src/etcd",
         may_use: CrateSet::PureAnd(&[]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -267,7 +267,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the SkyDNS source and the etcd provider share this client",
     },
     CrateRules {
-        folder: "src/aws",
+        directory: "src/aws",
         may_use: CrateSet::PureAnd(&[]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -276,7 +276,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the Route 53 provider and IAM authentication to EKS share this client",
     },
     CrateRules {
-        folder: "src/config",
+        directory: "src/config",
         may_use: CrateSet::PureAnd(&["src/serve", "src/skydns", "src/state"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -285,7 +285,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "settings construct no source and no publisher",
     },
     CrateRules {
-        folder: "src/catalog",
+        directory: "src/catalog",
         may_use: CrateSet::PureAnd(&["src/serve", "src/state"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -294,7 +294,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the catalog does not know where zones come from",
     },
     CrateRules {
-        folder: "src/runtime",
+        directory: "src/runtime",
         may_use: CrateSet::PureAnd(&[
             "src/catalog",
             "src/config",
@@ -311,7 +311,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the runtime names no source and no provider",
     },
     CrateRules {
-        folder: "src/probe",
+        directory: "src/probe",
         may_use: CrateSet::PureAnd(&["src/config", "src/runtime", "src/sources"]),
         tests_may_use: SUPPORT,
         purpose: Purpose::Product,
@@ -320,7 +320,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "probes report to the runtime, and know neither Kubernetes nor a provider",
     },
     CrateRules {
-        folder: "src/authority",
+        directory: "src/authority",
         may_use: CrateSet::PureAnd(&[
             "src/api",
             "src/config",
@@ -337,7 +337,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it stores dynamic records and keys in the host, and hands them to the runtime",
     },
     CrateRules {
-        folder: "src/admin",
+        directory: "src/admin",
         may_use: CrateSet::PureAnd(&[
             "src/authority",
             "src/probe",
@@ -357,7 +357,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the admin port reads the runtime through its handle, and renders reports as metrics",
     },
     CrateRules {
-        folder: "providers/*",
+        directory: "providers/*",
         may_use: CrateSet::PureAnd(&["src/aws", "src/etcd", "src/publish", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT,
         purpose: Purpose::Product,
@@ -366,7 +366,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "a provider knows its vendor, and neither another provider nor where plans come from",
     },
     CrateRules {
-        folder: "deploy/xtask",
+        directory: "deploy/xtask",
         may_use: CrateSet::These(&["src/api", "tests/tools"]),
         tests_may_use: SUPPORT,
         purpose: Purpose::Testing,
@@ -375,7 +375,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "xtask must build in seconds; it generates from types and runs the program for the rest",
     },
     CrateRules {
-        folder: "tests/support",
+        directory: "tests/support",
         may_use: CrateSet::PureAnd(&["src/api", "tests/tools"]),
         tests_may_use: NONE,
         purpose: Purpose::Testing,
@@ -384,7 +384,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "tests of every crate use it, so it may use only what all of them may",
     },
     CrateRules {
-        folder: "providers/etcd/codegen",
+        directory: "providers/etcd/codegen",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -393,7 +393,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it runs only in the build script of etcd-client",
     },
     CrateRules {
-        folder: "tests/tools",
+        directory: "tests/tools",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Testing,
@@ -402,7 +402,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "xtask depends on it and must build quickly",
     },
     CrateRules {
-        folder: "tests/fuzzing",
+        directory: "tests/fuzzing",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Testing,
@@ -411,7 +411,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it only generates input, also for the fuzz targets of pure crates",
     },
     CrateRules {
-        folder: "tests/conformance",
+        directory: "tests/conformance",
         may_use: SUPPORT,
         tests_may_use: NONE,
         purpose: Purpose::Testing,
@@ -423,7 +423,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "the cases use only the network, so that they can test any name server",
     },
     CrateRules {
-        folder: "tests/compatibility/interface",
+        directory: "tests/compatibility/interface",
         may_use: CrateSet::All,
         tests_may_use: NONE,
         purpose: Purpose::Testing,
@@ -432,7 +432,7 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it names every public item of the released crates",
     },
     CrateRules {
-        folder: "tests/*",
+        directory: "tests/*",
         may_use: CrateSet::All,
         tests_may_use: CrateSet::All,
         purpose: Purpose::Testing,
@@ -442,18 +442,18 @@ pub(super) const RULES: &[CrateRules] = &[
     },
 ];
 
-/// The rules for the package in `folder`.
-pub(super) fn rules_for(folder: &str) -> Option<&'static CrateRules> {
-    RULES.iter().find(|rules| match rules.folder.strip_suffix('*') {
-        Some(parent) => folder.strip_prefix(parent).is_some_and(|rest| !rest.is_empty() && !rest.contains('/')),
-        None => folder == rules.folder,
+/// The rules for the package in `directory`.
+pub(super) fn rules_for(directory: &str) -> Option<&'static CrateRules> {
+    RULES.iter().find(|rules| match rules.directory.strip_suffix('*') {
+        Some(parent) => directory.strip_prefix(parent).is_some_and(|rest| !rest.is_empty() && !rest.contains('/')),
+        None => directory == rules.directory,
     })
 }
 
 impl CrateRules {
     /// The name of this entry in messages.
     pub(super) fn display_name(&self) -> &'static str {
-        if self.folder.is_empty() { "the root package" } else { self.folder }
+        if self.directory.is_empty() { "the root package" } else { self.directory }
     }
 }
 
@@ -463,8 +463,8 @@ impl CrateSet {
     pub(super) fn allows(self, rules: &CrateRules) -> bool {
         match self {
             Self::All => true,
-            Self::These(folders) => folders.contains(&rules.folder),
-            Self::PureAnd(folders) => PURE.contains(&rules.folder) || folders.contains(&rules.folder),
+            Self::These(directories) => directories.contains(&rules.directory),
+            Self::PureAnd(directories) => PURE.contains(&rules.directory) || directories.contains(&rules.directory),
         }
     }
 }
@@ -484,8 +484,8 @@ impl fmt::Display for CrateSet {
         match self {
             Self::All => f.write_str("every crate"),
             Self::These([]) => f.write_str("no other crate"),
-            Self::These(folders) => f.write_str(&folders.join(", ")),
-            Self::PureAnd(folders) => f.write_str(&[&PURE[..], folders].concat().join(", ")),
+            Self::These(directories) => f.write_str(&directories.join(", ")),
+            Self::PureAnd(directories) => f.write_str(&[&PURE[..], directories].concat().join(", ")),
         }
     }
 }

@@ -13,23 +13,23 @@ publish.workspace = true
 workspace = true
 ";
 
-/// A valid package in `folder`, without dependencies.
-fn package(folder: &str) -> Package {
+/// A valid package in `directory`, without dependencies.
+fn package(directory: &str) -> Package {
     Package {
-        name: name_of(folder),
-        folder: folder.to_owned(),
-        library: Some(if folder.is_empty() { "src/lib.rs" } else { "lib.rs" }.to_owned()),
+        name: name_of(directory),
+        directory: directory.to_owned(),
+        library: Some(if directory.is_empty() { "src/lib.rs" } else { "lib.rs" }.to_owned()),
         uses: Vec::new(),
         transitive: BTreeSet::new(),
         manifest: MANIFEST.parse().expect("the manifest is TOML"),
     }
 }
 
-fn name_of(folder: &str) -> String {
-    format!("mcdns-{}", folder.replace('/', "-"))
+fn name_of(directory: &str) -> String {
+    format!("mcdns-{}", directory.replace('/', "-"))
 }
 
-/// Adds a dependency on a third-party crate or, if `name` is a folder, on a workspace crate.
+/// Adds a dependency on a third-party crate or, if `name` is a directory, on a workspace crate.
 fn with(mut package: Package, kind: DependencyKind, name: &str) -> Package {
     let name = if name.contains('/') { name_of(name) } else { name.to_owned() };
     package.uses.push(graph::Dependency { name, kind });
@@ -122,7 +122,7 @@ fn test_crates_may_only_be_dev_dependencies() {
 }
 
 #[test]
-fn a_folder_without_rules_is_refused() {
+fn a_directory_without_rules_is_refused() {
     let found = only_violation(vec![package("src/extras")]);
     assert!(found.contains("`src/extras` has no dependency rules"), "{found}");
     let found = only_violation(vec![package("providers/etcd/wire")]);
@@ -140,14 +140,14 @@ fn a_manifest_that_does_not_inherit_is_refused_line_by_line() {
 }
 
 #[test]
-fn a_nested_src_folder_is_refused() {
+fn a_nested_src_directory_is_refused() {
     let mut core = package("src/core");
     core.library = Some("src/lib.rs".to_owned());
     assert!(only_violation(vec![core]).contains("its library starts at `src/lib.rs`"));
 }
 
 #[test]
-fn metadata_gives_folders_kinds_and_the_library() {
+fn metadata_gives_directories_kinds_and_the_library() {
     let metadata = r#"{"workspace_root": "/w", "packages": [
         {"name": "mcdns", "license": "Apache-2.0", "manifest_path": "/w/Cargo.toml", "dependencies": [], "targets": []},
         {"name": "mcdns-core", "license": "Apache-2.0", "manifest_path": "/w/src/core/Cargo.toml",
@@ -157,8 +157,8 @@ fn metadata_gives_folders_kinds_and_the_library() {
     let workspace = Workspace::parse(metadata, |_| Ok(MANIFEST.to_owned())).expect("the metadata is read");
     assert_eq!(workspace.license.as_deref(), Some("Apache-2.0"));
     let [root, core] = &workspace.packages[..] else { panic!("{workspace:#?}") };
-    assert_eq!((root.folder.as_str(), root.library.as_deref()), ("", None));
-    assert_eq!((core.folder.as_str(), core.library.as_deref()), ("src/core", Some("lib.rs")));
+    assert_eq!((root.directory.as_str(), root.library.as_deref()), ("", None));
+    assert_eq!((core.directory.as_str(), core.library.as_deref()), ("src/core", Some("lib.rs")));
     let kinds: Vec<_> = core.uses.iter().map(|dependency| (dependency.name.as_str(), dependency.kind)).collect();
     assert_eq!(
         kinds,

@@ -1,4 +1,4 @@
-//! Lints the Helm chart, and renders it with each values file to produce the goldens.
+//! Lints the Helm chart, and renders it with each values file to produce the golden files in `tests/golden/chart`.
 //!
 //! `deploy/chart/values.yaml` produces the golden `default`, and each `deploy/chart/examples/NAME.yaml` produces
 //! `NAME`. [`check_invariants`] enforces the rules that every rendering must satisfy.
@@ -85,8 +85,8 @@ const UNSUPPORTED: &[&str] = &[
     "settings.serve.zones[0].apex=bücher.example,settings.serve.zones[0].dnssec.enabled=true",
 ];
 
-/// Values, a text that the manifests must then contain, and its count. A setting appears twice: in the `ConfigMap` and
-/// in the pod's annotation.
+/// Test cases: arguments of `--set`, a text, and how often the rendered manifests must contain it. Each mcdns setting
+/// is rendered twice: in the `ConfigMap` and in an annotation of the pod.
 const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["settings.sources.kubernetes.systemNamespace=fed"], "\n  namespace: fed\n", 2),
     (
@@ -94,16 +94,17 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
         "apiGroups: [\"externaldns.k8s.io\"]",
         1,
     ),
-    // The account, both pods and every binding: two bindings normally, one for a host-only server.
+    // The name appears in the service account, both pod specs and each role binding. A host-only server has fewer
+    // bindings.
     (&["serviceAccount.name=custom"], "\"custom\"", 6),
     (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 4),
-    // The container's port and the listener.
+    // The default peer port appears as a container port and in the settings.
     (
         &["ports.peers=null,probes.service=null,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c"],
         "8444",
         3,
     ),
-    // The settings and the mount.
+    // The path of a Secret appears in the settings and in the volume mount.
     (&["karmada.kubeconfigSecret=a"], "/etc/mcdns/karmada", 3),
     (
         &["nacos.passwordSecret=a,settings.sources.nacos[0].username=b,settings.sources.nacos[1].group=c"],
@@ -113,9 +114,10 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["settings.sources.kubernetes.writesPerSecond=200"], "writesPerSecond: 200", 2),
     (&["admin.authenticate=all"], "authenticate: all", 2),
     (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 2),
-    // The certificate, the key and the mount.
+    // The path appears in the certificate and key settings, and in the volume mount.
     (&["admin.tlsSecret=a"], "/etc/mcdns/admin-tls", 5),
-    // Only a replica that writes gets the permissions for host actions, but every account can review tokens.
+    // Admin actions that write to the host cluster, such as drains, need permissions that a host-only server does not
+    // get. Every account may create `TokenReview` objects.
     (&[], "resources: [drains]", 1),
     (&["admin.hostActions=false"], "resources: [drains]", 0),
     (&["admin.hostActions=false"], "verbs: [patch]", 0),
@@ -129,10 +131,11 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["hostMember.name=a,site.name=b"], "mcdns.io/site-name: \"b\"", 1),
     (&["hostMember.name=us.east"], "mcdns.io/site-name", 0),
     (&["hostMember.name=a"], "DEFAULT_MCDNS_SITE_NAME", 1),
-    // Older images refuse the section.
+    // Older images reject a `site` section in the settings, so a name alone must not render one.
     (&["hostMember.name=a,site.name=b"], " site:", 0),
     (&["site.name=a,serviceAccount.name=custom"], "mcdns.io/service-account: \"custom\"", 1),
-    // An agent can share the values of the servers, and gets none of their Secrets.
+    // A site with the role `agent` may reuse a server's values file. Server-only Secrets and settings, marked `x1x`
+    // here, must not be rendered for it.
     (
         &["site.name=a,site.role=agent,encrypted.secretName=x1x,admin.tlsSecret=x1x,settings.publish.manager=x1x"],
         "x1x",
@@ -151,7 +154,8 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["settings.serve.keys[0].secret=x1x"], "PINNED_MCDNS_SETTINGS", 1),
     (&["settings.publish.to[0].webhook.url=https://user:x1x@dns.example"], "x1x", 1),
     (&["settings.serve.keys[0].secretFile=x1x"], "x1x", 2),
-    // The lame-duck period is long enough for the probe, and fits into the grace period.
+    // During the lame-duck period, a stopping server fails readiness but still answers. The period is normally at least
+    // 10 s, but is shortened to fit into the termination grace period.
     (&["drainSeconds=1"], "value: 10s", 1),
     (&["drainSeconds=15"], "value: 15s", 1),
     (&["drainSeconds=34"], "value: 4s", 1),
@@ -160,7 +164,7 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["user=null"], "runAsUser", 0),
     (&["user=null"], "fsGroup", 0),
     (&["fullnameOverride=a-b"], "--server=$(A_B_SERVICE_HOST)", 1),
-    // The lowest port that a pod opens, whichever that is.
+    // The sysctl for unprivileged ports is set to the lowest port that the pod listens on.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
         "ip_unprivileged_port_start, value: \"443\"",
@@ -172,18 +176,18 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
 pub(super) type Rendered = BTreeMap<String, Vec<Value>>;
 
 /// Lints with each values file, and checks that invalid values are rejected and valid values take effect.
-pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
-    let chart = fs::read_to_string(top.join(CHART).join("Chart.yaml")).context("there is no Chart.yaml")?;
+pub(super) fn lint(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
+    let chart = fs::read_to_string(workspace_root.join(CHART).join("Chart.yaml")).context("there is no Chart.yaml")?;
     for key in ["version", "appVersion"] {
         let line = format!("{key}: {}", env!("CARGO_PKG_VERSION"));
         ensure!(chart.lines().any(|actual| actual == line), "Chart.yaml must have `{line}`, to match the workspace");
     }
-    for (name, values) in values(top)? {
+    for (name, values) in values(workspace_root)? {
         let values: Vec<&Path> = values.iter().map(PathBuf::as_path).collect();
-        helm.lint(top, CHART, &values).with_context(|| format!("the chart with the values {name}"))?;
+        helm.lint(workspace_root, CHART, &values).with_context(|| format!("the chart with the values {name}"))?;
     }
     for (value, word) in SCHEMA_VIOLATIONS {
-        match helm.template(top, CHART, &[], &[value]) {
+        match helm.template(workspace_root, CHART, &[], &[value]) {
             Ok(_) => bail!("the chart accepts {value}, which its schema must refuse"),
             Err(error) => {
                 let text = format!("{error:#}");
@@ -192,25 +196,28 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         }
     }
     for value in UNSUPPORTED {
-        let refused = helm.template(top, CHART, &[], &[value]).err().map(|error| format!("{error:#}"));
+        let refused = helm.template(workspace_root, CHART, &[], &[value]).err().map(|error| format!("{error:#}"));
         ensure!(refused.is_some_and(|text| text.contains("; set ")), "the chart accepts {value}, which is unsupported");
     }
-    let default = helm.template(top, CHART, &[], &[])?;
+    let default = helm.template(workspace_root, CHART, &[], &[])?;
     for set in EMPTY {
-        ensure!(helm.template(top, CHART, &[], &[set])? == default, "{set} changes the objects");
+        ensure!(helm.template(workspace_root, CHART, &[], &[set])? == default, "{set} changes the objects");
     }
     for (set, fragment, times) in EXPECTED_OUTPUT {
-        let found = helm.template(top, CHART, &[], set)?.matches(fragment).count();
+        let found = helm.template(workspace_root, CHART, &[], set)?.matches(fragment).count();
         ensure!(found == *times, "with {set:?} the objects contain `{}` {found} times, not {times}", fragment.trim());
     }
     let large = format!("settings.sources.hosts={}", "a".repeat(64 << 10));
-    ensure!(!helm.template(top, CHART, &[], &[&large])?.contains("downwardAPI"), "large settings are in an annotation");
-    check_zone_permissions(top, helm)?;
-    check_common_labels(top, helm)
+    ensure!(
+        !helm.template(workspace_root, CHART, &[], &[&large])?.contains("downwardAPI"),
+        "large settings are in an annotation"
+    );
+    check_zone_permissions(workspace_root, helm)?;
+    check_common_labels(workspace_root, helm)
 }
 
-/// Checks exactly which permissions `update` and `dnssec` add, and for which accounts.
-fn check_zone_permissions(top: &Path, helm: &Helm) -> anyhow::Result<()> {
+/// Checks exactly which RBAC permissions a zone's `update` and `dnssec` settings add, and for which service accounts.
+fn check_zone_permissions(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
     const ZONES: &str = "settings.sources.kubernetes.lease.name=dns,settings.sources.kubernetes.systemNamespace=fed,\
         settings.serve.zones[0].apex=_Acme.Example.com.,settings.serve.zones[1].apex=0/25.2.0.192.in-addr.arpa,\
         settings.serve.zones[2].apex=bücher.example,settings.serve.zones[2].dnssec.enabled=false";
@@ -229,7 +236,7 @@ fn check_zone_permissions(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         vec![
             format!(r#"mcdns in fed: {object} ["list","watch","update"]"#),
             format!(r#"mcdns in fed: {MARKERS} ["list","update"]"#),
-            // The rule above replaces this one.
+            // The comparison also includes removed rules, and the rule above replaces this read-only rule.
             format!(r#"mcdns in fed: {MARKERS} ["list"]"#),
         ]
     };
@@ -242,7 +249,9 @@ fn check_zone_permissions(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         ("hostOnly.enabled=true", DNSSEC, vec![reads("mcdns", KEYS)]),
         ("hostOnly.enabled=true,hostOnly.kubeconfigSecret=host", DNSSEC, vec![]),
     ] {
-        let render = |set: &[&str]| anyhow::Ok(permissions(&yaml::read_all(&helm.template(top, CHART, &[], set)?)?));
+        let render = |set: &[&str]| {
+            anyhow::Ok(permissions(&yaml::read_all(&helm.template(workspace_root, CHART, &[], set)?)?))
+        };
         let added = &render(&[ZONES, mode, feature])? ^ &render(&[ZONES, mode])?;
         ensure!(
             added == BTreeSet::from_iter(expected.concat()),
@@ -274,7 +283,7 @@ fn permissions(objects: &[Value]) -> BTreeSet<String> {
 }
 
 /// Checks that `commonLabels` reach every object and pod as strings and change nothing else, such as a selector.
-fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
+fn check_common_labels(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
     const ALL_OBJECTS: &str = "hostReader.create=true,serviceMonitor.enabled=true,prometheusRule.enabled=true,\
         dashboard.enabled=true,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c,\
         domain.name=a,domain.zone=b,hostMember.name=c,settings.sources.argocd.namespace=d,\
@@ -288,8 +297,8 @@ fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     ];
     let common = LABELS.map(|(key, value)| format!("commonLabels.{}={value}", key.replace('.', "\\."))).join(",");
     for state in ["state.kind=emptyDir", "state.kind=persistent"] {
-        let plain = yaml::read_all(&helm.template(top, CHART, &[], &[ALL_OBJECTS, state])?)?;
-        let labelled = yaml::read_all(&helm.template(top, CHART, &[], &[ALL_OBJECTS, state, &common])?)?;
+        let plain = yaml::read_all(&helm.template(workspace_root, CHART, &[], &[ALL_OBJECTS, state])?)?;
+        let labelled = yaml::read_all(&helm.template(workspace_root, CHART, &[], &[ALL_OBJECTS, state, &common])?)?;
         ensure!(plain.len() == labelled.len(), "commonLabels change the number of objects");
         for (mut expected, found) in plain.into_iter().zip(labelled) {
             for pointer in ["/metadata/labels", "/spec/template/metadata/labels"] {
@@ -305,11 +314,12 @@ fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
 }
 
 /// Renders with each values file, and with `set`.
-pub(super) fn rendered(top: &Path, helm: &Helm, set: &[&str]) -> anyhow::Result<Rendered> {
+pub(super) fn rendered(workspace_root: &Path, helm: &Helm, set: &[&str]) -> anyhow::Result<Rendered> {
     let mut all = Rendered::new();
-    for (name, values) in values(top)? {
+    for (name, values) in values(workspace_root)? {
         let values: Vec<&Path> = values.iter().map(PathBuf::as_path).collect();
-        let text = helm.template(top, CHART, &values, set).with_context(|| format!("the chart with {name}"))?;
+        let text =
+            helm.template(workspace_root, CHART, &values, set).with_context(|| format!("the chart with {name}"))?;
         let objects = yaml::read_all(&text)?;
         check_invariants(&objects).with_context(|| format!("the chart with {name}"))?;
         all.insert(name, objects);
@@ -325,10 +335,10 @@ pub(super) fn goldens(rendered: &Rendered) -> impl Iterator<Item = GeneratedFile
 }
 
 /// The values files with the names of their goldens.
-fn values(top: &Path) -> anyhow::Result<BTreeMap<String, Vec<PathBuf>>> {
+fn values(workspace_root: &Path) -> anyhow::Result<BTreeMap<String, Vec<PathBuf>>> {
     let mut all = BTreeMap::from([("default".to_owned(), Vec::new())]);
-    let folder = top.join(CHART).join("examples");
-    for entry in fs::read_dir(&folder).with_context(|| format!("cannot list {}", folder.display()))? {
+    let directory = workspace_root.join(CHART).join("examples");
+    for entry in fs::read_dir(&directory).with_context(|| format!("cannot list {}", directory.display()))? {
         let path = entry?.path();
         let name = path.file_stem().and_then(|stem| stem.to_str()).context("a values file without a name")?;
         all.insert(name.to_owned(), vec![path.clone()]);

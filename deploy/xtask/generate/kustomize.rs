@@ -18,17 +18,17 @@ use crate::{
 /// The namespace of the installation. The base includes it, whereas Helm creates it with a flag.
 const NAMESPACE: &str = "kube-federation-system";
 
-/// The overlay for hosts with KubeFed, which owns the CRDs and the namespace. With our label on the namespace, KubeFed's
-/// pods and its admission webhook could not start again.
+/// The overlay for host clusters that run KubeFed. It omits the CRDs and the namespace, which KubeFed owns. The base
+/// labels the namespace with the "restricted" Pod Security level, under which KubeFed's pods could not restart.
 const KUBEFED_OVERLAY: &str = "beside-kubefed";
 
 /// Identity of an object within one installation.
 type Key = (String, String, String);
 
-/// The base's folder.
+/// The base's directory.
 pub(super) const BASE: &str = "deploy/kustomize/base";
 
-/// The overlays' folder.
+/// The overlays' directory.
 const OVERLAYS: &str = "deploy/kustomize/overlays";
 
 /// Names of the files that are in the base already.
@@ -38,9 +38,10 @@ pub(super) fn in_base(generated: &[GeneratedFile]) -> Vec<String> {
 }
 
 /// The chart's objects without its hooks and Helm's labels.
-pub(super) fn rendered(top: &Path, helm: &Helm) -> anyhow::Result<Rendered> {
-    // Users patch the ConfigMap, and an annotation would not follow their patches.
-    let mut rendered = chart::rendered(top, helm, &["settingsInAnnotation=false"])?;
+pub(super) fn rendered(workspace_root: &Path, helm: &Helm) -> anyhow::Result<Rendered> {
+    // By default, the chart copies the settings into a pod annotation. Kustomize users patch the ConfigMap, which would
+    // leave that copy out of date, so it is turned off.
+    let mut rendered = chart::rendered(workspace_root, helm, &["settingsInAnnotation=false"])?;
     for objects in rendered.values_mut() {
         let installed = objects.iter().filter(|object| object["metadata"]["annotations"]["helm.sh/hook"].is_null());
         *objects = installed.map(without_helm).collect();
@@ -61,27 +62,31 @@ pub(super) fn generate(rendered: &Rendered, definitions: &[String]) -> anyhow::R
         if name == KUBEFED_OVERLAY {
             patches.extend(mcdns_api::crd::crds().iter().chain([&namespace()]).map(delete_patch));
         }
-        let folder = format!("{OVERLAYS}/{name}");
-        generated.extend(files(&folder, &added, &["../../base".to_owned()], &patches)?);
+        let directory = format!("{OVERLAYS}/{name}");
+        generated.extend(files(&directory, &added, &["../../base".to_owned()], &patches)?);
     }
     Ok(generated)
 }
 
 /// Builds the base and each overlay with `kubectl kustomize`, and fails if the result differs from the chart's.
-pub(super) fn verify(top: &Path, rendered: &Rendered) -> anyhow::Result<()> {
+pub(super) fn verify(workspace_root: &Path, rendered: &Rendered) -> anyhow::Result<()> {
     let kubectl = tools::KUBECTL.provide()?;
     for (name, objects) in rendered {
-        let folder = if name == "default" { BASE.to_owned() } else { format!("{OVERLAYS}/{name}") };
-        let text = output(&mut command(top, &kubectl.to_string_lossy(), &["kustomize", &folder]))?;
+        let directory = if name == "default" { BASE.to_owned() } else { format!("{OVERLAYS}/{name}") };
+        let text = output(&mut command(workspace_root, &kubectl.to_string_lossy(), &["kustomize", &directory]))?;
         let found = yaml::read_all(&text)?;
         let mut found: BTreeMap<Key, Value> = found.into_iter().map(|object| (key(&object), object)).collect();
         // The chart's templates do not render these kinds.
         found.retain(|(kind, ..), _| kind != "CustomResourceDefinition" && kind != "Namespace");
         for object in objects {
             let generated = found.remove(&key(object));
-            ensure!(generated.as_ref() == Some(object), "{folder} does not render {:?} as the chart does", key(object));
+            ensure!(
+                generated.as_ref() == Some(object),
+                "{directory} does not render {:?} as the chart does",
+                key(object)
+            );
         }
-        ensure!(found.is_empty(), "{folder} has objects that the chart lacks: {:?}", found.keys());
+        ensure!(found.is_empty(), "{directory} has objects that the chart lacks: {:?}", found.keys());
     }
     Ok(())
 }
@@ -98,7 +103,7 @@ fn without_helm(object: &Value) -> Value {
 }
 
 fn files(
-    folder: &str,
+    directory: &str,
     objects: &[Value],
     resources: &[String],
     patches: &[Value],
@@ -110,12 +115,12 @@ fn files(
     }
     let resources: Vec<String> = resources.iter().cloned().chain(by_file.keys().cloned()).collect();
     let mut generated = vec![GeneratedFile::new(
-        format!("{folder}/kustomization.yaml"),
+        format!("{directory}/kustomization.yaml"),
         format!("{BANNER}{}", yaml::write(&kustomization(&resources, patches))?),
     )];
     for (file, objects) in by_file {
         generated
-            .push(GeneratedFile::new(format!("{folder}/{file}"), format!("{BANNER}{}", yaml::write_all(&objects)?)));
+            .push(GeneratedFile::new(format!("{directory}/{file}"), format!("{BANNER}{}", yaml::write_all(&objects)?)));
     }
     Ok(generated)
 }

@@ -38,29 +38,30 @@ pub(crate) struct GeneratedFile {
 }
 
 /// Directories of generated files. Any other file in them, except Markdown, is obsolete.
-const GENERATED_FOLDERS: [&str; 5] =
+const GENERATED_DIRECTORIES: [&str; 5] =
     ["deploy/crds", CHART_CRDS, "deploy/kustomize", "deploy/grafana", "tests/golden/chart"];
 
 /// Where the chart has its CRDs.
 const CHART_CRDS: &str = "deploy/chart/charts/crds/crds";
 
 /// Writes all generated files or, with `check`, compares them with the files on disk.
-pub(crate) fn run(top: &Path, check: bool) -> anyhow::Result<()> {
+pub(crate) fn run(workspace_root: &Path, check: bool) -> anyhow::Result<()> {
     // The chart embeds the CRDs and the Grafana files, so they are generated first.
     let crds = crds()?;
     let definitions = kustomize::in_base(&crds);
-    let reference = GeneratedFile::new(chart_values::PAGE, chart_values::render(top)?);
-    let first: Vec<GeneratedFile> = crds.into_iter().chain(grafana::generate(top)?).chain([reference]).collect();
-    write_or_check(top, &first, check)?;
+    let reference = GeneratedFile::new(chart_values::PAGE, chart_values::render(workspace_root)?);
+    let first: Vec<GeneratedFile> =
+        crds.into_iter().chain(grafana::generate(workspace_root)?).chain([reference]).collect();
+    write_or_check(workspace_root, &first, check)?;
     let helm = Helm::provide()?;
-    chart::lint(top, &helm)?;
-    let (rendered, plain) = (chart::rendered(top, &helm, &[])?, kustomize::rendered(top, &helm)?);
+    chart::lint(workspace_root, &helm)?;
+    let (rendered, plain) = (chart::rendered(workspace_root, &helm, &[])?, kustomize::rendered(workspace_root, &helm)?);
     let second: Vec<GeneratedFile> =
         chart::goldens(&rendered).chain(kustomize::generate(&plain, &definitions)?).collect();
-    write_or_check(top, &second, check)?;
-    kustomize::verify(top, &plain)?;
+    write_or_check(workspace_root, &second, check)?;
+    kustomize::verify(workspace_root, &plain)?;
     let all: Vec<&GeneratedFile> = first.iter().chain(&second).collect();
-    prune_obsolete(top, &all, check)?;
+    prune_obsolete(workspace_root, &all, check)?;
     say(format_args!("{} generated files {}", all.len(), if check { "are up to date" } else { "are written" }));
     Ok(())
 }
@@ -71,17 +72,17 @@ fn crds() -> anyhow::Result<Vec<GeneratedFile>> {
     for crd in mcdns_api::crd::crds() {
         let name = crd["metadata"]["name"].as_str().context("a definition without a name")?;
         let text = format!("{BANNER}{}", yaml::write(&crd)?);
-        for folder in ["deploy/crds", CHART_CRDS, kustomize::BASE] {
-            generated.push(GeneratedFile::new(format!("{folder}/{name}.yaml"), text.clone()));
+        for directory in ["deploy/crds", CHART_CRDS, kustomize::BASE] {
+            generated.push(GeneratedFile::new(format!("{directory}/{name}.yaml"), text.clone()));
         }
     }
     Ok(generated)
 }
 
-fn write_or_check(top: &Path, generated: &[GeneratedFile], check: bool) -> anyhow::Result<()> {
+fn write_or_check(workspace_root: &Path, generated: &[GeneratedFile], check: bool) -> anyhow::Result<()> {
     let mut stale = 0;
     for GeneratedFile { path, text } in generated {
-        let file = top.join(path);
+        let file = workspace_root.join(path);
         let existing = fs::read_to_string(&file).unwrap_or_default();
         if existing == *text {
             continue;
@@ -91,8 +92,8 @@ fn write_or_check(top: &Path, generated: &[GeneratedFile], check: bool) -> anyho
             stale += 1;
             continue;
         }
-        let folder = file.parent().context("a file in a folder")?;
-        fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        let directory = file.parent().context("a file in a directory")?;
+        fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
         say(format_args!("wrote {}", path.display()));
     }
@@ -102,10 +103,10 @@ fn write_or_check(top: &Path, generated: &[GeneratedFile], check: bool) -> anyho
     Ok(())
 }
 
-fn prune_obsolete(top: &Path, generated: &[&GeneratedFile], check: bool) -> anyhow::Result<()> {
-    for folder in GENERATED_FOLDERS {
-        for path in files_below(&top.join(folder))? {
-            let name = path.strip_prefix(top).unwrap_or(&path);
+fn prune_obsolete(workspace_root: &Path, generated: &[&GeneratedFile], check: bool) -> anyhow::Result<()> {
+    for directory in GENERATED_DIRECTORIES {
+        for path in files_below(&workspace_root.join(directory))? {
+            let name = path.strip_prefix(workspace_root).unwrap_or(&path);
             if generated.iter().any(|generated| generated.path == name)
                 || name.extension().is_some_and(|extension| extension == "md")
             {
@@ -121,9 +122,9 @@ fn prune_obsolete(top: &Path, generated: &[&GeneratedFile], check: bool) -> anyh
     Ok(())
 }
 
-fn files_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn files_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))? {
+    for entry in fs::read_dir(directory).with_context(|| format!("cannot list {}", directory.display()))? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             files.extend(files_below(&entry.path())?);
@@ -153,13 +154,13 @@ mod tests {
 
     #[test]
     fn a_stale_file_is_detected_and_rewritten() {
-        let top = tempfile::tempdir().expect("a folder");
+        let workspace_root = tempfile::tempdir().expect("a directory");
         let generated = [GeneratedFile::new("deploy/a.yaml", "a: 1\n".to_owned())];
-        assert!(write_or_check(top.path(), &generated, true).is_err(), "it is not there");
-        write_or_check(top.path(), &generated, false).expect("written");
-        write_or_check(top.path(), &generated, true).expect("up to date");
-        fs::write(top.path().join("deploy/a.yaml"), "a: 2\n").expect("written");
-        assert!(write_or_check(top.path(), &generated, true).is_err(), "it was edited");
+        assert!(write_or_check(workspace_root.path(), &generated, true).is_err(), "it is not there");
+        write_or_check(workspace_root.path(), &generated, false).expect("written");
+        write_or_check(workspace_root.path(), &generated, true).expect("up to date");
+        fs::write(workspace_root.path().join("deploy/a.yaml"), "a: 2\n").expect("written");
+        assert!(write_or_check(workspace_root.path(), &generated, true).is_err(), "it was edited");
     }
 
     #[test]
@@ -170,7 +171,7 @@ mod tests {
 
     #[test]
     fn committed_crds_match_the_rust_types() {
-        let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        write_or_check(&top, &crds().expect("definitions"), true).expect("run `cargo xtask generate`");
+        let workspace_root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        write_or_check(&workspace_root, &crds().expect("definitions"), true).expect("run `cargo xtask generate`");
     }
 }

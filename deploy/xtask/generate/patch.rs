@@ -39,7 +39,7 @@ mod tests {
     fn apply(object: &mut Value, operations: &[Value]) {
         for operation in operations {
             let path = operation["path"].as_str().expect("a path");
-            let (parent, key) = path.rsplit_once('/').expect("a path below the top");
+            let (parent, key) = path.rsplit_once('/').expect("a path below the root");
             let key = key.replace("~1", "/").replace("~0", "~");
             let map = object.pointer_mut(parent).and_then(Value::as_object_mut).expect("a map");
             match operation["op"].as_str() {

@@ -20,10 +20,10 @@ const MINUTES: u32 = 45;
 /// per second, `0 0 1` a step in minute 2, and `_` an absent series.
 type Series = (&'static str, &'static str, &'static str);
 
-/// An alert, the first minute in which the failing values make it fire, and its input.
+/// A test case: the alert's name, the minute in which the failing values must first fire it, and the input series.
 type Case = (&'static str, u32, &'static [Series]);
 
-/// A rate needs two samples, so an alert on a counter fires one minute after its `for`.
+/// All test cases. A rate needs two samples, so an alert on a counter fires one minute later than its `for` duration.
 const CASES: &[Case] = &[
     (
         "McdnsWorkloadFailing",
@@ -185,7 +185,8 @@ const CASES: &[Case] = &[
     ("McdnsWriterBehind", 2, &[("mcdns_leader{pod='a'}", "1", "0"), ("mcdns_leader{pod='b'}", "0", "0")]),
     ("McdnsWriterBehind", 5, &[("mcdns_writer_oldest_seconds", "120", "121")]),
     ("McdnsPublishHeld", 2, &[("mcdns_publish_held{publisher='aws',zone='example.com'}", "0", "0 0 1")]),
-    // The clock starts at 0. A token for one day alerts in its last 12 hours, and one for a year in its last week.
+    // promtool's clock starts at Unix time 0. A one-day token alerts in its last 12 hours, and a one-year token in its
+    // last week.
     (
         "McdnsMemberTokenExpiring",
         15,
@@ -281,7 +282,7 @@ const CASES: &[Case] = &[
             ("mcdns_dnssec_rollover_phase{phase='Publishing'}", "1", "0"),
         ],
     ),
-    // One replica that has not loaded the new file is enough.
+    // The alert fires even if only one replica still serves a master file with expiring signatures.
     (
         "McdnsSigningFailing",
         15,
@@ -293,30 +294,33 @@ const CASES: &[Case] = &[
 ];
 
 /// Runs all cases against the generated rules. The test files stay in the target directory for inspection.
-pub(crate) fn test_alerts(top: &Path) -> anyhow::Result<()> {
+pub(crate) fn test_alerts(workspace_root: &Path) -> anyhow::Result<()> {
     check_coverage(alerts::all().iter().map(|alert| alert.name), CASES)?;
     if find("promtool").is_none() {
-        tools::debian::provide(top)?;
+        tools::debian::provide(workspace_root)?;
     }
-    let folder = Path::new(&target(top)?).join("tmp/alert-tests");
+    let directory = Path::new(&target(workspace_root)?).join("tmp/alert-tests");
     let write = |name: &str, content: Value| {
-        let (file, text) = (folder.join(format!("{name}.yaml")), yaml::write(&content)?);
-        fs::create_dir_all(&folder)
+        let (file, text) = (directory.join(format!("{name}.yaml")), yaml::write(&content)?);
+        fs::create_dir_all(&directory)
             .and_then(|()| fs::write(&file, text))
             .with_context(|| format!("cannot write {}", file.display()))?;
         anyhow::Ok(file)
     };
-    // Evaluating all rules in every minute of every case would take over a minute.
+    // Evaluating all rules every simulated minute would be slow. The complete rule file is therefore evaluated every
+    // five minutes, and exact timing is tested with one alert's rules at a time.
     let tests: Value = CASES.iter().map(single_alert_test).collect();
-    let mut files =
-        vec![write("all", json!({"rule_files": [top.join(RULES_FILE)], "evaluation_interval": "5m", "tests": tests}))?];
+    let mut files = vec![write(
+        "all",
+        json!({"rule_files": [workspace_root.join(RULES_FILE)], "evaluation_interval": "5m", "tests": tests}),
+    )?];
     for alert in alerts::all() {
         let rules: Value = alert.rules.iter().map(|rule| rule.render(&alert)).collect();
         let rules = write(&format!("{}-rules", alert.name), json!({"groups": [{"name": "mcdns", "rules": rules}]}))?;
         let tests: Value = CASES.iter().filter(|case| case.0 == alert.name).flat_map(timing_tests).collect();
         files.push(write(alert.name, json!({"rule_files": [rules], "evaluation_interval": "1m", "tests": tests}))?);
     }
-    run(command(top, "promtool", &["test", "rules"]).args(files))
+    run(command(workspace_root, "promtool", &["test", "rules"]).args(files))
 }
 
 /// Fails unless the rules and the cases name the same alerts.
@@ -340,7 +344,8 @@ fn timing_tests(&(alert, fires_at, series): &Case) -> [Value; 2] {
     ]
 }
 
-/// With all rules loaded, the failing input fires no second alert. Most inputs lack the series for `McdnsAbsent`.
+/// Tests that the failing input fires no second alert when all rules are loaded. `McdnsAbsent` is ignored, because most
+/// inputs omit `mcdns_zones` and so fire it.
 fn single_alert_test(&(alert, fires_at, series): &Case) -> Value {
     let failing = series.iter().map(|(selector, _, values)| input(selector, values, MINUTES));
     // promtool identifies a failed test only by its query, so the query names the alert.
@@ -348,7 +353,8 @@ fn single_alert_test(&(alert, fires_at, series): &Case) -> Value {
     test_group(failing, &firing, &[(MINUTES, (alert != "McdnsAbsent" && fires_at <= MINUTES).into())])
 }
 
-/// `counts` says how many alerts with these label matchers there have been by each minute.
+/// Builds a promtool test group. Each entry of `counts` is a minute, and the number of alerts with these label matchers
+/// that must have existed by then.
 fn test_group(input: impl Iterator<Item = Value>, matchers: &str, counts: &[(u32, u32)]) -> Value {
     let checks = counts.iter().map(|(minute, count)| {
         json!({

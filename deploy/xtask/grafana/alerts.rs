@@ -1,4 +1,6 @@
 //! The Prometheus alerts. Conditions that need the same action from an operator share one alert.
+//!
+//! The placeholders `$site`, `$pod` and `$covered` in expressions are expanded in `rule.rs`.
 
 use anyhow::Context;
 use serde_json::{Value, json};
@@ -347,7 +349,7 @@ fn zones() -> Vec<Alert> {
 
 fn remaining(specific: &[Alert]) -> Vec<Alert> {
     let description = "Run `mcdns status --scope installation`.";
-    // Failovers that are too short to be scraped show only in this counter.
+    // A failover that ends between two scrapes never shows as a workload problem, so this rule counts failbacks.
     let flapping = format!(
         "max by ($site) (increase(mcdns_traffic_transitions_total{{kind='failback'}}[30m])) \
          > 3 * clamp_min(max by ($site) (mcdns_traffic_policies), 1) unless on ($site) {FLAPPING}"
@@ -360,7 +362,8 @@ fn remaining(specific: &[Alert]) -> Vec<Alert> {
             rules: vec![
                 Rule::other_problems("10m", "error", specific).critical(),
                 Rule::metric("2m", JOB, "no-zones", "max by ($site) (mcdns_zones) == 0").critical(),
-                // Replicas of earlier releases, which a failed upgrade leaves running, do not list their problems.
+                // A failed upgrade can leave replicas of an earlier release running. They do not export
+                // `mcdns_problem`, so this rule uses their `mcdns_verdict`.
                 Rule::metric(
                     "10m",
                     "{{ $labels.check }}",

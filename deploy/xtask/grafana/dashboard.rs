@@ -71,7 +71,7 @@ impl Grid {
 fn render(panel: &Panel) -> Value {
     let targets = panel.queries.iter().zip('A'..='Z').map(|((query, legend), id)| {
         let expression = query.replace("$sel", "job=~\"$job\",pod=~\"$pod\"").replace("$rate", "$__rate_interval");
-        // With a range query, a number would keep its last value after all replicas are gone.
+        // Only graphs use range queries. With one, a stat panel would keep its last value after all replicas are gone.
         json!({"refId": id, "expr": expression, "legendFormat": legend, "instant": panel.kind != PanelKind::Lines})
     });
     let mut rendered = json!({

@@ -33,8 +33,8 @@ const MANUAL: &str = "docs/reference/metrics.md";
 type MetricLabels = BTreeMap<String, Vec<String>>;
 
 /// Generates the dashboard and the rules, both as standalone files and for the chart.
-pub(crate) fn generate(top: &Path) -> anyhow::Result<Vec<GeneratedFile>> {
-    let manual = fs::read_to_string(top.join(MANUAL)).with_context(|| format!("cannot read {MANUAL}"))?;
+pub(crate) fn generate(workspace_root: &Path) -> anyhow::Result<Vec<GeneratedFile>> {
+    let manual = fs::read_to_string(workspace_root.join(MANUAL)).with_context(|| format!("cannot read {MANUAL}"))?;
     let families = families(&manual)?;
     let dashboard = dashboard::json(&families)?;
     let rules = alerts::rules(&families)?;

@@ -22,13 +22,13 @@ pub(super) struct Panel {
 pub(super) enum PanelKind {
     /// A number.
     Stat,
-    /// A number that is bad above zero.
+    /// A number that turns red above zero.
     Alarm,
     /// 0, 1 or 2, shown as ok, warning or error.
     Verdict,
     /// Values over time.
     Lines,
-    /// The labels of the current series.
+    /// A table with the labels of each current series.
     Table,
 }
 
@@ -86,7 +86,7 @@ pub(super) const OVERVIEW: &[Panel] = &[
     ),
 ];
 
-/// The collapsed rows below them.
+/// The collapsed rows below the overview panels.
 pub(super) const ROWS: &[Row] = &[
     Row {
         title: "Clusters",

@@ -1,4 +1,7 @@
 //! The conditions of alerts, and their form in a Prometheus rule file.
+//!
+//! A "problem" is a series of the metric `mcdns_problem`. A rule "covers" the problems that it reports, and catch-all
+//! rules report the rest.
 
 use serde_json::{Value, json};
 
@@ -7,7 +10,7 @@ use super::RUNBOOK;
 /// An alert that needs an operator's action. The runbook has a section with its name.
 pub(super) struct Alert {
     pub(super) name: &'static str,
-    /// What is wrong with the subject.
+    /// What is wrong. The rendered summary puts the affected object before this text.
     pub(super) summary: &'static str,
     /// The operator's first step.
     pub(super) description: &'static str,
@@ -16,12 +19,12 @@ pub(super) struct Alert {
 
 /// One condition of an alert. It is a warning unless it is made [critical](Rule::critical).
 pub(super) struct Rule {
-    /// `$site` stands for the target labels that all replicas share, and `$pod` for those of one replica.
+    /// The query. `$site` expands to the scrape labels that all replicas share, and `$pod` to those of one replica.
     expression: String,
     wait: &'static str,
     severity: &'static str,
     scope: &'static str,
-    /// Templates of these labels, unless the expression yields them.
+    /// Templates for the alert labels `subject` and `reason`; `None` if the query result already has the label.
     subject: Option<&'static str>,
     reason: Option<&'static str>,
     /// Matchers for the series of `mcdns_problem` that this rule reports.
@@ -59,7 +62,8 @@ impl Rule {
         Self::new(wait, format!("max by ($site, check, subject, reason) ({series})"))
     }
 
-    /// Fires for each workload in `series`. Its namespace replaces the target label, because Alertmanager routes by that.
+    /// Fires for each workload in `series`. Alertmanager routes by the label `namespace`, so that label is set to the
+    /// workload's namespace instead of that of the scraped Pod.
     pub(super) fn workloads(wait: &'static str, series: &str) -> Self {
         let series = format!("label_replace({series}, 'namespace', '$1', 'workload_namespace', '(.*)')");
         Self {
@@ -82,12 +86,12 @@ impl Rule {
         Self { severity: "critical", ..self }
     }
 
-    /// Declares that this rule fires whenever such a problem exists.
+    /// Declares that this rule reports the problems with these label matchers, so that the catch-all rules skip them.
     pub(super) fn covers(self, matchers: &'static str) -> Self {
         Self { covered: Some(matchers), ..self }
     }
 
-    /// Keeps the rule quiet while the site has such a problem, whose own alert says more.
+    /// Suppresses the rule while the site has a problem with these label matchers, which has a more specific alert.
     pub(super) fn unless(self, matchers: &str) -> Self {
         Self { expression: format!("{} unless on ($site) {}", self.expression, problem(matchers)), ..self }
     }
@@ -100,7 +104,7 @@ impl Rule {
 
     pub(super) fn render(&self, alert: &Alert) -> Value {
         let mut labels = json!({"severity": self.severity, "scope": self.scope});
-        // The templates of annotations see only the labels of the expression.
+        // Prometheus does not let annotations read the labels that a rule adds, so the summary repeats their templates.
         let [subject, reason] = [("subject", self.subject), ("reason", self.reason)].map(|(label, template)| {
             let Some(template) = template else { return ["{{ $labels.", label, " }}"].concat() };
             labels[label] = json!(template);
