@@ -68,13 +68,14 @@ impl Cloudflare {
         self.zone.lock().expect("a zone").refused.push(content.to_owned());
     }
 
-    /// Refuses records beyond the present number from now on.
+    /// Sets the record quota to the current number of records, so that further records are rejected.
     pub fn fill_quota(&self) {
         let mut zone = self.zone.lock().expect("a zone");
         zone.quota = Some(zone.records.len());
     }
 
-    /// The names that were left without records: by a single deletion, or between two batches.
+    /// The names that had an outage: a DELETE request removed their last record, or one batch emptied them and a later
+    /// request recreated them.
     pub fn interrupted(&self) -> BTreeSet<String> {
         self.zone.lock().expect("a zone").interrupted.clone()
     }

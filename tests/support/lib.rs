@@ -23,6 +23,7 @@ pub mod zone;
 
 pub use ports::free_address;
 
-/// The variable that keeps `mcdns run` from querying the system resolver and the addresses of name servers. Older
-/// releases ignore it. A test may set `selfCheck.interval` only in a network namespace of its own.
+/// An environment variable that turns off the self-check of `mcdns run`, which would send queries to the system
+/// resolver and to name servers. Older releases ignore it. A test may turn the self-check on (`selfCheck.interval`)
+/// only in its own network namespace.
 pub const NO_SELF_CHECK: (&str, &str) = ("DEFAULT_MCDNS_SELF_CHECK_INTERVAL", "0s");

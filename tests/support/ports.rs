@@ -1,4 +1,4 @@
-//! Addresses for servers that must be given a port.
+//! Allocates free loopback ports for test servers that cannot bind to port 0.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
@@ -6,7 +6,8 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// Below the ephemeral range (from 32,768 on Linux), so that no client takes a port while its server restarts.
+/// The ports to allocate. They are below the ephemeral range (from 32,768 on Linux), so that no outgoing connection
+/// takes a port while its server restarts.
 const PORTS: Range<u16> = 10_000..32_000;
 /// A process reserves this many ports at a time, by listening on the first of them until it exits.
 const BLOCK: u16 = 100;

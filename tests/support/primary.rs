@@ -1,4 +1,5 @@
-//! A real primary name server that accepts signed updates and transfers. It listens on loopback and contacts nothing.
+//! Runs BIND, Knot or PowerDNS as a primary that accepts TSIG-signed updates and transfers. It listens on loopback and
+//! contacts no other server.
 
 #![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
@@ -62,7 +63,7 @@ pub struct Primary {
     pub address: SocketAddr,
     command: Command,
     process: Process,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Primary {
@@ -73,8 +74,8 @@ impl Primary {
 
     /// Like [`Primary::start`].
     pub fn start_with(kind: Kind, zones: &[(&str, &str)], options: Options) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (home, address) = (folder.path(), options.address.unwrap_or_else(crate::free_address));
+        let directory = tempfile::tempdir().expect("a directory");
+        let (home, address) = (directory.path(), options.address.unwrap_or_else(crate::free_address));
         for (apex, lines) in zones {
             fs::write(home.join(format!("{apex}.zone")), format!("{HEAD}{lines}\n")).expect("written");
         }
@@ -85,8 +86,8 @@ impl Primary {
             Kind::PowerDns => powerdns(home, address, &apexes, options),
         };
         let process = Process::spawn(logged(&mut command, &home.join("log")));
-        let mut primary = Self { address, command, process, folder };
-        // PowerDNS signs as it answers.
+        let mut primary = Self { address, command, process, directory };
+        // BIND and Knot have signed a zone once it has an NSEC record. PowerDNS signs online, so its SOA is enough.
         let kind = if options.signed && kind != Kind::PowerDns { "NSEC" } else { "SOA" };
         let queries: Vec<&str> = apexes.iter().flat_map(|apex| [*apex, kind]).collect();
         wait_for("the server has its zones", || {
@@ -117,7 +118,7 @@ impl Primary {
         let (ip, port, script) =
             (self.address.ip(), self.address.port(), tempfile::NamedTempFile::new().expect("a file"));
         fs::write(&script, format!("server {ip} {port}\nzone {apex}\n{}\nsend\n", lines.trim())).expect("written");
-        output(command(self.folder.path(), "nsupdate", &["-v", "-y", &key(KEY_NAME)]).arg(script.path()))
+        output(command(self.directory.path(), "nsupdate", &["-v", "-y", &key(KEY_NAME)]).arg(script.path()))
             .expect("updated");
     }
 
@@ -150,13 +151,13 @@ impl Primary {
 
     /// The server's log so far.
     pub fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }
 
     fn dig(&self, queries: &[&str]) -> Vec<String> {
         let (server, port) = (format!("@{}", self.address.ip()), self.address.port().to_string());
         let options = ["-r", &server, "-p", &port, "+tcp", "+norecurse", "+noall", "+answer", "+noclass", "+nosplit"];
-        let text = output(command(self.folder.path(), "dig", &options).args(queries)).unwrap_or_default();
+        let text = output(command(self.directory.path(), "dig", &options).args(queries)).unwrap_or_default();
         let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with(';'));
         lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
     }
@@ -197,15 +198,16 @@ fn bind(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> 
 }
 
 fn knot(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> Command {
-    let (ip, port, folder, signed) = (address.ip(), address.port(), home.display(), options.signed);
+    let (ip, port, directory, signed) = (address.ip(), address.port(), home.display(), options.signed);
     let actions = if options.read_only { "transfer" } else { "[transfer, update]" };
     let mut text = format!(
-        "server:\n  listen: {ip}@{port}\n  rundir: {folder}\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1\n\
-         database:\n  storage: {folder}\n\
+        "server:\n  listen: {ip}@{port}\n  rundir: {directory}\n  udp-workers: 1\n  tcp-workers: 1\n  \
+         background-workers: 1\n\
+         database:\n  storage: {directory}\n\
          log:\n  - target: stderr\n    any: info\n\
          key:\n  - id: {KEY_NAME}\n    algorithm: hmac-sha256\n    secret: {SECRET_BASE64}\n\
          acl:\n  - id: publisher\n    key: {KEY_NAME}\n    action: {actions}\n\
-         template:\n  - id: default\n    storage: {folder}\n    zonefile-sync: -1\n    acl: publisher\n    \
+         template:\n  - id: default\n    storage: {directory}\n    zonefile-sync: -1\n    acl: publisher\n    \
          dnssec-signing: {signed}\n\
          zone:\n"
     );
@@ -217,10 +219,10 @@ fn knot(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> 
 }
 
 fn powerdns(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> Command {
-    let folder = home.display();
+    let directory = home.display();
     let text = format!(
-        "launch=gsqlite3\ngsqlite3-database={folder}/database\ngsqlite3-dnssec=yes\nlocal-address={address}\n\
-         socket-dir={folder}\ndnsupdate=yes\nallow-axfr-ips=\nsecurity-poll-suffix=\n"
+        "launch=gsqlite3\ngsqlite3-database={directory}/database\ngsqlite3-dnssec=yes\nlocal-address={address}\n\
+         socket-dir={directory}\ndnsupdate=yes\nallow-axfr-ips=\nsecurity-poll-suffix=\n"
     );
     fs::write(home.join("pdns.conf"), text).expect("written");
     let schema = ".read /usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql";

@@ -128,7 +128,7 @@ impl Process {
     /// it even if the test aborts. Only this constructor needs another program, `sh`.
     #[track_caller]
     pub fn spawn_group(command: &mut Command) -> Self {
-        // The watchdog must run before the process does.
+        // Start the watchdog first, so that it is ready to clean up the new process.
         let watchdog = &*WATCHDOG;
         let mut process = Self::spawn(command.process_group(0));
         process.is_group = true;
@@ -192,7 +192,7 @@ impl Process {
     pub fn signal(&self, signal: Signal) {
         if self.status.is_none() {
             let send = if self.is_group { kill_process_group } else { kill_process };
-            // The process may be exiting.
+            // Errors are ignored, because the process may be exiting.
             let _ = send(Pid::from_child(&self.child), signal);
         }
     }

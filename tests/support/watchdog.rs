@@ -13,7 +13,8 @@ use std::{
     sync::{LazyLock, Mutex, PoisonError},
 };
 
-/// The line `+ N` adds a process group, and `- N` removes it. The argument is the directory to delete.
+/// The watchdog's shell script. The input line `+ N` registers process group N, and `- N` unregisters it. The script's
+/// argument is the directory to delete.
 pub const SCRIPT: &str = r#"
 trap '' INT TERM HUP
 groups=' '
@@ -33,7 +34,7 @@ const MEMORY: &str = "/dev/shm";
 pub(crate) static WATCHDOG: LazyLock<Watchdog> = LazyLock::new(Watchdog::new);
 
 pub(crate) struct Watchdog {
-    folder: PathBuf,
+    directory: PathBuf,
     pipe: Mutex<ChildStdin>,
 }
 
@@ -41,18 +42,19 @@ impl Watchdog {
     fn new() -> Self {
         let mut builder = tempfile::Builder::new();
         let builder = builder.prefix("mcdns-e2e-");
-        let folder = builder.tempdir_in(MEMORY).or_else(|_| builder.tempdir()).expect("a temporary folder").keep();
+        let directory =
+            builder.tempdir_in(MEMORY).or_else(|_| builder.tempdir()).expect("a temporary directory").keep();
         #[allow(clippy::zombie_processes, reason = "it ends after this process does")]
         let mut watchdog = Command::new("sh")
             .args(["-c", SCRIPT, "watchdog"])
-            .arg(&folder)
+            .arg(&directory)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .process_group(0)
             .spawn()
             .expect("a shell");
         let pipe = Mutex::new(watchdog.stdin.take().expect("a pipe"));
-        Self { folder, pipe }
+        Self { directory, pipe }
     }
 
     pub(crate) fn send(&self, sign: char, group: u32) {
@@ -68,7 +70,7 @@ pub struct Scratch(PathBuf);
 impl Scratch {
     /// Creates a directory below that of the watchdog, which is in memory if possible.
     pub fn new(name: &str) -> Self {
-        Self::under(&WATCHDOG.folder, name)
+        Self::under(&WATCHDOG.directory, name)
     }
 
     pub(crate) fn under(parent: &Path, name: &str) -> Self {

@@ -119,7 +119,7 @@ impl Zone {
     }
 }
 
-/// The load balancer of a service in the availability zone of that number.
+/// The address of a service's load balancer in the availability zone with this index.
 fn address(availability_zone: u32, service: u32) -> String {
     Ipv4Addr::from_bits((10 << 24) + (availability_zone << 16) + (service & 0xFFFF)).to_string()
 }

@@ -1,4 +1,4 @@
-//! The discovery API, derived from the resources that the server has.
+//! The discovery endpoints (`/api`, `/apis`) of the fake Kubernetes API server, derived from the resources it serves.
 
 use std::collections::{BTreeMap, BTreeSet};
 

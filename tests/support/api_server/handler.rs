@@ -1,4 +1,4 @@
-//! Handles the HTTP requests of the fake API server.
+//! Handles the HTTP requests of the fake Kubernetes API server.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -110,7 +110,7 @@ impl Control {
 }
 
 impl ApiServer {
-    /// A server that has these resources, and streams lists.
+    /// A server for these resources, with streaming lists (`sendInitialEvents`) enabled.
     pub fn new(resources: Vec<Resource>) -> Self {
         let control = Control {
             faults: Vec::new(),
@@ -308,7 +308,7 @@ impl ApiServer {
 
     /// Counts the requests whose method, path and query contain `part`.
     pub fn requests(&self, part: &str) -> u64 {
-        // The timeout of a watch is random, so the comparison ends there.
+        // A watch request has a random `timeoutSeconds`, so only the text before that parameter is searched.
         let matches = |line: &str| line.split("&timeoutSeconds=").next().is_some_and(|line| line.contains(part));
         self.control().log.iter().filter(|one| matches(&one.line)).count() as u64
     }

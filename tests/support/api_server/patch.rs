@@ -1,4 +1,4 @@
-//! Merge patches, field ownership in server-side apply, and pruning.
+//! PATCH support for the fake Kubernetes API server: merge patches, field ownership in server-side apply, and pruning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,8 @@ use serde_json::{Map, Value, json};
 /// The path of a field from the root of its object.
 type Field = Vec<String>;
 
-/// The fields of one object that were last applied, by manager and by whether it applied the status.
+/// The fields that each field manager owns in one object. The key is the manager's name, and whether it wrote to the
+/// `status` subresource.
 pub(super) type Owners = BTreeMap<(String, bool), BTreeSet<Field>>;
 
 /// The parameters of a PATCH request.

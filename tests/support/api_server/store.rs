@@ -1,4 +1,4 @@
-//! The storage of the fake API server: objects, resource versions and the history for watches.
+//! The storage of the fake Kubernetes API server: objects, resource versions and the history for watches.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -151,7 +151,7 @@ impl Store {
         self.collections.entry(path).or_insert(collection);
     }
 
-    /// The collections of a plural, which several API groups may have.
+    /// The collections with this plural resource name. Several API groups may use the same name.
     fn by_plural(&self, plural: &str) -> impl Iterator<Item = &Collection> {
         self.collections.values().filter(move |collection| collection.resource.plural == plural)
     }
@@ -190,7 +190,7 @@ impl Store {
     }
 
     pub(super) fn compact(&mut self) {
-        // The new version also expires watches that were up to date.
+        // Advance the resource version first, so that even a watch that resumes from the latest version gets 410 Gone.
         self.version += 1;
         let version = self.version;
         for collection in self.collections.values_mut() {

@@ -20,7 +20,7 @@ impl EtcdCluster {
     /// Starts `size` instances of `program`. Tokens expire after 20 seconds.
     pub async fn start(program: PathBuf, size: usize) -> Self {
         let mut cluster = Self { members: (0..size).map(|_| Etcd::on_disk(program.clone(), 200)).collect() };
-        let key = cluster.members[0].folder.file("jwt");
+        let key = cluster.members[0].directory.file("jwt");
         fs::write(&key, "0123456789abcdef0123456789abcdef").expect("a key");
         // UTF-16 with a byte order mark and CRLF, as PowerShell writes files.
         let text = format!("\u{feff}{}\r\n", Self::PASSWORD);
@@ -43,7 +43,7 @@ impl EtcdCluster {
 
     /// A file with [`Self::PASSWORD`].
     pub fn password_file(&self) -> PathBuf {
-        self.members[0].folder.file("password")
+        self.members[0].directory.file("password")
     }
 
     /// A client of one member for the user `root`, once that member has a quorum.

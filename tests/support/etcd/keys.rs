@@ -1,4 +1,4 @@
-//! Reads and writes the keys of a server without authentication.
+//! Helpers that read and write the keys of a test etcd. They work only while authentication is off.
 
 use std::{
     io::{Read, Write},
@@ -78,8 +78,8 @@ impl Etcd {
         revision_of(deleted.expect("a delete").header())
     }
 
-    /// Writes the key `keep` and deletes all others under a prefix. The deletion guard would hold the loss of every key
-    /// of a zone.
+    /// Writes the key `keep` and deletes all others under a prefix. One key must remain, because mcdns treats the loss
+    /// of all keys of a zone as a mass deletion and keeps serving them.
     pub async fn delete_others(&self, prefix: &str, keep: &str) {
         self.put(&[(keep, r#"{"host":"192.0.2.200"}"#)]).await;
         let mut client = self.client().await;

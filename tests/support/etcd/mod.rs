@@ -27,11 +27,11 @@ use crate::{
 #[derive(Debug)]
 pub struct Etcd {
     process: Option<Process>,
-    folder: Scratch,
+    directory: Scratch,
     program: PathBuf,
     address: SocketAddr,
     peer: SocketAddr,
-    /// Milliseconds. The election timeout is ten times as long.
+    /// The Raft heartbeat interval in milliseconds. The election timeout is ten times as long.
     heartbeat: u32,
     security: Option<TlsFiles>,
     /// These override the default flags.
@@ -56,9 +56,10 @@ impl Etcd {
 
     /// Like [`Etcd::start`], with mutual TLS if `secure`.
     pub async fn start_with(secure: bool) -> Self {
-        // A single member cannot lose an election, but waits for one at every start.
+        // etcd waits for an election timeout at every start. A short heartbeat speeds that up, and is safe with a
+        // single member.
         let mut etcd = Self::on_disk(installed("etcd"), 30);
-        etcd.security = secure.then(|| TlsFiles::generate(&etcd.folder));
+        etcd.security = secure.then(|| TlsFiles::generate(&etcd.directory));
         etcd.run().await;
         etcd
     }
@@ -70,7 +71,8 @@ impl Etcd {
         etcd
     }
 
-    /// Prepares such a server at another loopback address, so that [`Etcd::revive`] can start it in a network namespace.
+    /// Configures a server like that of `spawn` at the loopback address `ip`, without starting it. [`Etcd::revive`] can
+    /// then start it in a network namespace.
     pub fn prepare(ip: Ipv4Addr) -> Self {
         Self::new(installed("etcd"), ip, Scratch::new("etcd"), 500)
     }
@@ -97,7 +99,7 @@ impl Etcd {
 
     /// A directory that is removed with the server.
     pub fn folder(&self) -> &Path {
-        self.folder.path()
+        self.directory.path()
     }
 
     /// The certificates of a secure server.
@@ -135,7 +137,7 @@ impl Etcd {
     /// Like [`Etcd::run`], without its data.
     pub async fn run_empty(&mut self) {
         self.kill();
-        fs::remove_dir_all(self.folder.file("data")).expect("a data directory");
+        fs::remove_dir_all(self.directory.file("data")).expect("a data directory");
         self.run().await;
     }
 
@@ -165,9 +167,9 @@ impl Etcd {
         Self::new(program, Ipv4Addr::LOCALHOST, Scratch::under(&env::temp_dir(), "etcd"), heartbeat)
     }
 
-    fn new(program: PathBuf, ip: Ipv4Addr, folder: Scratch, heartbeat: u32) -> Self {
+    fn new(program: PathBuf, ip: Ipv4Addr, directory: Scratch, heartbeat: u32) -> Self {
         let [address, peer] = [(); 2].map(|()| SocketAddr::from((ip, free_address().port())));
-        Self { process: None, folder, program, address, peer, heartbeat, security: None, flags: Vec::new() }
+        Self { process: None, directory, program, address, peer, heartbeat, security: None, flags: Vec::new() }
     }
 
     /// The entry of this server in `--initial-cluster`.
@@ -180,7 +182,7 @@ impl Etcd {
         let (endpoint, peer) = (self.endpoint(), format!("http://{}", self.peer));
         let [heartbeat, election] = [1, 10].map(|factor| (self.heartbeat * factor).to_string());
         let mut command = Command::new(&self.program);
-        command.env_clear().arg("--data-dir").arg(self.folder.file("data"));
+        command.env_clear().arg("--data-dir").arg(self.directory.file("data"));
         command.args(["--name", &format!("m{}", self.port()), "--initial-cluster", &self.member()]);
         command.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
@@ -190,7 +192,7 @@ impl Etcd {
             command.arg("--trusted-ca-file").arg(ca).arg("--client-cert-auth");
             command.arg("--cert-file").arg(certificate).arg("--key-file").arg(key);
         }
-        self.process = Some(Process::spawn_group(logged(&mut command, &self.folder.file("log"))));
+        self.process = Some(Process::spawn_group(logged(&mut command, &self.directory.file("log"))));
     }
 
     async fn connect(&self, options: ConnectOptions) -> Client {
@@ -201,7 +203,7 @@ impl Etcd {
             let identity = Identity::from_pem(read(certificate), read(key));
             options = options.with_tls(TlsOptions::new().ca_certificate(ca).identity(identity));
         }
-        let log = || fs::read_to_string(self.folder.file("log")).unwrap_or_default();
+        let log = || fs::read_to_string(self.directory.file("log")).unwrap_or_default();
         loop {
             let attempt = Box::pin(async {
                 let mut client = Client::connect([self.endpoint()], Some(options.clone())).await?;
@@ -217,13 +219,13 @@ impl Etcd {
 }
 
 impl TlsFiles {
-    fn generate(folder: &Scratch) -> Self {
+    fn generate(directory: &Scratch) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("parameters");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority =
             CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("an authority");
         let write = |name: &str, text: &str| {
-            let path = folder.file(name);
+            let path = directory.file(name);
             fs::write(&path, text).expect("a file");
             path
         };

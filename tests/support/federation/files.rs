@@ -10,31 +10,31 @@ use std::{
 
 use super::{APEX, CREATED_TEXT, Cluster, DOMAIN, Federation, SYSTEM_NAMESPACE, Shard};
 
-/// Records in one file.
+/// ServiceDNSRecords per file.
 const RECORDS_PER_FILE: usize = 1000;
 /// EndpointSlices per file. Small files keep a change of one slice cheap.
 const SLICES_PER_FILE: usize = 50;
-/// The label of objects that belong to a record.
+/// The label that KubeFed puts on objects in member clusters, and that mcdns selects by default.
 const MANAGED: &str = "kubefed.io/managed";
 
 impl Federation {
-    /// Writes the federation into `folder`, creating it if necessary, and returns the number of bytes written. Other
+    /// Writes the federation into `directory`, creating it if necessary, and returns the number of bytes written. Other
     /// files are left alone.
     ///
     /// # Errors
     ///
     /// If a directory or file cannot be written.
-    pub fn write(&self, folder: &Path) -> io::Result<u64> {
-        self.write_with(folder, MANAGED)
+    pub fn write(&self, directory: &Path) -> io::Result<u64> {
+        self.write_with(directory, MANAGED)
     }
 
-    /// Like [`Federation::write`], but without record objects: the Services have the label of the source `labels`.
-    pub fn write_labelled(&self, folder: &Path) -> io::Result<u64> {
-        self.write_with(folder, "mcdns.io/publish")
+    /// Like [`Federation::write`], but without ServiceDNSRecords. The Services are labelled `mcdns.io/publish` instead.
+    pub fn write_labelled(&self, directory: &Path) -> io::Result<u64> {
+        self.write_with(directory, "mcdns.io/publish")
     }
 
     /// Adds a TrafficPolicy for each record to a written directory, with these weights for the first clusters.
-    pub fn write_weights(&self, folder: &Path, weights: &[u32]) -> io::Result<u64> {
+    pub fn write_weights(&self, directory: &Path, weights: &[u32]) -> io::Result<u64> {
         let weights = self.clusters.iter().zip(weights).map(|(one, weight)| format!(r#""{}":{weight}"#, one.name));
         let weights = weights.collect::<Vec<_>>().join(",");
         let policy = |record| {
@@ -44,11 +44,11 @@ impl Federation {
                 metadata(self.namespace(record), name, "")
             )
         };
-        write_list(&folder.join("host/policies.json"), (0..self.shape.records).map(policy))
+        write_list(&directory.join("host/policies.json"), (0..self.shape.records).map(policy))
     }
 
-    fn write_with(&self, folder: &Path, label: &str) -> io::Result<u64> {
-        let host = folder.join("host");
+    fn write_with(&self, directory: &Path, label: &str) -> io::Result<u64> {
+        let host = directory.join("host");
         fs::create_dir_all(&host)?;
         let mut octets = write_list(&host.join("domain.json"), [domain()])?;
         octets += write_list(&host.join("clusters.json"), self.clusters.iter().map(cluster))?;
@@ -64,7 +64,7 @@ impl Federation {
             }
         }
         for (cluster, shards) in self.clusters.iter().zip(by_cluster) {
-            let member = folder.join("members").join(&*cluster.name);
+            let member = directory.join("members").join(&*cluster.name);
             fs::create_dir_all(&member)?;
             octets += write_list(&member.join("services.json"), shards.iter().map(|shard| service(shard, label)))?;
             for (number, chunk) in shards.chunks(SLICES_PER_FILE).enumerate() {

@@ -1,14 +1,14 @@
-//! Generates a federation of any size, as a directory or as observations.
+//! Generates the Kubernetes objects of a federation of any size, as manifest files or as "observations": the parsed
+//! objects that a source sends to the engine. In this module, a "record" is a ServiceDNSRecord object.
 //!
 //! ```text
-//!   Shape ─► Federation ─┬─► write(folder): host/*.json, members/CLUSTER/*.json     input for the directory source
+//!   Shape ─► Federation ─┬─► write(directory): host/*.json, members/CLUSTER/*.json     input for the directory source
 //!                        └─► observations(): the same objects as a source reads them
 //! ```
 //!
-//! Each cluster is in one availability zone. The clusters of one record are in different regions as far as there are
-//! enough, so that a record with targets in 4 clusters gives 9 names with addresses: one for the federation, 4 for
-//! regions and 4 for availability zones. Every load balancer has an address of its own (in 100.64.0.0/10), and so has
-//! every endpoint (in 10.0.0.0/8).
+//! Each cluster is in one availability zone. The clusters of one record are in different regions if there are enough
+//! regions. A record with targets in 4 clusters thus has 9 names with addresses: a global name, 4 for regions and 4 for
+//! availability zones. Every load balancer has a unique address in 100.64.0.0/10, and every endpoint in 10.0.0.0/8.
 
 mod files;
 mod observations;

@@ -1,4 +1,4 @@
-//! Converts a generated federation to the observations that a source would deliver.
+//! Converts a generated federation to observations: the parsed objects that a source sends to the engine.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -59,7 +59,7 @@ fn cluster(cluster: &Cluster) -> Observation {
     observation(Scope::Host, Kind::Cluster, &SYSTEM_NAMESPACE.into(), &cluster.name, Fact::Cluster(fact))
 }
 
-/// Marks a member as observed. This is not a Kubernetes object, so it has no creation time.
+/// Tells the engine that a member cluster is being read. This is not a Kubernetes object, so it has no creation time.
 fn member(cluster: &Cluster) -> Observation {
     Observation { key: ObjectKey::observed_member(&cluster.name), object: Some(Arc::new(Object::new(Fact::Member))) }
 }

@@ -1,4 +1,4 @@
-//! Tests that a generated federation matches its shape, both as files and as observations.
+//! Tests that a generated federation has the size that its `Shape` specifies, both as files and as engine input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,24 +75,24 @@ fn only_losing_the_last_ready_endpoint_changes_answers() {
 
 #[test]
 fn files_and_observations_have_the_same_objects() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let directory = tempfile::tempdir().expect("a temporary directory");
     let federation = small();
-    let octets = federation.write(folder.path()).expect("it is written");
+    let octets = federation.write(directory.path()).expect("it is written");
     let mut found = BTreeSet::new();
     let mut read = 0;
-    let mut folders = vec![folder.path().to_owned()];
-    while let Some(next) = folders.pop() {
-        for entry in std::fs::read_dir(next).expect("a folder") {
+    let mut directories = vec![directory.path().to_owned()];
+    while let Some(next) = directories.pop() {
+        for entry in std::fs::read_dir(next).expect("a directory") {
             let path = entry.expect("an entry").path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
                 continue;
             }
             let text = std::fs::read_to_string(&path).expect("a file");
             read += text.len() as u64;
             let list: Value = serde_json::from_str(&text).expect("JSON");
             for item in list["items"].as_array().expect("a List") {
-                let relative = path.strip_prefix(folder.path()).expect("it is inside");
+                let relative = path.strip_prefix(directory.path()).expect("it is inside");
                 let scope_name = if relative.starts_with("host") {
                     String::new()
                 } else {

@@ -32,7 +32,7 @@ async fn relay(mut client: TcpStream, server: SocketAddr, state: Arc<State>) -> 
         match fault {
             Some(CallFault::Cut(at)) if at == index => break,
             Some(CallFault::Skip(at)) if at == index => continue,
-            // The RA flag, which only the signature protects.
+            // Flip the RA flag. The message stays valid, so only TSIG verification can detect the change.
             Some(CallFault::Damage(at)) if at == index => message[3] ^= 0x80,
             Some(CallFault::Unsign(from)) if from <= index => message[11] = 0,
             _ => {}

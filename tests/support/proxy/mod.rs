@@ -1,6 +1,7 @@
 //! A TCP proxy on loopback that injects faults.
 //!
-//! Every proxy can cut, silence or garble connections. Its constructor selects the protocol for further faults.
+//! Every proxy can close, stall or garble connections. The constructors `dns`, `grpc`, `https` and `tcp` each add
+//! faults specific to their protocol.
 
 #![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
@@ -83,7 +84,7 @@ struct State {
     hold: watch::Sender<Hold>,
     hits: AtomicUsize,
     calls: AtomicUsize,
-    /// By the number of the call.
+    /// The scheduled faults, keyed by the sequence number of the call that they affect.
     scheduled: Mutex<BTreeMap<usize, CallFault>>,
 }
 

@@ -17,9 +17,9 @@ pub enum Hold {
     Open,
     /// Requests with this text will be held.
     Awaiting(String),
-    /// The connection of such a request is blocked, as are those of its retries. Others pass.
+    /// A request with this text has arrived and is being delayed, as are its retries. Other connections are unaffected.
     Holding(String),
-    /// The server has sent something on that connection since the release.
+    /// The delayed request was released, and the server has begun to respond.
     Answered,
 }
 

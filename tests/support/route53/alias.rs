@@ -1,4 +1,4 @@
-//! The canonical hosted zones of AWS services, for validating alias targets.
+//! The canonical hosted zones of AWS services, with which the fake Route 53 validates alias targets.
 //!
 //! The IDs come from "Service endpoints" in the AWS General Reference. The fake does not model load balancers, so any
 //! name with the right suffix exists.
@@ -10,8 +10,8 @@ pub(super) const CLOUDFRONT: &str = "Z2FDTNDATAQYW2";
 /// AWS Global Accelerator.
 const ACCELERATOR: &str = "Z2BJ6XQ5FK7U4H";
 
-/// Region; zones of Application and Classic Load Balancers, of Network Load Balancers, of interface endpoints, and of
-/// regional API Gateways. Empty where there is none.
+/// For each region, the hosted zone IDs of: Application and Classic Load Balancers, Network Load Balancers, VPC
+/// interface endpoints, and regional API Gateways. An ID is empty if there is none.
 #[rustfmt::skip]
 const ZONES: &[(&str, [&str; 4])] = &[
     ("af-south-1", ["Z268VQBMOI5EKX", "Z203XCE67M25HM", "Z09302161J80N9A7UTP7U", "Z2DHW2332DAMTN"]),

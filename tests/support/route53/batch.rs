@@ -1,4 +1,4 @@
-//! Parses change batches, and does the validation that does not depend on the zone's contents.
+//! Parses the change batches sent to the fake Route 53, and does the validation that needs no zone contents.
 
 use super::{
     alias,

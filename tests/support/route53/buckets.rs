@@ -1,10 +1,12 @@
-//! The token buckets of an account (Route 53 Developer Guide, "Throttling for Amazon Route 53 API requests").
+//! The rate limits of the fake Route 53, as token buckets (Route 53 Developer Guide, "Throttling for Amazon Route 53
+//! API requests").
 //!
-//! The model is the strictest reading of that page: a batch that is refused as invalid still costs its changes.
+//! Where that page is unclear, the fake is strict: a batch that is rejected as invalid still uses up tokens.
 
 use std::{collections::BTreeMap, time::Instant};
 
-/// Capacity and refill per second. Other actions have the figures of `requests`, so their own buckets never run out first.
+/// AWS's default buckets: name, capacity, and tokens added per second. Other API actions need no entry, because their
+/// limits equal that of the shared `requests` bucket.
 pub(super) const AWS: [(&str, u32, f64); 4] =
     [("requests", 50, 10.0), ("changes", 1500, 100.0), ("CreateHealthCheck", 50, 0.5), ("DeleteHealthCheck", 15, 3.0)];
 

@@ -303,7 +303,7 @@ fn dispatch(inner: &mut Inner, action: &str, request: &ParsedRequest) -> Result<
 }
 
 fn zone<'a>(inner: &'a Inner, id: &str) -> Result<&'a Zone, ApiError> {
-    // `HostedZoneId`, "Maximum".
+    // The API reference limits `HostedZoneId` to 32 characters.
     if id.len() > 32 {
         return Err(ApiError::validation(id, "hostedZoneId", "have length less than or equal to 32"));
     }

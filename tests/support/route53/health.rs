@@ -1,4 +1,5 @@
-//! Health checks, with the rules of the API reference (`CreateHealthCheck`, `HealthCheckConfig`, `DeleteHealthCheck`).
+//! The health checks of the fake Route 53, following the API reference (`CreateHealthCheck`, `HealthCheckConfig`,
+//! `DeleteHealthCheck`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,8 +20,8 @@ pub struct HealthCheck {
     pub config: BTreeMap<String, String>,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
-    /// Until this is set, the check counts as healthy (Developer Guide, "How Amazon Route 53 determines whether a health
-    /// check is healthy").
+    /// Whether the check has a result yet. A new check counts as healthy until it does (Developer Guide, "How Amazon
+    /// Route 53 determines whether a health check is healthy").
     pub has_verdict: bool,
 }
 
@@ -33,7 +34,7 @@ pub(super) struct HealthChecks {
     used_up: BTreeSet<String>,
 }
 
-/// The elements that this fake knows.
+/// The supported XML elements of `HealthCheckConfig`.
 const ELEMENTS: [&str; 10] = [
     "IPAddress",
     "Port",
@@ -48,7 +49,7 @@ const ELEMENTS: [&str; 10] = [
 ];
 /// The default quota of an account.
 const QUOTA: usize = 200;
-/// Smaller than the service's 100, so that every test pages.
+/// Health checks per page. Route 53 returns 100; a small number makes the tests exercise pagination.
 const PAGE: usize = 3;
 
 impl HealthChecks {
@@ -94,7 +95,7 @@ impl HealthChecks {
         Ok(writer.finish())
     }
 
-    /// Like the service, this deletes a check that is in use.
+    /// Deletes a check. As in Route 53, this succeeds even if a record set still uses it.
     pub(super) fn delete(&mut self, id: &str) -> Result<String, ApiError> {
         self.used_up.insert(self.by_id.remove(id).ok_or_else(|| missing(id))?.reference);
         Ok(Writer::new("DeleteHealthCheckResponse", NAMESPACE).finish())

@@ -25,8 +25,9 @@
 //! The same socket serves STS, for assumed roles and web identities: see [`Route53::allow_role`].
 //!
 //! Errors have Route 53's format: `ErrorResponse`, with all problems of a batch in one bracketed message. The messages
-//! come from user reports. Those without a report (a CNAME with two values, `EvaluateTargetHealth` for `CloudFront`,
-//! too many sets of one name) are invented, so tests should not depend on them.
+//! are copied from errors that AWS users have posted. Where no example was found (a CNAME with two values,
+//! `EvaluateTargetHealth` for `CloudFront`, too many sets of one name), they are invented, so tests should not depend
+//! on them.
 
 mod alias;
 mod batch;
@@ -468,7 +469,7 @@ impl Inner {
     }
 }
 
-/// The provider's setting `quotas` for a service that does not throttle.
+/// A value for the Route 53 publisher's `quotas` setting, so high that it never delays changes or health checks.
 pub fn unlimited_quotas() -> serde_json::Value {
     let unlimited = serde_json::json!({"burst": 1_000_000, "perSecond": 1_000_000});
     serde_json::json!({"changes": unlimited, "createHealthCheck": unlimited, "deleteHealthCheck": unlimited})

@@ -1,7 +1,8 @@
 //! Validates and normalizes record values as Route 53 does.
 //!
-//! Error codes and messages come from user reports (`ARRDATAIllegalIPv4Address`, `CharacterStringTooLong`,
-//! `MXRRDATANotTwoFields`, …). Those without a report are invented in the same style.
+//! Error codes and messages are copied from errors that AWS users have posted (`ARRDATAIllegalIPv4Address`,
+//! `CharacterStringTooLong`, `MXRRDATANotTwoFields`, …). Where no example was found, they are invented in the same
+//! style.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 

@@ -17,8 +17,8 @@ pub struct Query<'a> {
 }
 
 impl Query<'_> {
-    /// Each possible answer at a name with its share. An answer is its values, or the name of a load balancer. An alias
-    /// to a name of the zone without records gives an empty answer.
+    /// Returns each possible answer for a name, with its probability. An answer is the record values joined by spaces,
+    /// or the name of a load balancer. An alias to a name without records gives the empty string.
     pub fn answers(self, sets: &[RecordSet], name: &str) -> BTreeMap<String, f64> {
         let all: Vec<&RecordSet> = self.at(sets, name).collect();
         let healthy: Vec<&RecordSet> = all.iter().copied().filter(|set| self.is_healthy(sets, set)).collect();
@@ -67,7 +67,8 @@ impl Query<'_> {
     }
 }
 
-/// The IDs of this fake's hosted zones are small numbers, unlike those of Amazon's load balancers.
+/// Whether the set is an alias to a name in its own hosted zone. The fake's zone IDs start with zeros, unlike those of
+/// Amazon's load balancers.
 fn is_in_zone(set: &RecordSet) -> bool {
     set.alias.as_ref().is_some_and(|alias| alias.zone_id.starts_with("Z0000"))
 }

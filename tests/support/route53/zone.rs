@@ -25,7 +25,7 @@ pub(super) struct Zone {
     pub(super) id: String,
     pub(super) apex: Name,
     pub(super) private: bool,
-    /// A region of its partition.
+    /// Any region of the zone's AWS partition. Aliases cannot point into another partition.
     pub(super) region: &'static str,
     pub(super) tags: Vec<(String, String)>,
     sets: BTreeMap<SetKey, RecordSet>,
@@ -273,7 +273,7 @@ fn is_equivalent(one: &RecordSet, other: &RecordSet) -> bool {
     rest(one) == rest(other) && values(one) == values(other)
 }
 
-/// A set may be changed once, or deleted and then created.
+/// Checks that a batch changes each set only once. The only exception is a DELETE followed by a CREATE.
 fn validate_repeats(changes: &[Change]) -> Vec<String> {
     let mut actions: BTreeMap<SetKey, Vec<&Change>> = BTreeMap::new();
     for change in changes {
@@ -306,7 +306,7 @@ fn validate_routing(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
     };
     let subject = format!("RRSet with DNS name {name}, type {kind}, SetIdentifier {identifier}");
     let mut problems = Vec::new();
-    // The set itself counts too: an update does not change the policy.
+    // `group` includes the stored version of this set, because an UPSERT may not change the type of routing policy.
     if group.iter().any(|other| !other.routing.as_ref().is_some_and(|other| other.same_policy(routing))) {
         problems.push(match routing {
             Routing::Weight(_) => {

@@ -9,15 +9,16 @@ use support::{
 
 #[test]
 fn the_watchdog_kills_registered_groups_when_the_pipe_closes() {
-    let folder = tempfile::tempdir().expect("a temporary folder").keep();
+    let directory = tempfile::tempdir().expect("a temporary directory").keep();
     let [mut added, mut removed] = [(); 2].map(|()| Process::spawn(tool("sleep").arg("300").process_group(0)));
-    let mut watchdog = Process::spawn(tool("sh").args(["-c", SCRIPT, "watchdog"]).arg(&folder).stdin(Stdio::piped()));
+    let mut watchdog =
+        Process::spawn(tool("sh").args(["-c", SCRIPT, "watchdog"]).arg(&directory).stdin(Stdio::piped()));
     let lines = format!("+ {}\n+ {}\n- {}\n", added.id(), removed.id(), removed.id());
     watchdog.child().stdin.take().expect("a pipe").write_all(lines.as_bytes()).expect("a running watchdog");
     assert!(watchdog.wait().success());
     added.wait();
     assert_eq!(removed.ended(), None);
-    assert!(!folder.exists());
+    assert!(!directory.exists());
 }
 
 #[test]
