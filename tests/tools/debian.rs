@@ -82,25 +82,26 @@ const PACKAGES: &[Package] = &[
     Package { name: "pebble", program: "pebble", purpose: "the ACME server for those clients" },
 ];
 
-/// What only `cargo xtask bench traffic` needs.
+/// The name servers that benchmarks of weighted and proximity answers compare mcdns with.
 const STEERING_SERVERS: &[Package] = &[
     Package { name: "gdnsd", program: "gdnsd", purpose: "weighted and proximity answers to compare with" },
     Package {
         name: "knot-module-geoip",
-        // The path of the module depends on the architecture and the version.
+        // The module's path varies with the architecture and version, so look for dpkg's file list instead.
         program: "/var/lib/dpkg/info/knot-module-geoip.list",
         purpose: "weighted and proximity answers to compare with",
     },
 ];
 
-/// What only the tests on a real node need.
+/// The packages that only the tests on a real Kubernetes node need.
 const CONTAINER_RUNTIME: &[Package] = &[
     Package { name: "containerd", program: "containerd", purpose: "the container runtime of a test node" },
     Package { name: "runc", program: "runc", purpose: "starts its containers" },
     Package { name: "containernetworking-plugins", program: "/usr/lib/cni/ptp", purpose: "connects its Pods" },
     Package {
         name: "busybox-static",
-        // The package `busybox` has a dynamically linked program of the same name.
+        // The package `busybox` has a dynamically linked program of the same name, so look for dpkg's file list
+        // instead.
         program: "/var/lib/dpkg/info/busybox-static.list",
         purpose: "the sandbox, web server and DNS client in its Pods",
     },
@@ -125,21 +126,21 @@ apt-get install --yes --quiet --no-install-recommends "$@"
 pub(crate) const GO: &str = "/usr/local/go/bin/go";
 
 /// Installs the missing packages that tests need.
-pub fn provide(top: &Path) -> anyhow::Result<()> {
-    provide_all(top, PACKAGES)
+pub fn provide(work_dir: &Path) -> anyhow::Result<()> {
+    provide_all(work_dir, PACKAGES)
 }
 
 /// Installs the servers that steered answers are compared with.
-pub fn provide_steering_servers(top: &Path) -> anyhow::Result<()> {
-    provide_all(top, STEERING_SERVERS)
+pub fn provide_steering_servers(work_dir: &Path) -> anyhow::Result<()> {
+    provide_all(work_dir, STEERING_SERVERS)
 }
 
 /// Installs what a test node needs to run Pods.
-pub(crate) fn provide_container_runtime(top: &Path) -> anyhow::Result<()> {
-    provide_all(top, CONTAINER_RUNTIME)
+pub(crate) fn provide_container_runtime(work_dir: &Path) -> anyhow::Result<()> {
+    provide_all(work_dir, CONTAINER_RUNTIME)
 }
 
-fn provide_all(top: &Path, packages: &[Package]) -> anyhow::Result<()> {
+fn provide_all(work_dir: &Path, packages: &[Package]) -> anyhow::Result<()> {
     let missing = absent(packages, |program| find(program).is_some());
     if missing.is_empty() {
         return Ok(());
@@ -147,7 +148,7 @@ fn provide_all(top: &Path, packages: &[Package]) -> anyhow::Result<()> {
     for package in &missing {
         say(format_args!("missing: {:<21} {}", package.name, package.purpose));
     }
-    install(top, &missing)?;
+    install(work_dir, &missing)?;
     let still = absent(packages, |program| find(program).is_some());
     if !still.is_empty() {
         bail!("installed, but still without the programs of: {}", names(&still));
@@ -156,32 +157,32 @@ fn provide_all(top: &Path, packages: &[Package]) -> anyhow::Result<()> {
 }
 
 /// Installs Debian's Go.
-pub(crate) fn provide_go(top: &Path) -> anyhow::Result<()> {
-    install(top, &[Package { name: "golang-go", program: "go", purpose: "builds what Debian does not have" }])
+pub(crate) fn provide_go(work_dir: &Path) -> anyhow::Result<()> {
+    install(work_dir, &[Package { name: "golang-go", program: "go", purpose: "builds what Debian does not have" }])
 }
 
 /// Installs Debian's npm, which depends on Node.js.
-pub(crate) fn provide_npm(top: &Path) -> anyhow::Result<()> {
-    install(top, &[Package { name: "npm", program: "npm", purpose: "installs TypeScript and Biome" }])
+pub(crate) fn provide_npm(work_dir: &Path) -> anyhow::Result<()> {
+    install(work_dir, &[Package { name: "npm", program: "npm", purpose: "installs TypeScript and Biome" }])
 }
 
 /// Installs Python's `venv` module.
-pub(crate) fn provide_python(top: &Path) -> anyhow::Result<()> {
-    install(top, &[Package { name: "python3-venv", program: "python3", purpose: "runs moto" }])
+pub(crate) fn provide_python(work_dir: &Path) -> anyhow::Result<()> {
+    install(work_dir, &[Package { name: "python3-venv", program: "python3", purpose: "runs moto" }])
 }
 
-fn install(top: &Path, missing: &[Package]) -> anyhow::Result<()> {
+fn install(work_dir: &Path, missing: &[Package]) -> anyhow::Result<()> {
     let by_hand = format!("sudo apt-get install --yes --no-install-recommends {}", names(missing));
     if find("apt-get").is_none() {
         bail!("this is not Debian or Ubuntu; install the programs `{}` manually", programs(missing));
     }
     let mut arguments = vec!["-c", INSTALL, "sh"];
     arguments.extend(missing.iter().map(|package| package.name));
-    let installed = if output(&mut command(top, "id", &["-u"]))?.trim() == "0" {
-        run(&mut command(top, "sh", &arguments))
-    } else if command(top, "sudo", &["-n", "true"]).output().is_ok_and(|output| output.status.success()) {
+    let installed = if output(&mut command(work_dir, "id", &["-u"]))?.trim() == "0" {
+        run(&mut command(work_dir, "sh", &arguments))
+    } else if command(work_dir, "sudo", &["-n", "true"]).output().is_ok_and(|output| output.status.success()) {
         arguments.splice(0..0, ["-n", "sh"]);
-        run(&mut command(top, "sudo", &arguments))
+        run(&mut command(work_dir, "sudo", &arguments))
     } else {
         bail!("packages are missing and only root may install them; run:\n\n    {by_hand}\n");
     };

@@ -26,8 +26,8 @@ const PROXY_HELP: &str = "Go must reach a module proxy; see `go env GOPROXY`";
 pub(crate) const UNOPTIMISED: &str = "-gcflags=all=-N -l -dwarf=false";
 
 /// Installs `package@version` in the directory `bin`.
-pub(crate) fn install(here: &Path, package: &str, flags: &[&str], bin: &Path) -> anyhow::Result<()> {
-    run(go(here, "install")?.args(flags).args(["-ldflags=-s -w", package]).env("GOBIN", bin)).context(PROXY_HELP)
+pub(crate) fn install(crate_dir: &Path, package: &str, flags: &[&str], bin: &Path) -> anyhow::Result<()> {
+    run(go(crate_dir, "install")?.args(flags).args(["-ldflags=-s -w", package]).env("GOBIN", bin)).context(PROXY_HELP)
 }
 
 /// Builds `package` with the sources that `module` pins.
@@ -40,7 +40,7 @@ pub(crate) fn source(module: &Path, dependency: &str) -> anyhow::Result<PathBuf>
     Ok(output(go(module, "list")?.args(["-m", "-f", "{{.Dir}}", dependency]))?.trim().into())
 }
 
-/// Kubernetes programs learn their version from the linker. Other programs ignore these variables.
+/// Linker flags that strip symbols and set the version that Kubernetes programs report. Other programs ignore it.
 fn linker_flags(version: &str) -> String {
     let mut parts = version.split('.');
     let (major, minor) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
@@ -49,40 +49,41 @@ fn linker_flags(version: &str) -> String {
     format!("-ldflags=-s -w {}", variables.join(" "))
 }
 
-/// A Go command that saves compile time on debug information and garbage collection.
-fn go(folder: &Path, verb: &str) -> anyhow::Result<Command> {
-    let program = provide_go(folder, &cache()?)?;
-    let mut go = command(folder, &program.to_string_lossy(), &[verb, "-gcflags=all=-dwarf=false"]);
-    // Go would otherwise ask Git for the commit, and Git refuses a checkout that another user owns.
+/// A `go` command tuned for fast builds: no debug information, and less garbage collection in the compiler.
+fn go(directory: &Path, verb: &str) -> anyhow::Result<Command> {
+    let program = provide_go(directory, &cache()?)?;
+    let mut go = command(directory, &program.to_string_lossy(), &[verb, "-gcflags=all=-dwarf=false"]);
+    // Without `-buildvcs=false`, Go runs Git, which fails in a checkout that another user owns.
     go.env("GOFLAGS", "-mod=readonly -buildvcs=false");
     go.envs([("CGO_ENABLED", "0"), ("GOTOOLCHAIN", "auto"), ("GOGC", "400")]);
     Ok(go)
 }
 
 /// Returns a Go that can download toolchains: an installed version, Debian's, or a newer version downloaded with it.
-fn provide_go(top: &Path, cache: &Path) -> anyhow::Result<PathBuf> {
+fn provide_go(work_dir: &Path, cache: &Path) -> anyhow::Result<PathBuf> {
     let cached = cache.join(format!("go-{GO}/bin/go"));
     let known = || find("go").or_else(|| Some(PathBuf::from(debian::GO)).filter(|go| go.is_file()));
-    let installed =
-        known().filter(|go| downloads_toolchains(top, go)).or_else(|| Some(cached.clone()).filter(|go| go.is_file()));
+    let installed = known()
+        .filter(|go| downloads_toolchains(work_dir, go))
+        .or_else(|| Some(cached.clone()).filter(|go| go.is_file()));
     if let Some(go) = installed {
         return Ok(go);
     }
     if known().is_none() {
         say(format_args!("Go is missing"));
-        debian::provide_go(top)?;
+        debian::provide_go(work_dir)?;
     }
     let go = known().context("Go was installed and is not found")?;
-    if downloads_toolchains(top, &go) {
+    if downloads_toolchains(work_dir, &go) {
         return Ok(go);
     }
-    fetch(top, &go, &cached)?;
+    fetch(work_dir, &go, &cached)?;
     Ok(cached)
 }
 
 /// Whether this Go is new enough to download other toolchains.
-fn downloads_toolchains(top: &Path, go: &Path) -> bool {
-    let stdout = output(command(top, &go.to_string_lossy(), &["version"]).env("GOTOOLCHAIN", "local"));
+fn downloads_toolchains(work_dir: &Path, go: &Path) -> bool {
+    let stdout = output(command(work_dir, &go.to_string_lossy(), &["version"]).env("GOTOOLCHAIN", "local"));
     stdout.is_ok_and(|stdout| version(&stdout).is_some_and(|version| version >= MIN_GO_VERSION))
 }
 
@@ -94,10 +95,10 @@ fn version(stdout: &str) -> Option<(u32, u32)> {
 
 /// Downloads a new toolchain as a module with an old Go. Then restores the execute permissions and nested `go.mod`
 /// files, which modules cannot contain, as a new Go would.
-fn fetch(top: &Path, go: &Path, cached: &Path) -> anyhow::Result<()> {
+fn fetch(work_dir: &Path, go: &Path, cached: &Path) -> anyhow::Result<()> {
     say(format_args!("{} is too old; Go {GO} is fetched through the module proxy", go.display()));
     let go = go.to_string_lossy();
-    let host = output(&mut command(top, &go, &["env", "GOHOSTOS", "GOHOSTARCH"]))?;
+    let host = output(&mut command(work_dir, &go, &["env", "GOHOSTOS", "GOHOSTARCH"]))?;
     let (system, machine) = host.trim().split_once('\n').context("Go did not report its platform")?;
     let wanted = format!("golang.org/toolchain@v0.0.1-go{GO}.{system}-{machine}");
     // Old versions reject newer flags, and the download must run outside any module.
@@ -113,16 +114,16 @@ fn fetch(top: &Path, go: &Path, cached: &Path) -> anyhow::Result<()> {
 
     let goroot = cached.parent().and_then(Path::parent).context("the Go binary has no parent directory")?;
     let staging = goroot.with_file_name(format!(".go-draft-{}", process::id()));
-    fs::create_dir_all(goroot.parent().context("a cache has a folder")?)?;
-    run(&mut command(top, "cp", &["--recursive", module, &staging.to_string_lossy()]))?;
-    run(&mut command(top, "chmod", &["--recursive", "u+w", &staging.to_string_lossy()]))?;
-    for folder in ["bin", &format!("pkg/tool/{system}_{machine}")] {
-        for program in fs::read_dir(staging.join(folder))? {
+    fs::create_dir_all(goroot.parent().context("a cache has a directory")?)?;
+    run(&mut command(work_dir, "cp", &["--recursive", module, &staging.to_string_lossy()]))?;
+    run(&mut command(work_dir, "chmod", &["--recursive", "u+w", &staging.to_string_lossy()]))?;
+    for directory in ["bin", &format!("pkg/tool/{system}_{machine}")] {
+        for program in fs::read_dir(staging.join(directory))? {
             fs::set_permissions(program?.path(), fs::Permissions::from_mode(0o755))?;
         }
     }
-    for folder in ["src", "src/cmd"] {
-        fs::rename(staging.join(folder).join("_go.mod"), staging.join(folder).join("go.mod"))?;
+    for directory in ["src", "src/cmd"] {
+        fs::rename(staging.join(directory).join("_go.mod"), staging.join(directory).join("go.mod"))?;
     }
     if fs::rename(&staging, goroot).is_err() && !cached.is_file() {
         bail!("Go {GO} could not be put into {}", goroot.display());

@@ -1,8 +1,9 @@
 //! The external programs that tests run, each installed when it is first needed.
 //!
-//! A [`Tool`] lives in `$XDG_CACHE_HOME/mcdns/tools/NAME-VERSION/bin` (by default below `~/.cache`), so all checkouts
-//! share it. It comes from conda-forge if `micromamba` exists and a package does, and is otherwise built from source
-//! or installed with pip or npm. Programs on the `PATH` are not used, because goldens depend on exact versions.
+//! A [`Tool`] is installed in `$XDG_CACHE_HOME/mcdns/tools/NAME-VERSION/bin` (by default below `~/.cache`), so all
+//! checkouts share it. It comes from conda-forge if it is packaged there and `micromamba` is installed. Otherwise it is
+//! built from source, or installed with pip or npm. Programs on the `PATH` are not used, because golden files depend on
+//! exact versions.
 
 pub mod console;
 pub mod debian;
@@ -96,7 +97,8 @@ pub const TRAEFIK: Tool = Tool {
 };
 /// r-nacos, a reimplementation of the Nacos server.
 pub const RNACOS: Tool = Tool { name: "rnacos", version: "0.8.8", recipe: Recipe::Crate, conda: None };
-/// Karmada's CLI. Its servers are in the same directory, and its manifests in `_crds` and `deploy` beside that.
+/// Karmada's CLI. Karmada's servers are installed in the same `bin` directory, and its manifests in `../_crds` and
+/// `../deploy`.
 pub const KARMADA: Tool = Tool {
     name: "karmadactl",
     version: "1.18.2",
@@ -160,9 +162,10 @@ enum Recipe {
     GoInstall(&'static str),
     /// The same without optimisation, for a large program that no benchmark runs.
     GoUnoptimised(&'static str),
-    /// `go build` in a module beside this file, which pins the sources.
+    /// `go build` in the Go module `tests/tools/MODULE`, whose `go.mod` pins the sources.
     GoModule { module: &'static str, package: &'static str },
-    /// All tools that such a module declares, without optimisation, and the directories `data` of its dependency `source`.
+    /// Builds every `tool` in the `go.mod` of `tests/tools/MODULE` without optimisation. Also copies the directories
+    /// `data` from the Go dependency `source`.
     GoTools { module: &'static str, source: &'static str, data: &'static [&'static str] },
     /// A Python virtual environment with moto's pinned requirements.
     Moto,
@@ -197,36 +200,37 @@ impl Tool {
         self.provide().expect("a required tool")
     }
 
-    /// `profile` applies to the recipes that use Cargo.
+    /// Builds the tool and installs it in `prefix`. `profile` applies to the recipes that use Cargo.
     fn build(&self, prefix: &Path, profile: &str) -> Result<()> {
-        let (here, bin) = (Path::new(env!("CARGO_MANIFEST_DIR")), prefix.join("bin"));
-        let install = |folder: &Path, arguments: &[&str]| {
-            let mut install = cargo(folder, &["install", "--locked", "--profile", profile, "--root"]);
+        let (crate_dir, bin) = (Path::new(env!("CARGO_MANIFEST_DIR")), prefix.join("bin"));
+        let install = |directory: &Path, arguments: &[&str]| {
+            let mut install = cargo(directory, &["install", "--locked", "--profile", profile, "--root"]);
             install.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_INCREMENTAL", "0")]);
-            // A test inherits these, and a build with them would invalidate the dependencies of the workspace.
+            // A calling test may have these variables set. With them, this build would invalidate the workspace's
+            // compiled dependencies.
             install.env_remove("CARGO_TARGET_DIR").env_remove("RUSTC_BOOTSTRAP");
             run(install.arg(prefix).args(arguments))
         };
         match self.recipe {
-            Recipe::GoInstall(package) => go::install(here, &format!("{package}@v{}", self.version), &[], &bin),
+            Recipe::GoInstall(package) => go::install(crate_dir, &format!("{package}@v{}", self.version), &[], &bin),
             Recipe::GoUnoptimised(package) => {
-                go::install(here, &format!("{package}@v{}", self.version), &[go::UNOPTIMISED], &bin)
+                go::install(crate_dir, &format!("{package}@v{}", self.version), &[go::UNOPTIMISED], &bin)
             }
             Recipe::GoModule { module, package } => {
-                go::build(&here.join(module), package, self.version, &bin.join(self.name))
+                go::build(&crate_dir.join(module), package, self.version, &bin.join(self.name))
             }
             Recipe::GoTools { module, source, data } => {
-                go::install(&here.join(module), "tool", &[go::UNOPTIMISED], &bin)?;
-                let source = go::source(&here.join(module), source)?;
+                go::install(&crate_dir.join(module), "tool", &[go::UNOPTIMISED], &bin)?;
+                let source = go::source(&crate_dir.join(module), source)?;
                 let copy = |path| run(command(&source, "cp", &["--recursive", "--no-preserve=mode", path]).arg(prefix));
                 data.iter().copied().try_for_each(copy)
             }
-            Recipe::Moto => moto::install(here, prefix),
-            Recipe::Npm(package) => npm::install(here, &format!("{package}@{}", self.version), prefix),
-            Recipe::Crate => install(here, &[self.name, "--version", self.version]),
+            Recipe::Moto => moto::install(crate_dir, prefix),
+            Recipe::Npm(package) => npm::install(crate_dir, &format!("{package}@{}", self.version), prefix),
+            Recipe::Crate => install(crate_dir, &[self.name, "--version", self.version]),
             Recipe::Commit => {
                 let source = prefix.join("source");
-                run(command(here, "git", &["clone", "--quiet", "--no-checkout", "../.."]).arg(&source))?;
+                run(command(crate_dir, "git", &["clone", "--quiet", "--no-checkout", "../.."]).arg(&source))?;
                 run(&mut command(&source, "git", &["checkout", "--quiet", self.version]))
                     .context("the commit is missing; in a shallow clone, run `git fetch --unshallow`")?;
                 install(&source, &["--path", ".", "--target-dir", "target"])?;
@@ -242,7 +246,8 @@ pub fn optimised_last_release() -> Result<PathBuf> {
     install_once(&cache()?, LAST_RELEASE.name, &version, |prefix| LAST_RELEASE.build(prefix, "release"))
 }
 
-/// Runs `install` on an absent prefix, unless an earlier call has completed. Concurrent callers wait for each other.
+/// Returns the path of a tool, first calling `install` unless an earlier installation completed. The remains of an
+/// interrupted installation are removed. Concurrent callers wait for each other.
 fn install_once(cache: &Path, name: &str, version: &str, install: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
     let prefix = cache.join(format!("{name}-{version}"));
     let (file, marker) = (prefix.join("bin").join(name), prefix.join(".complete"));

@@ -1,4 +1,4 @@
-//! The programs of a one-node Kubernetes cluster.
+//! Installs the programs that end-to-end tests need to run a one-node Kubernetes cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -27,11 +27,11 @@ const KUBE_PROXY: Tool = Tool {
 };
 
 /// Installs everything that a node runs. Returns the programs that are not on the `PATH`.
-pub fn provide(top: &Path) -> Result<Vec<PathBuf>> {
+pub fn provide(work_dir: &Path) -> Result<Vec<PathBuf>> {
     ensure!(
-        output(&mut command(top, "id", &["-u"]))?.trim() == "0",
+        output(&mut command(work_dir, "id", &["-u"]))?.trim() == "0",
         "a test node maps 65,536 user IDs, which only root may do; run `cargo xtask test --only node` as root"
     );
-    debian::provide_container_runtime(top)?;
+    debian::provide_container_runtime(work_dir)?;
     [KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBE_SCHEDULER, KUBELET, KUBE_PROXY].iter().map(Tool::provide).collect()
 }

@@ -10,10 +10,11 @@ use crate::{
 };
 
 /// Installs `package@version` below `prefix`, with its programs in `bin`. Install scripts are not run.
-pub(crate) fn install(here: &Path, package: &str, prefix: &Path) -> anyhow::Result<()> {
+pub(crate) fn install(crate_dir: &Path, package: &str, prefix: &Path) -> anyhow::Result<()> {
     if find("npm").is_none() {
-        debian::provide_npm(here)?;
+        debian::provide_npm(crate_dir)?;
     }
     let install = ["install", "--global", "--ignore-scripts", "--no-audit", "--no-fund", package, "--prefix"];
-    run(command(here, "npm", &install).arg(prefix)).context("npm must reach a registry; see `npm config get registry`")
+    run(command(crate_dir, "npm", &install).arg(prefix))
+        .context("npm must reach a registry; see `npm config get registry`")
 }

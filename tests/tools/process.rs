@@ -12,13 +12,14 @@ use anyhow::{Context, bail};
 use crate::console::say;
 
 /// The `sbin` directories, which are not on every user's `PATH`.
-const SBIN_FOLDERS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
+const SBIN_DIRECTORIES: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
-/// A command that runs in `folder`, with [`search_path`] as its `PATH`.
-pub fn command(folder: &Path, program: &str, arguments: &[&str]) -> Command {
+/// A command that runs in `directory`, with [`search_path`] as its `PATH`.
+pub fn command(directory: &Path, program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
-    command.args(arguments).current_dir(folder).stdin(Stdio::null());
-    // Cargo sets these for xtask. The build script of `ring` watches them, so passing them on causes rebuilds.
+    command.args(arguments).current_dir(directory).stdin(Stdio::null());
+    // Remove the package variables that Cargo set for xtask. The build script of `ring` watches them, so passing them
+    // on causes rebuilds.
     let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_package)) {
         command.env_remove(name);
@@ -29,9 +30,9 @@ pub fn command(folder: &Path, program: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// The cargo that runs this program, so that a toolchain named on its command line stays the one in use.
-pub fn cargo(folder: &Path, arguments: &[&str]) -> Command {
-    command(folder, &env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
+/// A command for the same `cargo` binary that started this program, so that `cargo +TOOLCHAIN` keeps applying.
+pub fn cargo(directory: &Path, arguments: &[&str]) -> Command {
+    command(directory, &env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
 }
 
 /// Runs a command to completion. Returns an error if it fails or cannot be started.
@@ -76,27 +77,27 @@ pub fn output(command: &mut Command) -> anyhow::Result<String> {
 }
 
 /// Cargo's target directory, which the environment may override.
-pub fn target(top: &Path) -> anyhow::Result<String> {
-    let metadata = output(&mut cargo(top, &["metadata", "--format-version", "1", "--no-deps"]))?;
+pub fn target(workspace_root: &Path) -> anyhow::Result<String> {
+    let metadata = output(&mut cargo(workspace_root, &["metadata", "--format-version", "1", "--no-deps"]))?;
     let metadata: serde_json::Value = serde_json::from_str(&metadata)?;
     Ok(metadata["target_directory"].as_str().context("cargo metadata without a target directory")?.to_owned())
 }
 
 /// Finds a program in [`search_path`].
 pub fn find(program: &str) -> Option<PathBuf> {
-    search_path().into_iter().map(|folder| folder.join(program)).find(|path| path.is_file())
+    search_path().into_iter().map(|directory| directory.join(program)).find(|path| path.is_file())
 }
 
-/// The folders that programs are looked for in.
+/// The directories that programs are looked for in.
 pub fn search_path() -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
-    let mut folders: Vec<PathBuf> = env::split_paths(&path).collect();
-    for folder in SBIN_FOLDERS {
-        if !folders.iter().any(|known| known == Path::new(folder)) {
-            folders.push(folder.into());
+    let mut directories: Vec<PathBuf> = env::split_paths(&path).collect();
+    for directory in SBIN_DIRECTORIES {
+        if !directories.iter().any(|known| known == Path::new(directory)) {
+            directories.push(directory.into());
         }
     }
-    folders
+    directories
 }
 
 /// Formats a command line for messages.
