@@ -1,7 +1,8 @@
-//! Shares a provider's token bucket among zones, by urgency.
+//! Rate-limits the changes of all zones of a provider account with one token bucket. No function here blocks.
 //!
-//! A zone claims tokens for its queued changes, and gets those that remain after the claims of higher priority. No
-//! function here blocks.
+//! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
+//! and then routine changes. A zone registers a *claim* for the tokens that its queued changes of each urgency need.
+//! The zone is granted the tokens that remain after the claims of higher priority.
 
 use std::{
     collections::BTreeMap,
@@ -31,7 +32,7 @@ struct Bucket {
     full_at: Instant,
     /// Tokens of batches in flight.
     granted: u64,
-    /// By publisher, apex and urgency.
+    /// The waiting claims, keyed by publisher, zone apex and urgency.
     claims: BTreeMap<(String, OwnerName, Urgency), Claim>,
     classes: [Class; 4],
 }
@@ -94,7 +95,8 @@ impl Budget {
         bucket.full_at = empty.min(bucket.full_at.max(now) + bucket.limit.refill_time(tokens.into()));
     }
 
-    /// Replaces the claims of a zone, and grants tokens to the first of them if there are enough.
+    /// Replaces the claims of a zone, and grants tokens to its claim of highest priority. Returns `None` if there are
+    /// too few tokens.
     pub(crate) fn claim(&self, publisher: &str, apex: &OwnerName, demands: [Option<Demand>; 4]) -> Option<Grant<'_>> {
         let (mut bucket, now) = (self.lock(), Instant::now());
         let key = |urgency| (publisher.to_owned(), apex.clone(), urgency);
@@ -120,13 +122,14 @@ impl Budget {
 impl Bucket {
     /// The urgency that a zone may send now, and its number of tokens.
     fn share(&self, publisher: &str, apex: &OwnerName, now: Instant) -> Option<(Urgency, u64)> {
-        // Smaller batches would use up the provider's limit on requests.
+        // Wait for half a second's worth of tokens, because many tiny batches would exceed the provider's request rate
+        // limit.
         let min_grant = |demand: Demand| demand.total.min((self.limit.per_second / 2).into()).max(demand.first);
         let mut queue = Vec::new();
         for ((name, zone, urgency), claim) in &self.claims {
             let class = self.classes[*urgency as usize];
             if now < claim.renewed + CLAIM_TTL {
-                // Starved claims have no rank, which sorts first.
+                // A claim that has waited for `MAX_WAIT` gets the rank `None`, which sorts first.
                 let rank = (now < class.served.max(claim.since) + MAX_WAIT).then_some(*urgency);
                 queue.push((rank, claim, *urgency, name == publisher && zone == apex && class.paused_until <= now));
             }
@@ -152,8 +155,9 @@ impl Grant<'_> {
     /// Records the provider's response. Returns how many batches of this urgency it has throttled in a row.
     pub(crate) fn finish(self, is_throttled: bool) -> u32 {
         let (mut bucket, now) = (self.budget.lock(), Instant::now());
-        // Other clients may have emptied the bucket. The request rate limit causes the same error, so a throttled
-        // routine batch does not prove that the tokens reserved for failovers are gone.
+        // Throttling suggests that other clients have used the account's tokens, so lower the local estimate. Routine
+        // batches are exempt: they may only have hit the request rate limit, which gives the same error, and the tokens
+        // reserved for failovers may still be there.
         if is_throttled && self.urgency != Urgency::Routine {
             let missing = u64::from(bucket.limit.capacity).saturating_sub(self.tokens / 2);
             bucket.full_at = bucket.full_at.max(now + bucket.limit.refill_time(missing));

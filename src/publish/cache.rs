@@ -38,7 +38,7 @@ impl ProviderCache {
         self.current.as_ref()
     }
 
-    /// The records, unless a name is invalidated.
+    /// The cached records; `None` if the zone is unread or any name must be read again.
     pub(crate) fn certain(&self) -> Option<&CurrentZone> {
         self.current().filter(|_| self.invalidated.is_empty())
     }
@@ -168,7 +168,8 @@ impl ProviderCache {
         self.published -= count(before.as_ref());
     }
 
-    /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
+    /// If any change removes a name, builds the index of the published CNAMEs and aliases. The removal must wait until
+    /// none of them points at the name.
     pub(crate) fn index_referrers(&mut self, changes: &[Change]) {
         if !self.referrers.is_complete && changes.iter().any(is_removal) {
             self.referrers.is_complete = true;
@@ -192,8 +193,8 @@ impl ProviderCache {
         self.referrers.by_target.get(target).into_iter().flatten()
     }
 
-    /// The names that these changes may have to wait for. They must be planned too, to find out whether they are
-    /// unfinished.
+    /// The names that these changes may have to wait for: missing targets of new CNAMEs and aliases, and names that
+    /// point at a removed name. The caller plans them too, to find out whether they have pending changes.
     pub(crate) fn dependencies(&self, changes: &[Change], apex: &OwnerName) -> BTreeSet<OwnerName> {
         let is_missing = |name: &OwnerName| {
             let is_helper = name.labels().next().is_some_and(|label| label.starts_with(b"_mcdns-"));

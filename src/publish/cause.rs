@@ -21,7 +21,7 @@ pub enum Cause {
     Drift,
     /// The previous step of a delegation is complete.
     Delegation,
-    /// The setting `levels` omits the name.
+    /// The publisher's `levels` setting excludes this regional or availability zone name.
     Levels,
 }
 

@@ -46,8 +46,8 @@ impl ZoneConfig {
         existing.all(|(set, _)| set.record_type != kind).then_some(kind)
     }
 
-    /// Whether a set sends clients to a load balancer. False for other record types, and for a CNAME within the zone,
-    /// such as the fallback of an empty level.
+    /// Whether a record set sends clients to a load balancer: it has addresses, is an alias, or is a CNAME that leaves
+    /// the zone.
     pub(crate) fn leads_to_target(&self, set: &RecordSet) -> bool {
         let is_in_zone = |data: &[u8]| OwnerName::from_wire(data).is_ok_and(|name| name.is_at_or_below(&self.apex));
         match (set.record_type, &set.content) {

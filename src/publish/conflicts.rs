@@ -15,8 +15,9 @@ pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &Omi
     let (publisher, mut findings) = (&destination.publisher, Vec::new());
     for apex in &written_zones(destination) {
         let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());
-        let names =
-            NamesToPublish(view, destination.empty_levels, omitted).routed(apex, None).filter(|_| !cuts.is_exclusive);
+        let names = NamesToPublish(view, destination.empty_levels, omitted)
+            .routed(apex, None)
+            .filter(|_| !cuts.delegations_only);
         for name in names.into_iter().flatten() {
             let notices = match name.fit(publisher.capabilities()) {
                 Ok(mut fitted) => limits.apply(&mut fitted),

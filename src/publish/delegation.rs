@@ -1,5 +1,5 @@
-//! Delegations for the setting `delegate`: the name servers of each zone, and its parent zone. This module is internal
-//! to mcdns.
+//! The NS records and glue that mcdns writes into a parent zone at a provider, for each zone in the publisher's
+//! `delegate` setting. This module is internal to mcdns.
 //!
 //! The task of the parent zone plans each delegation, using that zone's cache, queue and publishing lease.
 
@@ -27,41 +27,44 @@ pub struct Delegation {
     /// The name servers, with the A and AAAA records of those inside the zone.
     pub servers: BTreeMap<OwnerName, Vec<Rrset>>,
     /// Why this data may be incomplete or outdated. If set, the parent's records are not changed.
-    pub doubt: Option<String>,
+    pub incomplete_reason: Option<String>,
 }
 
-/// The delegations in one zone of a publisher.
+/// The zone cuts that a publisher manages in one parent zone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Cuts {
     pub(crate) zones: Vec<OwnerName>,
-    /// The parent is not in `zones`, so its other names are left alone.
-    pub(crate) is_exclusive: bool,
-    /// The child zones that are known to have no names published in the parent. The parent must follow changes and
-    /// drains in all other child zones.
+    /// True if the parent is not in the publisher's `zones` setting, so that mcdns writes only the delegations there.
+    pub(crate) delegations_only: bool,
+    /// The child zones that are known to have no names published in the parent. Any other child zone may still be
+    /// answered from the parent, so the parent's task must also publish that zone's changes.
     pub(crate) unpublished: watch::Sender<BTreeSet<OwnerName>>,
 }
 
 impl Delegation {
-    /// The delegation of a zone; `None` if it is not served. `unread` names a source that may have more addresses.
+    /// The delegation of a zone; `None` if mcdns does not serve the zone. `unread` names a source that has not been
+    /// read yet, and may have more addresses for the name servers.
     pub fn of(view: &ServedView<'_>, zone: &OwnerName, unread: Option<&str>) -> Option<Self> {
         let apex = view.wanted_name(zone, zone)?;
         let rrset = apex.rrset(RecordType::NS)?;
-        let (mut servers, mut doubt) = (BTreeMap::new(), None);
+        let (mut servers, mut incomplete_reason) = (BTreeMap::new(), None);
         for server in rrset.data().iter().filter_map(|data| OwnerName::from_wire(data).ok()) {
             let mut glue = Vec::new();
             if server.is_at_or_below(zone)
                 && let Some(wanted) = view.wanted_name(zone, &server)
             {
                 let unread = unread.filter(|_| wanted.record.is_some());
-                doubt = doubt.or(wanted.unsettled).or(unread.map(|part| format!("{part} could not be read yet")));
+                incomplete_reason = incomplete_reason
+                    .or(wanted.unsettled)
+                    .or(unread.map(|part| format!("{part} could not be read yet")));
                 glue.extend(wanted.rrsets.iter().filter_map(|rrset| usable_glue(view, rrset)));
             }
             servers.insert(server, glue);
         }
-        Some(Self { ttl: rrset.ttl, servers, doubt })
+        Some(Self { ttl: rrset.ttl, servers, incomplete_reason })
     }
 
-    /// The hint of `explain` for the apex of a delegated zone and for its name servers.
+    /// The line that `mcdns explain` prints if `name` is the apex of the delegated zone or one of its name servers.
     pub fn hint(view: &ServedView<'_>, publisher: &str, zone: &OwnerName, name: &OwnerName) -> Option<String> {
         let Self { servers, .. } = Self::of(view, zone, None)?;
         let list = servers.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
@@ -74,7 +77,7 @@ impl Cuts {
     pub(crate) fn of(destination: &Destination, apex: &OwnerName) -> Self {
         let zones = delegated_by(&*destination.publisher).iter();
         let zones = zones.filter(|zone| parent(zone, &destination.zones) == *apex).cloned().collect();
-        Self { zones, is_exclusive: !destination.zones.contains(apex), ..Self::default() }
+        Self { zones, delegations_only: !destination.zones.contains(apex), ..Self::default() }
     }
 
     /// The zones whose names the parent may still answer for.
@@ -93,7 +96,8 @@ pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
     current.names.get(name).into_iter().flat_map(Standing::all_sets).any(|(set, _)| set.record_type == RecordType::NS)
 }
 
-/// The addresses of an RRset that the parent's clients can reach. The served RRset may contain others as a fallback.
+/// Filters a name server's RRset for use as glue. Loopback and private addresses are dropped unless the settings or the
+/// view allow them, because the parent's clients could not reach them.
 fn usable_glue(served: &ServedView<'_>, rrset: &Rrset) -> Option<Rrset> {
     let is_usable = |address: IpAddr| {
         (!address.to_canonical().is_loopback() || served.traffic().options().limits.allow_loopback)

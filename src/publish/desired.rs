@@ -59,7 +59,7 @@ pub(crate) struct Inputs<'a> {
     pub(crate) lease: Option<&'a ZoneLease>,
     /// The skipped names of the last plan.
     pub(crate) last_skipped: &'a [Skipped],
-    /// The holds in effect; empty if the deletion guard will check the plan.
+    /// The changes that the deletion guard currently holds back; empty if the guard will check this plan afterwards.
     pub(crate) held: &'a [HeldChanges],
     /// Whether the provider should run health checks.
     pub(crate) with_health_checks: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Inputs<'a> {
 pub(crate) struct DesiredRecords {
     records: BTreeMap<OwnerName, Desired>,
     pub(crate) notices: NoticesByName,
-    /// Changes that need a release, in addition to those that the guard finds.
+    /// Names whose changes must wait for an operator's approval, in addition to those that the deletion guard finds.
     pub(crate) held: BTreeMap<OwnerName, HeldWhy>,
     omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
@@ -86,12 +86,14 @@ pub(crate) struct DesiredRecords {
     pub(crate) limitations: BTreeMap<OwnerName, Vec<Limitation>>,
 }
 
-/// A plan in preparation. The caller queries the provider between the steps, which are listed in order.
+/// A plan in preparation. Call its methods in the order in which they are defined. They are separate so that the caller
+/// can query the provider between them.
 pub(crate) struct Draft<'a> {
     inputs: Inputs<'a>,
     wanted: Vec<RoutedName>,
     desired: DesiredRecords,
-    /// Published records that only lose targets. They replace the translated ones.
+    /// Records for names that cannot be computed from complete data: the published records minus the withdrawn targets.
+    /// They override the desired records of those names.
     reduced: BTreeMap<OwnerName, Desired>,
     incomplete: Option<String>,
     restrictions: Option<Restrictions<'a>>,
@@ -101,7 +103,8 @@ impl<'a> Draft<'a> {
     /// Fetches the desired names with `wanted`.
     pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<Vec<RoutedName>>) -> Self {
         let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks, .. } = inputs;
-        // Checked first, because the source may become complete just after it has returned incomplete names.
+        // Check for completeness before fetching the names. In the other order, the source could become complete in
+        // between, and a partial list would be taken as complete.
         let (incomplete, mut restrictions) = (source.incomplete(), lease.and_then(Restrictions::of));
         let wanted = wanted();
         let mut desired = DesiredRecords {
@@ -238,7 +241,8 @@ impl DesiredRecords {
 
 /// Translates names into the publisher's form.
 fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<RoutedName>, desired: &mut DesiredRecords) {
-    // The load balancer of a workload without endpoints counts as unhealthy, and would get no request to wake it.
+    // Find the aliases of workloads that may scale to zero. The provider must not evaluate their target health: an idle
+    // load balancer counts as unhealthy, and would never get the request that wakes the workload.
     let has_host_name =
         |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
     let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();

@@ -18,9 +18,9 @@ pub struct Destination {
     /// Zones that other destinations publish to the same provider. If the provider stores such a zone together with a
     /// parent in `zones`, this destination does not touch its names.
     pub beside: Vec<Neighbour>,
-    /// Policy and adoption.
+    /// Which kinds of change are allowed, and whether unowned records are adopted.
     pub options: PlanOptions,
-    /// How empty levels are published there.
+    /// How to publish a regional or availability zone name that has no addresses.
     pub empty_levels: EmptyLevels,
 }
 

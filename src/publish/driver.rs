@@ -12,6 +12,11 @@
 //! Names that change during a step are handled in the next step, in their newest state. After an error, the task backs
 //! off and retries. The zones of a publisher are listed one at a time. Listing 10,000 names is slow, so changed names
 //! are published meanwhile. A client's request for a plan uses a separate listing.
+//!
+//! A *comparison* lists and plans the entire zone. A *term* is an uninterrupted period in which this replica may write
+//! to the provider. A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by
+//! its checksum. A *receipt* is the provider's ID for a write, with which the task checks that the write has taken
+//! effect.
 
 use std::{
     collections::{BTreeSet, hash_map::DefaultHasher},
@@ -85,7 +90,7 @@ pub fn start(
         _verifier: AbortOnDrop(tokio::spawn(verifier)),
         lease: LeaseStatus::default(),
         _renewer: lease.clone().map(|lease| AbortOnDrop(tokio::spawn(lease.run()))),
-        offer: None,
+        release_checksum: None,
         is_compared: false,
         rounds: 0,
     };
@@ -130,8 +135,8 @@ struct Driver {
     /// The last observed status of the publishing lease.
     lease: LeaseStatus,
     _renewer: Option<AbortOnDrop<()>>,
-    /// The current checksum in the release annotation.
-    offer: Option<String>,
+    /// The checksum in the Domain's `mcdns.io/release` annotation, with which an operator releases a hold.
+    release_checksum: Option<String>,
     /// True if the zone has been compared since this replica began to write.
     is_compared: bool,
     rounds: u64,
@@ -169,7 +174,7 @@ impl Driver {
                 last_term = term;
                 self.reset_cache();
                 self.is_compared = false;
-                if let Some(checksum) = &self.offer {
+                if let Some(checksum) = &self.release_checksum {
                     // A release from the annotation does not carry over to another term.
                     self.zone.withdraw(checksum);
                 }
@@ -177,18 +182,19 @@ impl Driver {
                 drift = None;
                 self.report_sender.send_modify(|report| report.reset_for_term(self.zone.config(), leads));
             }
-            self.note_lease(leads);
+            self.refresh_lease_status(leads);
             if !leads {
                 let mut pending = self.inbox.lock();
                 if let Some(lease) = self.zone.lease() {
-                    lease.note_names(pending.names.keys(), Knowledge::Changed);
+                    lease.record_names(pending.names.keys(), Knowledge::Changed);
                 }
                 // A new leader compares everything first.
                 pending.drop_changes();
             }
             self.handle_requests(leads);
             if leads && self.pause_end().is_none_or(|time| time <= Instant::now()) {
-                // A watch of etcd also renews the lease of the keys, which is a write.
+                // A dry run starts no watch, because the etcd publisher's watch also renews the etcd lease of its keys,
+                // which is a write.
                 if drift.is_none() && !self.zone.config().is_dry_run {
                     // Watch before reading, so that no change is missed in between.
                     drift = publisher.changes(&apex);
@@ -248,8 +254,9 @@ impl Driver {
         }
     }
 
-    /// Follows the status of the lease. A standby makes no other calls, so it reports the lease's errors.
-    fn note_lease(&mut self, leads: bool) {
+    /// Refreshes the status of the publishing lease. A site that does not hold the lease calls the provider only for
+    /// the lease, so errors of those calls become the zone's last error.
+    fn refresh_lease_status(&mut self, leads: bool) {
         let Some(lease) = self.zone.lease() else { return };
         let before = std::mem::replace(&mut self.lease, lease.status());
         self.stale |= before.behind != self.lease.behind
@@ -266,15 +273,15 @@ impl Driver {
 
     /// Answers requests for plans.
     fn handle_requests(&mut self, leads: bool) {
-        let (previews, reviews, releases, offer) = {
+        let (previews, reviews, releases, release_checksum) = {
             let mut pending = self.inbox.lock();
-            let Pending { previews, reviews, releases, offer, .. } = &mut *pending;
+            let Pending { previews, reviews, releases, release_checksum, .. } = &mut *pending;
             // Requests that arrive during a listing wait for the next one.
             let previews = if self.previewing.is_none() { std::mem::take(previews) } else { Vec::new() };
             let reviews = if self.previewing.is_none() || !leads { std::mem::take(reviews) } else { Vec::new() };
-            (previews, reviews, std::mem::take(releases), offer.clone())
+            (previews, reviews, std::mem::take(releases), release_checksum.clone())
         };
-        self.update_release_annotation(offer);
+        self.update_release_annotation(release_checksum);
         for checksum in releases {
             self.zone.release(&checksum);
         }
@@ -349,7 +356,8 @@ impl Driver {
         for cut in self.zone.config().cuts.zones.iter().filter(|cut| done.contains(cut)) {
             self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), Cause::Delegation));
         }
-        // Taking over a former owner's records also takes two steps, and the guard may hold the second.
+        // A name that was written but is also listed as skipped may need a second change, as when a former owner's
+        // records are taken over. Plan it again.
         let skipped = &self.zone.last_plan().skipped;
         for name in done.iter().filter(|name| skipped.binary_search_by(|one| one.owner.cmp(name)).is_ok()) {
             self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
@@ -374,7 +382,8 @@ impl Driver {
             let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
             let mut receipt = self.last_receipt.borrow().clone();
             if let Some(fence) = self.zone.leadership().fence() {
-                // Another site may have taken over unnoticed. This receipt also covers the previous holder's changes.
+                // Renew the lease to prove that no other site has taken over. Once the renewal has taken effect, so
+                // have all earlier changes, including those of the previous holder.
                 let Ok(renewal) = fence.renew(None).await else { continue };
                 receipt = renewal.unwrap_or(receipt);
             }
@@ -392,14 +401,14 @@ impl Driver {
     }
 
     /// Records the checksum of the release annotation.
-    fn update_release_annotation(&mut self, offer: Option<String>) {
-        if offer == self.offer {
+    fn update_release_annotation(&mut self, release_checksum: Option<String>) {
+        if release_checksum == self.release_checksum {
             return;
         }
-        if let Some(before) = std::mem::replace(&mut self.offer, offer) {
+        if let Some(before) = std::mem::replace(&mut self.release_checksum, release_checksum) {
             self.zone.withdraw(&before);
         }
-        let Some(checksum) = self.offer.as_deref().filter(|_| self.is_compared) else { return };
+        let Some(checksum) = self.release_checksum.as_deref().filter(|_| self.is_compared) else { return };
         self.zone.release(checksum);
         self.stale |= self.zone.last_plan().held.iter().any(|held| held.checksum == *checksum);
     }
@@ -414,14 +423,14 @@ impl Driver {
         let unread = self.zone.needs_reading();
         if !unread {
             let due = self.zone.due(now);
-            self.zone.note_rechecked(due.iter().map(|owner| (owner.clone(), Cause::Retry)));
+            self.zone.record_rechecked(due.iter().map(|owner| (owner.clone(), Cause::Retry)));
             to_plan.extend(due);
         }
         self.stale |= self.next_comparison.is_some_and(|time| time <= Instant::now());
         if self.reading.is_none() && (self.stale || unread) {
             self.begin_comparison();
         }
-        // The comparison covers the other names too.
+        // Names whose records at the provider are unknown are left to the comparison.
         to_plan.retain(|owner| self.zone.is_known(owner));
         let pending = to_plan.len() + self.zone.queued() + usize::from(self.is_comparing());
         self.report_sender.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
@@ -435,7 +444,7 @@ impl Driver {
         }
     }
 
-    /// Takes the names from the inbox, and notes their causes.
+    /// Takes the names from the inbox, and records their causes.
     fn take_names(&mut self) -> BTreeSet<OwnerName> {
         let (names, again) = {
             let mut pending = self.inbox.lock();
@@ -443,8 +452,8 @@ impl Driver {
         };
         self.has_unplanned |= !names.is_empty();
         let to_plan = names.keys().chain(again.keys()).cloned().collect();
-        self.zone.note_changed(names.into_iter().collect());
-        self.zone.note_rechecked(again);
+        self.zone.record_changed(names.into_iter().collect());
+        self.zone.record_rechecked(again);
         to_plan
     }
 
@@ -460,14 +469,14 @@ impl Driver {
     async fn compare(&mut self, read: Result<CurrentZone, PublishError>) {
         // The comparison covers all names in the inbox.
         self.take_names();
-        let offer = self.offer.clone().filter(|_| !self.is_compared);
-        if let Some(checksum) = &offer {
+        let release_checksum = self.release_checksum.clone().filter(|_| !self.is_compared);
+        if let Some(checksum) = &release_checksum {
             self.zone.release(checksum);
         }
         let step = self.zone.plan_reading(&*self.source, read, self.now()).await;
         self.has_unplanned &= step.error.is_some();
         let step = self.send(step).await;
-        if let Some(checksum) = &offer {
+        if let Some(checksum) = &release_checksum {
             self.zone.withdraw(checksum);
         }
         if step.error.is_none() {
@@ -504,12 +513,13 @@ impl Driver {
         }
         // A step that only waited for the rate limiter is neither a success nor a failure.
         let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
-        // The pause would otherwise grow with every batch, and delay the changes that were never tried.
+        // Reset the backoff while changes are queued. Otherwise it would grow with every batch, and delay changes that
+        // were never tried.
         if self.zone.queued() > 0 {
             self.incomplete_steps = 0;
         }
         if let Some(lease) = self.zone.lease().filter(|_| !is_waiting && step.error != Some(PublishError::NotLeader)) {
-            lease.note_publishing(step.error.is_some());
+            lease.record_publishing(step.error.is_some());
         }
         match &step.error {
             None if is_waiting => {}
@@ -533,7 +543,8 @@ impl Driver {
                     && matches!(error, PublishError::Throttled { .. })
                     && self.zone.publisher().budget().is_some()
                 {
-                    // The budget pauses only the urgency that was throttled.
+                    // Do not pause the entire zone: the rate limiter already pauses the changes of the throttled
+                    // priority.
                     (self.failures, self.pause) = (0, None);
                 }
             }
@@ -646,10 +657,11 @@ async fn verify_receipts(
         }
         // This also wakes the zone's task, whose maintenance may wait for the change.
         inbox.fill(|pending| pending.zone |= verified.is_err());
-        // A slow change may still take effect, so its receipt is kept for barriers to verify.
+        // After a timeout the change may still take effect, so keep its receipt for `in_force` requests to verify.
         if !matches!(verified, Err(PublishError::Unavailable { .. })) {
             unverified.send_if_modified(|receipt| {
-                // A later change may have an equal receipt.
+                // Clear the receipt only if no newer one has arrived. Comparing values would not do, because receipts
+                // can repeat.
                 if matches!(last_receipt.has_changed(), Ok(false)) {
                     receipt.clear();
                 }

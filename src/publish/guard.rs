@@ -1,4 +1,7 @@
 //! Holds back mass deletions until an operator releases them. [`Guard`] has the threshold.
+//!
+//! A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by its checksum.
+//! Deletions are counted per cause, such as the loss of one cluster.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -10,13 +13,13 @@ use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
 
 pub(crate) struct DeletionGuard {
     rule: Guard,
-    /// Why each unfinished name has changed.
+    /// The cause of each change that has not been applied yet.
     causes: BTreeMap<OwnerName, Cause>,
     /// The last accepted plan, with the held and skipped names of the entire zone.
     last_plan: Plan,
 }
 
-/// A checked plan. Its deletions count only once it is accepted.
+/// A plan that the guard has checked. Its deletions count towards the threshold only after `DeletionGuard::accept`.
 pub(crate) struct Verdict {
     pub(crate) plan: Plan,
     rule: Guard,
@@ -60,7 +63,7 @@ impl DeletionGuard {
 
     /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
     /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
-    pub(crate) fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
+    pub(crate) fn record_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
         let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
         for (owner, cause) in causes {
             if held.contains(&owner) {
@@ -78,8 +81,8 @@ impl DeletionGuard {
         }
     }
 
-    /// Holds the changes that the deletion guard does not allow. Withdrawn names bypass the guard, and so do
-    /// the deletions of a dynamic update, whose client has named each record.
+    /// Holds the changes that exceed the threshold. Names that are deleted because of a health check, a drain or a
+    /// delegation are exempt. So are the deletions of a dynamic update, whose client has named each record.
     pub(crate) fn check(
         &self,
         zone: &ZoneConfig,
@@ -149,8 +152,9 @@ impl DeletionGuard {
     }
 
     /// Records the results of a batch of `size` changes.
-    pub(crate) fn note_results(&mut self, applied: &Applied, size: usize) {
-        // After any other failure, an operator's release stays valid for the queued changes.
+    pub(crate) fn record_results(&mut self, applied: &Applied, size: usize) {
+        // Tell the guard the outcome only if any change was applied or the entire batch was refused. After a
+        // temporary failure, an operator's release stays valid for the queued changes.
         if !applied.done.is_empty() || applied.refused.len() == size {
             self.rule.carried_out(!applied.done.is_empty());
         }
@@ -172,7 +176,8 @@ impl DeletionGuard {
 }
 
 impl Verdict {
-    /// Selects the changes with this checksum. With `force`, it may be that of one hold, or of the plan with all holds.
+    /// Selects the changes that an operator has approved by checksum; `None` if nothing matches. With `force`, the
+    /// checksum may also be that of one hold, or of the plan including all holds.
     pub(crate) fn approve(self, checksum: &str, force: bool) -> Option<Approval> {
         let Self { mut plan, held_causes, .. } = self;
         let (mut held, mut released) = (plan.held.clone(), Vec::new());
@@ -218,7 +223,7 @@ mod tests {
     }
 
     fn delete_all(guard: &mut DeletionGuard, cause: impl Fn(&str) -> Cause) -> Verdict {
-        guard.note_causes(NAMES.map(|label| (name(label), cause(label))));
+        guard.record_causes(NAMES.map(|label| (name(label), cause(label))));
         let mut desired = DesiredRecords::default();
         desired.zone_known = true;
         guard.check(&config(), plan(NAMES.map(delete)), &listing(&NAMES), &desired, &|_| false, Timestamp(0))

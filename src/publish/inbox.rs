@@ -27,7 +27,7 @@ use crate::{
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
 const VERIFY_AGAIN: Duration = Duration::from_secs(5);
 
-/// The result of applying a reviewed plan.
+/// The result of applying a plan that an operator has approved by its checksum.
 #[derive(Debug, Clone)]
 pub enum Reviewed {
     /// The plan was applied. The step lists any names that remain.
@@ -75,12 +75,13 @@ pub(crate) struct Pending {
     pub(crate) zone: bool,
     /// Names whose desired records may have changed, with the cause.
     pub(crate) names: BTreeMap<OwnerName, Cause>,
-    /// Names to check for another reason.
+    /// Names to plan again although their desired records have not changed, as for a retry.
     pub(crate) again: BTreeMap<OwnerName, Cause>,
     /// Checksums of held changes to release, once.
     pub(crate) releases: Vec<String>,
-    /// The checksum in the release annotation. Unlike the other fields, the task does not consume it.
-    pub(crate) offer: Option<String>,
+    /// The checksum in the Domain's `mcdns.io/release` annotation. Unlike the other fields, the task does not consume
+    /// it.
+    pub(crate) release_checksum: Option<String>,
     /// Requests for plans.
     pub(crate) previews: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
     /// Requests to apply a plan: its checksum, and whether to include held changes.
@@ -92,11 +93,11 @@ pub(crate) struct Pending {
 impl ZoneHandle {
     /// Reports names whose desired records may have changed.
     pub fn changed(&self, changed: &ChangedNames) {
-        self.note_changes(changed, Cause::from_released);
+        self.queue_changes(changed, Cause::from_released);
     }
 
     /// Like [`ZoneHandle::changed`]. `cause` gives the cause for the label of each name.
-    pub(crate) fn note_changes(&self, changed: &ChangedNames, cause: impl Fn(Arc<str>) -> Cause) {
+    pub(crate) fn queue_changes(&self, changed: &ChangedNames, cause: impl Fn(Arc<str>) -> Cause) {
         self.inbox.fill(|pending| {
             pending.zone |= changed.whole_zone;
             pending.names.extend(changed.names.iter().map(|(name, label)| (name.clone(), cause(label.clone()))));
@@ -121,7 +122,7 @@ impl ZoneHandle {
     /// A new checksum is valid until it is used. A checksum that predates this replica's leadership may already have
     /// been used by another replica, so it is valid only for the first comparison.
     pub fn offer(&self, checksum: Option<&str>) {
-        self.inbox.fill(|pending| pending.offer = checksum.map(ToOwned::to_owned));
+        self.inbox.fill(|pending| pending.release_checksum = checksum.map(ToOwned::to_owned));
     }
 
     /// Lists the zone and returns its plan, without changing anything. Works on any replica.

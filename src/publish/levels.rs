@@ -1,4 +1,8 @@
 //! The setting `levels`, which omits the regional or availability zone names of services from a publisher.
+//!
+//! A *level* is the global, regional or availability zone name of a service. A record that points at an omitted level,
+//! such as a CNAME or SRV record, would dangle. Its target is therefore replaced with the next wider level that is
+//! published.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +17,7 @@ pub struct OmittedLevels {
     pub region: bool,
     /// Whether availability zone names are omitted.
     pub availability_zone: bool,
-    /// For each zone that references may lead into, the levels that are missing there.
+    /// The levels that are omitted in other zones, by apex. Used for records whose target is in another zone.
     pub zones: BTreeMap<OwnerName, Self>,
 }
 
@@ -21,7 +25,7 @@ impl OmittedLevels {
     /// Omits nothing.
     pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: BTreeMap::new() };
 
-    /// Omits these levels, and follows no references into other zones.
+    /// Omits these levels. Records that point into other zones are left unchanged.
     pub fn new(region: bool, availability_zone: bool) -> Self {
         Self { region, availability_zone, zones: BTreeMap::new() }
     }
@@ -44,14 +48,16 @@ impl OmittedLevels {
         }
     }
 
-    /// The names that bypass the deletion guard. An omitted level never does, even if its clusters are drained.
+    /// The names among `owners` that a health check or a drain has emptied, whose deletion bypasses the deletion guard.
+    /// Omitted levels are excluded, so that the guard always counts their deletion.
     pub fn withdrawn_names(&self, view: &ServedView<'_>, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let mut names = view.withdrawn_levels(owners);
         names.retain(|name| self.omitting_zone(view, name).is_none());
         names
     }
 
-    /// Removes the addresses of an omitted level, and redirects references to one. Returns false if nothing is left.
+    /// Applies the setting to one name: removes its addresses if it is an omitted level, and redirects its records that
+    /// point at omitted levels. Returns false if the name has no records left.
     pub(crate) fn apply(&self, view: &ServedView<'_>, wanted: &mut WantedName) -> bool {
         let is_omitted = self.omitting_zone(view, &wanted.owner).is_some();
         if is_omitted {
@@ -63,7 +69,8 @@ impl OmittedLevels {
         !is_omitted || !wanted.rrsets.is_empty()
     }
 
-    /// If a name is an omitted level, returns the records that it needs for as long as it exists.
+    /// Returns the up-to-date records of an omitted level, which are published while its deletion is not allowed.
+    /// Returns `None` for any other name.
     pub(crate) fn omitted_name(&self, view: &ServedView<'_>, owner: &OwnerName) -> Option<WantedName> {
         let mut wanted = view.wanted_name(self.omitting_zone(view, owner)?, owner)?;
         if !view.is_empty_level(&wanted) {
@@ -83,7 +90,8 @@ impl OmittedLevels {
         }
     }
 
-    /// Points a record set in the zone `apex` past the omitted levels. Returns whether it changed.
+    /// Replaces each target that is an omitted level with the next wider published name. `apex` is the zone of the
+    /// RRset. Returns whether the RRset changed.
     pub(crate) fn redirect(&self, view: &ServedView<'_>, apex: &OwnerName, rrset: &mut Rrset) -> bool {
         if self.is_empty() && self.zones.is_empty() {
             return false;
@@ -112,7 +120,8 @@ impl OmittedLevels {
 /// Splits record data around the name that it refers to.
 fn split_at_target(record_type: RecordType, data: &[u8]) -> Option<(&[u8], OwnerName, &[u8])> {
     if matches!(record_type, RecordType::SVCB | RecordType::HTTPS) {
-        // The priority, the target, and the parameters (RFC 9460 section 2.2). A service name has no zero octet.
+        // The RDATA is a priority, a target name and parameters (RFC 9460 section 2.2). The labels of a service's name
+        // contain no zero octet, so the first zero ends the target.
         let (priority, rest) = data.split_at_checked(2)?;
         let (target, parameters) = rest.split_at(rest.iter().position(|&octet| octet == 0)? + 1);
         return Some((priority, OwnerName::from_wire(target).ok()?, parameters));
@@ -121,7 +130,8 @@ fn split_at_target(record_type: RecordType, data: &[u8]) -> Option<(&[u8], Owner
     Some((&data[..data.len() - target.as_wire().len()], target, &[]))
 }
 
-/// Points an empty level at the global name, unless the level that it falls back to `exists`.
+/// A level without addresses is a CNAME to the next wider level. If `exists` is false for that target, points the CNAME
+/// at the global name instead.
 pub(crate) fn repair_fallback(wanted: &mut WantedName, exists: impl Fn(&OwnerName) -> bool) {
     if let [rrset] = &mut wanted.rrsets[..]
         && rrset.record_type == RecordType::CNAME

@@ -46,7 +46,8 @@ pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Diagnostic {
         .help("create a Domain for that zone, or correct `zones` of the publisher")
 }
 
-/// Loopback addresses do not count, because no load balancer has one by accident.
+/// The first private address in an RRset. Loopback addresses are ignored, because they are only ever published on
+/// purpose.
 fn private_address(rrset: &Rrset) -> Option<IpAddr> {
     let mut addresses = rrset.data().iter().filter_map(|data| rdata_address(rrset.record_type, data));
     addresses.find(|address| is_private(*address) && !address.is_loopback())

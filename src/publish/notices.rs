@@ -23,13 +23,14 @@ pub(crate) enum Notice {
     ForeignAddresses(RecordType),
     /// The name overrides another writer's wildcard, which is its sibling.
     OverridesWildcard,
-    /// The name makes this ancestor exist, where another writer's wildcard answered before.
+    /// Publishing the name creates this ancestor as an empty non-terminal, so another writer's wildcard no longer
+    /// matches there.
     HidesWildcard(OwnerName),
     /// A public zone gets this private address.
     PrivateAddress(IpAddr),
     /// The name is delegated from a private zone.
     PrivateDelegation,
-    /// The name has mcdns's NS records, which would no longer be created without `delegate`.
+    /// The name has NS records that mcdns wrote earlier, although the `delegate` setting does not list it.
     UnrequestedDelegation,
     /// The provider answers for the name from this other zone.
     HiddenByZone(OwnerName),
@@ -72,7 +73,8 @@ impl Notices {
     }
 }
 
-/// Returns the first few findings of each kind. The last of them counts the others.
+/// Converts notices to findings, at most `MAX_LISTED` of each kind. The last finding of a kind says how many were left
+/// out.
 pub(crate) fn findings(notices: &NoticesByName, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
     let (mut kinds, mut hidden) = (Vec::<Vec<(&OwnerName, &Notice)>>::new(), BTreeSet::new());
     for (name, notice) in notices.iter().flat_map(|(name, all)| all.iter().map(move |notice| (name, notice))) {
@@ -101,9 +103,9 @@ pub(crate) fn findings(notices: &NoticesByName, publisher: &str, apex: &OwnerNam
 
 impl Notice {
     fn describe(&self, name: &OwnerName) -> (Reason, Severity, String, &'static str) {
-        let hidden = |top: &OwnerName| {
-            let parent = top.parent().unwrap_or_else(OwnerName::root);
-            format!("{name} keeps another writer's *.{parent} from answering at or below {top}")
+        let hidden = |ancestor: &OwnerName| {
+            let parent = ancestor.parent().unwrap_or_else(OwnerName::root);
+            format!("{name} keeps another writer's *.{parent} from answering at or below {ancestor}")
         };
         let wildcard_help = "if clients use other names there, add records for them at the provider";
         match self {
@@ -114,7 +116,9 @@ impl Notice {
                 "delete them at the provider",
             ),
             Self::OverridesWildcard => (Reason::WildcardHidden, Severity::Info, hidden(name), wildcard_help),
-            Self::HidesWildcard(top) => (Reason::WildcardHidden, Severity::Warning, hidden(top), wildcard_help),
+            Self::HidesWildcard(ancestor) => {
+                (Reason::WildcardHidden, Severity::Warning, hidden(ancestor), wildcard_help)
+            }
             Self::PrivateAddress(address) => (
                 Reason::PrivateAddress,
                 Severity::Warning,

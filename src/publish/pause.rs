@@ -52,7 +52,7 @@ impl Pause {
         Self { until: now + length, urgent_until: now }
     }
 
-    /// The pause after an error that follows `failures` others.
+    /// The pause after an error. `failures` is the number of consecutive errors before it.
     pub(crate) fn after(error: &PublishError, failures: u32, timing: Timing) -> Self {
         let backoff = |first| Backoff { first, max: timing.last_wait }.delay(failures).min(timing.last_wait);
         let (length, urgent) = match error.retry() {

@@ -1,4 +1,7 @@
 //! The trait that every DNS provider implements, and the types of its requests and results.
+//!
+//! A *routed set* is a record set with a set identifier or routing properties, such as a weight. A *group* is the
+//! record sets of one name, and "the loop" is the publishing task that calls this trait.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -58,7 +61,7 @@ pub trait Publisher: Send + Sync + 'static {
         name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
     }
 
-    /// Removes the sets that only refer to others which the group no longer has.
+    /// After targets were removed from a group, removes the alias sets that pointed at the removed sets.
     fn without_dangling_sets(&self, group: Group) -> Group {
         group
     }
@@ -146,8 +149,8 @@ pub trait Publisher: Send + Sync + 'static {
         ZoneLimits::default()
     }
 
-    /// The provider's zones that answer in place of this one without a delegation, as of the last listing. It must do
-    /// no I/O.
+    /// The provider's other zones that take precedence over part of this zone without a delegation, such as overlapping
+    /// private zones. It uses the last listing, and must do no I/O.
     #[doc(hidden)]
     fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
         let _ = apex;
@@ -184,7 +187,7 @@ pub trait Publisher: Send + Sync + 'static {
         0
     }
 
-    /// The time to create this many health checks, from a full bucket.
+    /// The time to create this many health checks, if none of the provider's rate limit is used up yet.
     #[doc(hidden)]
     fn check_creation_time(&self, checks: usize) -> Duration {
         let _ = checks;

@@ -2,6 +2,10 @@
 //!
 //! [`Publishing`] is the entry point for commands. It starts a task for each zone of each publisher ([`start`]),
 //! forwards changes to the tasks, and collects their plans and reports.
+//!
+//! A *level* is the global, regional or availability zone name of a service. A level is *empty* if it has no addresses,
+//! and *omitted* if the publisher's `levels` setting excludes it. A *routed set* is a record set with a set identifier
+//! or routing properties, such as a weight.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -79,7 +83,8 @@ impl EngineSource {
         Self { engine, view: None, omitted: OmittedLevels::default(), empty_levels }
     }
 
-    /// Reads this view. An engine with views gives no names without one.
+    /// Selects the split-horizon view to read. If the engine has views and none is selected, the source returns no
+    /// names.
     #[doc(hidden)]
     #[must_use]
     pub fn in_view(self, view: Option<&str>) -> Self {
@@ -122,7 +127,8 @@ impl NamesToPublish<'_> {
         Some(self.with_routing(owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?))
     }
 
-    /// The omitted levels among `owners`. Empty ones always fall back, because these records replace a deletion.
+    /// The records to publish for the omitted levels among `owners` while they cannot be deleted. An empty level
+    /// therefore always gets a fallback CNAME, even if the publisher normally deletes empty levels.
     pub fn omitted(self, owners: &[OwnerName]) -> Vec<RoutedName> {
         let mut names: Vec<_> = owners.iter().filter_map(|owner| self.2.omitted_name(self.0, owner)).collect();
         for wanted in &mut names {
@@ -278,13 +284,14 @@ impl Publishing {
             let changed = view.names_changed_by(update);
             for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&view, publisher)) {
                 let zones =
-                    (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(handle.cuts.maybe_published());
-                zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.note_changes(changed, cause));
+                    (!handle.cuts.delegations_only).then_some(apex).into_iter().chain(handle.cuts.maybe_published());
+                zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.queue_changes(changed, cause));
             }
         }
     }
 
-    /// Gives every lease a new view of the sites; call this before the engine is read again.
+    /// Passes the current state of the linked sites to every publishing lease. Call this before the engine is read
+    /// again.
     #[doc(hidden)]
     pub fn set_view(&self, view: &Arc<SiteView>) {
         for lease in self.zones.iter().filter_map(|(_, _, handle)| handle.lease.as_ref()) {
@@ -368,7 +375,7 @@ impl Publishing {
     #[doc(hidden)]
     pub fn in_force_each(&self, drained: &DrainedNames) -> Vec<(String, OwnerName, BoxFuture<'static, Ttl>)> {
         let waits = self.zones.iter().filter_map(|(publisher, apex, handle)| {
-            let zones = (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(&handle.cuts.zones);
+            let zones = (!handle.cuts.delegations_only).then_some(apex).into_iter().chain(&handle.cuts.zones);
             let zones: Vec<_> =
                 zones.filter_map(|zone| Some((zone.clone(), drained.names.get(zone)?.clone()))).collect();
             let handle = (!zones.is_empty()).then(|| handle.clone())?;
@@ -505,7 +512,7 @@ impl Publishing {
 
     /// The zones, without the parents that hold only delegations.
     fn published(&self) -> impl Iterator<Item = &(String, OwnerName, ZoneHandle)> {
-        self.zones.iter().filter(|(_, _, handle)| !handle.cuts.is_exclusive)
+        self.zones.iter().filter(|(_, _, handle)| !handle.cuts.delegations_only)
     }
 
     fn of<'a>(&'a self, only: Option<&'a str>) -> impl Iterator<Item = &'a (String, OwnerName, ZoneHandle)> {

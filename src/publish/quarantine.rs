@@ -32,7 +32,7 @@ pub struct Quarantined {
     pub until: Timestamp,
     /// The refused change; a different one is tried at once.
     change: Change,
-    /// The end of the backoff. `until` is later if that minute has too many retries.
+    /// The end of the backoff. `until` is later than this if the retry was delayed by `RETRIES_PER_MINUTE`.
     earliest: Timestamp,
     is_urgent: bool,
 }
@@ -95,7 +95,7 @@ impl Quarantine {
     }
 
     /// Forgets the names that need no retry, because they are up to date, held, or owned by another writer.
-    pub(crate) fn note_plan(&mut self, plan: &Plan, scope: &Scope) {
+    pub(crate) fn record_plan(&mut self, plan: &Plan, scope: &Scope) {
         let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
         let is_unresolved = |owner: &OwnerName| !scope.contains(owner) || changed.contains(owner);
         let refused = plan.skipped.iter().filter(|one| matches!(one.why, SkipReason::Quarantined(_)));
@@ -104,8 +104,9 @@ impl Quarantine {
         self.attempts.retain(|owner, _| is_unresolved(owner));
     }
 
-    /// Records the results of a batch. If it ran to its end, changes that were ignored too often become refused.
-    pub(crate) fn note_results(
+    /// Records the results of a batch. If the batch was not interrupted, a change that has repeatedly had no effect is
+    /// treated as refused.
+    pub(crate) fn record_results(
         &mut self,
         apex: &OwnerName,
         changes: &BTreeMap<OwnerName, &Change>,
@@ -128,7 +129,8 @@ impl Quarantine {
         }
     }
 
-    /// Schedules each retry in the first minute after its backoff that has room.
+    /// Quarantines refused changes. Each retry is scheduled after its backoff, in the first minute with fewer than
+    /// `RETRIES_PER_MINUTE` retries.
     fn insert<'a>(
         &mut self,
         apex: &OwnerName,
@@ -188,7 +190,7 @@ mod tests {
             let passes = |change, now| quarantine.filter(plan([change]), Timestamp(now)).skipped.is_empty();
             assert!(!passes(create("a"), until - 1) && passes(create("a"), until) && passes(delete("a"), 0));
         }
-        quarantine.note_plan(&plan([]), &Scope::Zone);
+        quarantine.record_plan(&plan([]), &Scope::Zone);
         assert!(quarantine.refused().is_empty());
     }
 
@@ -197,7 +199,7 @@ mod tests {
         let (mut quarantine, change) = (Quarantine::default(), create("a"));
         for attempt in 1..=MAX_IGNORED_ATTEMPTS {
             let mut applied = Applied { unknown: [(name("a"), String::new())].into(), ..Applied::default() };
-            quarantine.note_results(&config().apex, &[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
+            quarantine.record_results(&config().apex, &[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
             assert_eq!(quarantine.contains(&change), attempt == MAX_IGNORED_ATTEMPTS);
         }
     }

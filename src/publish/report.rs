@@ -131,8 +131,8 @@ impl ZoneReport {
         }
     }
 
-    /// Resets the report when a term begins or ends, because the next leader reports holds and errors. The counters are
-    /// kept.
+    /// Resets the report when this replica starts or stops publishing, because only the current leader reports held
+    /// changes and errors. The counters are kept.
     pub(crate) fn reset_for_term(&mut self, zone: &ZoneConfig, leading: bool) {
         let Self { changes, calls, comparisons, .. } = *self;
         *self = Self { leading, changes, calls, comparisons, ..Self::new(zone) };
@@ -143,7 +143,7 @@ impl ZoneReport {
         let ZoneState { zone, cache, quarantine, last_plan: plan } = state;
         self.pending = pending + scheduler.queued(state);
         self.published = cache.published();
-        // A dry run has nothing to release.
+        // A dry run reports no held changes, because releasing them would have no effect.
         self.held = if zone.is_dry_run { Vec::new() } else { plan.held.clone() };
         self.skipped.clone_from(&plan.skipped);
         self.skipped.extend(blocked_changes(state, scheduler));
@@ -243,7 +243,7 @@ impl ZoneReport {
     }
 }
 
-/// Reports the changes that wait for a name whose own change is not about to be sent.
+/// Reports queued changes as skipped if they depend on another name's change that cannot be sent now.
 fn blocked_changes(state: ZoneState<'_>, scheduler: &Scheduler) -> impl Iterator<Item = Skipped> {
     let (is_idle, queue) = (scheduler.queued(state) == 0, scheduler.queue());
     queue.blocked().filter(move |(_, blocker)| is_idle || !queue.is_queued(blocker)).map(|(owner, blocker)| Skipped {

@@ -1,4 +1,5 @@
-//! Follows a reviewed plan through the queue, for the client that applies it.
+//! Tracks a plan that an operator has approved by its checksum, and replies to the operator's request once the plan's
+//! changes have been sent.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! Names whose record sets have routing properties, and their reduction to what a provider supports.
+//!
+//! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -60,7 +62,8 @@ impl RoutedName {
         wanted
     }
 
-    /// The routed sets as they were written. Entries with the same type and set identifier are merged.
+    /// Converts the routed sets to record sets, with their properties unchanged. Entries with the same type and set
+    /// identifier are merged.
     ///
     /// # Errors
     ///
@@ -132,7 +135,8 @@ impl RoutedName {
         if let Ok(complete) = convert(self) {
             return (Some(complete), Vec::new());
         }
-        // A routed set can replace the RRsets of its whole family.
+        // A routed A, AAAA or CNAME set can replace the RRsets of all three types, so those types are accepted or
+        // omitted together.
         let routed: BTreeSet<RecordType> = self.routed.iter().map(|set| type_family(set.record_type)).collect();
         let unit = |one: RecordType| if routed.contains(&type_family(one)) { type_family(one) } else { one };
         let types = self.wanted.rrsets.iter().map(|rrset| rrset.record_type);

@@ -1,4 +1,8 @@
 //! Queues the changes that have passed the deletion guard, and picks the next batch.
+//!
+//! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
+//! and then routine changes. A change is *blocked* if it must wait for another name, such as the target of its CNAME.
+//! An *interim change* is a reduced change that removes failed targets from a name while its full change has to wait.
 
 mod queue;
 mod references;
@@ -27,22 +31,23 @@ use crate::{
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
 const FAIRNESS_INTERVAL: usize = 8;
-/// The most routine changes that go ahead of urgent ones for that reason.
+/// The size limit of a routine batch that is sent ahead of urgent changes to avoid starvation.
 const MAX_ROUTINE_AHEAD: usize = 16;
-/// How long a batch runs undisturbed after batches were interrupted without any result.
+/// A failover may interrupt a routine batch. If that keeps happening before any change is applied, the next batch is
+/// protected from interruption for this increasing time.
 const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
 
 pub(crate) struct Scheduler {
     queue: Queue,
     /// When to poll the rate limiter again, if it had no tokens.
-    next_claim: Option<Instant>,
+    next_token_poll: Option<Instant>,
     /// Number of batches that could not take the whole queue.
     partial_batches: usize,
     /// Batches in a row that were interrupted before they had a result.
     stalled_batches: u32,
     /// Urgent batches in a row that went ahead of routine changes.
     overtaking_batches: usize,
-    /// The average in the last batch, for estimating the backlog.
+    /// The average time that one change took in the last batch, for estimating how long the queue will take.
     time_per_change: Duration,
 }
 
@@ -81,7 +86,7 @@ impl Scheduler {
     pub(crate) fn new() -> Self {
         Self {
             queue: Queue::default(),
-            next_claim: None,
+            next_token_poll: None,
             partial_batches: 0,
             stalled_batches: 0,
             overtaking_batches: 0,
@@ -117,7 +122,8 @@ impl Scheduler {
             }
         }
         for (change, urgency) in plan.changes.iter().zip(urgencies(&zone.apex, &plan.changes)) {
-            // A retry will probably be refused again, and must not delay a new failover.
+            // A change that the provider has refused before gets the lowest urgency. It will probably be refused again,
+            // and must not delay a new failover.
             let urgency = if quarantine.contains(change) { Urgency::Routine } else { urgency };
             self.queue.push(change.clone(), urgency, zone.publisher.cost(&zone.apex, change).into());
         }
@@ -139,14 +145,14 @@ impl Scheduler {
         self.queue.generation += 1;
     }
 
-    /// Ends the wait for tokens, and that of the postponed changes that are due.
+    /// Stops waiting for the rate limiter, and marks the postponed changes that are due as ready.
     pub(crate) fn resume(&mut self, now: Instant) {
         self.queue.resume(now);
-        self.next_claim = None;
+        self.next_token_poll = None;
     }
 
     pub(crate) fn wait_for_tokens(&mut self, now: Instant) {
-        self.next_claim = Some(now + TOKEN_POLL_INTERVAL);
+        self.next_token_poll = Some(now + TOKEN_POLL_INTERVAL);
     }
 
     pub(crate) fn is_ready(&self, state: ZoneState<'_>) -> bool {
@@ -156,7 +162,7 @@ impl Scheduler {
     /// When the next batch is due; `None` if nothing can be sent until the next plan.
     pub(crate) fn next_batch(&self, state: ZoneState<'_>, now: Instant) -> Option<Instant> {
         if self.is_ready(state) {
-            return Some(self.next_claim.unwrap_or(now));
+            return Some(self.next_token_poll.unwrap_or(now));
         }
         self.queue.postponed().next().filter(|_| state.can_send()).map(|(until, _)| *until)
     }
@@ -186,7 +192,8 @@ impl Scheduler {
         (order, max_changes)
     }
 
-    /// Picks the most urgent changes that are not blocked. A blocked change may contribute an interim change.
+    /// Picks the most urgent changes that are not blocked. For a blocked change, picks its interim change if there is
+    /// one.
     pub(crate) fn pick_batch(&mut self, state: ZoneState<'_>, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
         let Some(current) = state.cache.current() else { return Vec::new() };
         let max_changes = state.zone.publisher.capabilities().max_groups.max(1);
@@ -234,7 +241,8 @@ impl Scheduler {
             .is_some_and(|old| has_same_result(&old.change, change) && old.change.before() == change.before())
     }
 
-    /// Keeps the changes that may be sent ahead of the queued changes of their names.
+    /// Filters candidate interim changes, and keeps those that are safe to send while the full change of the same name
+    /// stays queued.
     pub(crate) fn retain_interim(&self, state: ZoneState<'_>, current: &CurrentZone, changes: &mut Vec<Change>) {
         let other_types = |group: &Group| group.filtered(|set| type_family(set.record_type) != RecordType::A);
         let held = state.last_plan.held_names().cloned().collect();
@@ -256,7 +264,7 @@ impl Scheduler {
     }
 
     /// Records how long a batch took, and whether it made progress.
-    pub(crate) fn note_progress(
+    pub(crate) fn record_progress(
         &mut self,
         batch: &[Arc<Change>],
         applied: &Applied,
@@ -276,7 +284,7 @@ impl Scheduler {
     }
 
     /// Updates the queue with the results of a batch. Returns the completed names, and those to plan again.
-    pub(crate) fn note_results(
+    pub(crate) fn record_results(
         &mut self,
         state: ZoneState<'_>,
         batch: &[Arc<Change>],
@@ -340,7 +348,7 @@ mod tests {
         let sizes = [(); 10].map(|()| {
             scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan([failover("www")]), &scope);
             let batch = scheduler.pick_batch(parts.state(), None);
-            scheduler.note_progress(&batch, &Applied::default(), false, Duration::ZERO);
+            scheduler.record_progress(&batch, &Applied::default(), false, Duration::ZERO);
             batch.len()
         });
         assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, MAX_ROUTINE_AHEAD, 1]);
@@ -356,7 +364,7 @@ mod tests {
             unknown: [(name("c"), String::new())].into(),
             ..Applied::default()
         };
-        let results = scheduler.note_results(parts.state(), &batch, &applied, Some(Deferral::After(wait)), now);
+        let results = scheduler.record_results(parts.state(), &batch, &applied, Some(Deferral::After(wait)), now);
         assert_eq!(results, (vec![name("a")], [name("c")].into()));
         assert_eq!(scheduler.next_batch(parts.state(), now), Some(now + wait));
         scheduler.resume(now + wait);

@@ -1,4 +1,7 @@
-//! The interface to the desired records.
+//! The trait through which the publishing loop reads the desired records.
+//!
+//! A *level* is the global, regional or availability zone name of a service. A level is *empty* if it has no addresses.
+//! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +14,7 @@ use mcdns_plan::WantedName;
 
 use crate::{Cause, RoutedName, delegation::Delegation};
 
-/// The source of a zone's desired records. It is queried again forevery plan.
+/// The source of a zone's desired records. It is queried again for every plan.
 pub trait WantedSource: Send + Sync + 'static {
     /// All names, with empty levels according to the publisher's settings; `None` if there is no such zone.
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>>;
@@ -33,7 +36,8 @@ pub trait WantedSource: Send + Sync + 'static {
         Some(names.into_iter().map(RoutedName::from).collect())
     }
 
-    /// The names among `owners` that `levels` omits, with the records that they need until they are deleted.
+    /// The names among `owners` that the `levels` setting omits, with up-to-date records to publish while their
+    /// deletion is not allowed.
     #[doc(hidden)]
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
         let _ = owners;
@@ -52,8 +56,9 @@ pub trait WantedSource: Send + Sync + 'static {
         None
     }
 
-    /// For each name that is only partly known and has lost a target, the targets that the source has seen there.
-    /// `owners` limits the names. The desired targets replace these, and other published addresses stay.
+    /// While some clusters are unread, returns the targets that the source has seen at each name that has lost a
+    /// target. Only these targets may be removed from the provider, because other published addresses may belong to the
+    /// unread clusters. `owners` limits the names.
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let _ = owners;
         BTreeMap::new()
@@ -94,7 +99,7 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeMap::new()
     }
 
-    /// The successor of [`WantedSource::untold_causes`].
+    /// Like [`WantedSource::untold_causes`], with typed causes instead of text.
     #[doc(hidden)]
     fn pending_causes(&self) -> BTreeMap<OwnerName, Cause> {
         self.untold_causes().into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect()

@@ -73,7 +73,7 @@ impl ZoneUsage {
     /// A warning if the zone is nearly full, or an error if the changes do not fit.
     pub fn finding(&self) -> Option<Diagnostic> {
         let RecordSets { current, planned, quota } = self.record_sets?;
-        // A percentage keeps the warning from changing with every name.
+        // The message has a percentage instead of a count, so that it does not change with every added name.
         let percent = (planned * 100).checked_div(quota).filter(|percent| *percent >= WARNING_PERCENT)?;
         let help = "have AWS raise the quota, and set quotas.recordSets; or, if the publisher has other `levels` than \
                     global, remove those";

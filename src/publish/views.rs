@@ -1,4 +1,5 @@
-//! Selects the view and the levels that each publisher gets.
+//! The split-horizon view that each publisher reads, and the levels (regional or availability zone names) that it
+//! omits.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -43,7 +44,7 @@ impl PublisherViews {
         engine.in_view(self.of(publisher))
     }
 
-    /// Whether a publisher reads this one of [`Engine::served`].
+    /// Whether `served` is the view that a publisher reads.
     pub fn reads(&self, served: &ServedView<'_>, publisher: &str) -> bool {
         self.of(publisher) == served.view().map(|view| &*view.name)
     }

@@ -111,7 +111,8 @@ impl PublishedZone {
         self.leadership.fence().map(|fence| &fence.lease)
     }
 
-    /// Switches to the current term of the publishing lease, and discards what was read and queued in an earlier term.
+    /// If the publishing lease was lost or acquired since the last call, discards the cache and the queue, and
+    /// continues under the new state of the lease.
     pub(crate) fn enter_term(&mut self) {
         if let Some(ended) = self.leadership.fence().filter(|fence| !fence.is_current()) {
             self.leadership = Arc::new(Fence::current(ended.lease.clone()));
@@ -188,27 +189,27 @@ impl PublishedZone {
     }
 
     /// Records why names have changed.
-    pub(crate) fn note_changed(&mut self, causes: Vec<(OwnerName, Cause)>) {
+    pub(crate) fn record_changed(&mut self, causes: Vec<(OwnerName, Cause)>) {
         if let Some(lease) = self.lease() {
-            lease.note_names(causes.iter().map(|(name, _)| name), Knowledge::Changed);
+            lease.record_names(causes.iter().map(|(name, _)| name), Knowledge::Changed);
         }
-        self.guard.note_causes(causes);
+        self.guard.record_causes(causes);
     }
 
     /// Records why names are checked without having changed.
-    pub(crate) fn note_rechecked(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
+    pub(crate) fn record_rechecked(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
         self.guard.fill_causes(causes);
     }
 
     /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
     /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
     pub fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
-        self.note_changed(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect());
+        self.record_changed(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect());
     }
 
     /// Records a cause only for names that have none yet. Use it for names that are checked without having changed.
     pub fn fill_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
-        self.note_rechecked(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))));
+        self.record_rechecked(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))));
     }
 
     pub(crate) fn config(&self) -> &ZoneConfig {

@@ -48,7 +48,7 @@ fn servers(lines: &[&str]) -> Source {
     let (glue, bare): (Vec<&str>, Vec<&str>) = lines.iter().partition(|line| line.contains(' '));
     let mut servers: BTreeMap<_, _> = bare.iter().map(|one| (name(&format!("{one}.{APEX}")), Vec::new())).collect();
     servers.extend(desired(&glue).0.into_iter().map(|(owner, wanted)| (owner, wanted.rrsets)));
-    Source(Some(Delegation { ttl: 60, servers, doubt: None }), desired(&["www 60 A 192.0.2.80"]))
+    Source(Some(Delegation { ttl: 60, servers, incomplete_reason: None }), desired(&["www 60 A 192.0.2.80"]))
 }
 
 fn destination(fixture: &Fixture, zones: &[&str]) -> Destination {
@@ -92,7 +92,7 @@ async fn a_delegation_outlives_its_zone_and_its_setting() {
     assert_eq!(publish(&mut start(&fixture, &[], false), &servers(&[NS1])).await, (0, String::new()));
 
     let mut doubtful = servers(&[NS2]);
-    doubtful.0.as_mut().expect("servers").doubt = Some("unread".to_owned());
+    doubtful.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned());
     for (source, why) in [
         (doubtful, "unread"),
         (Source(None, Wishes::default()), "not served"),
@@ -141,7 +141,7 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
     match obstacle {
         "foreign" => put(&fixture, "mail.gslb", "A", "192.0.2.25"),
         "glue" => source = servers(&["ns1.gslb"]),
-        "doubt" => source.0.as_mut().expect("servers").doubt = Some("unread".to_owned()),
+        "doubt" => source.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned()),
         _ => fixture.service.refuse("gslb.example.com.", Some("not allowed")),
     }
     let states = [

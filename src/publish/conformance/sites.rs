@@ -1,4 +1,5 @@
-//! Linked sites with a simulated clock, and the cases for providers with a [`LeaseStore`].
+//! The conformance cases for the publishing lease, which lets only one linked site write to a provider. The sites run
+//! on a simulated clock.
 
 use std::{sync::Arc, time::Duration};
 
@@ -155,7 +156,7 @@ pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> CaseResult
     if arbiter != Some(Arbiter::Destination) {
         ensure(!b.run(60).await, || "a site that is not the coordinator publishes".to_owned())?;
         appoint(&mut b, 2);
-        // A provider that stores the lease needs no contact between the sites.
+        // If the provider stores the lease, site a is not told that b has replaced it. The lease alone must stop it.
         a.view.is_coordinator = arbiter.is_some();
     }
     b.run(10).await;

@@ -28,14 +28,14 @@ pub(crate) struct Planner<'a> {
     pub(crate) cut: &'a OwnerName,
     pub(crate) current: &'a CurrentZone,
     pub(crate) options: PlanOptions,
-    /// The DS sets that a published parent itself defines at the cut; `None` leaves the existing ones.
+    /// The desired DS sets at the cut, if mcdns also publishes the parent zone; `None` keeps the existing sets.
     pub(crate) ds: Option<Vec<RecordSet>>,
 }
 
 impl Planner<'_> {
     pub(crate) fn plan(&self, wanted: &Delegation) -> Planned {
         let planned = self.check().and_then(|()| self.changes(wanted)).unwrap_or_else(|why| (Vec::new(), vec![why]));
-        match &wanted.doubt {
+        match &wanted.incomplete_reason {
             Some(why) if !planned.0.is_empty() => (Vec::new(), vec![SkipReason::Unsettled(why.clone())]),
             _ => planned,
         }
@@ -129,7 +129,8 @@ impl Planner<'_> {
         wanted: &Delegation,
         reachable: &BTreeSet<OwnerName>,
     ) -> Result<(Option<Change>, Vec<SkipReason>), SkipReason> {
-        // A listed server whose addresses are unknown stays, with its glue.
+        // A name server that is already in the NS records stays there, with its glue, even if its addresses are
+        // unknown.
         let eligible = reachable | &name_servers(self.sets_after(self.cut, None));
         let servers = wanted.servers.keys().filter(|server| eligible.contains(*server));
         let mut rrsets = wanted.servers.get(self.cut).cloned().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Adapts the generated delegation of a child zone that the provider serves itself.
+//! Adjusts the delegation of a child zone that is also hosted at the provider. The engine's NS records name mcdns's
+//! servers, but the published records must name the provider's.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_plan::{CurrentZone, Ownership, WantedName};
@@ -9,10 +10,11 @@ use crate::{config::ZoneConfig, delegation::is_cut, notices::Notice};
 pub(crate) enum ProviderServers {
     /// The delegation points at these servers, and needs no glue.
     Public { cut: OwnerName, servers: Vec<OwnerName> },
-    /// The parent or the child is private, so a delegation could point only at mcdns, which clients may not reach.
-    /// Only `delegate` creates one. An existing one may be in use, and is kept up to date.
+    /// The parent or the child is a private zone. A delegation could then point only at mcdns, which clients may not
+    /// reach, so it is created only if the `delegate` setting lists the zone. An existing delegation may be in use, and
+    /// is kept up to date.
     Private { cut: OwnerName },
-    /// The child zone cannot be found, for this reason.
+    /// The child zone cannot be found at the provider. Contains the error message.
     Unknown(String),
 }
 

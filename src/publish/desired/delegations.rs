@@ -2,6 +2,8 @@
 //!
 //! Changes are ordered so that names keep resolving: first the glue, then the NS records at the zone cut, then
 //! deletions.
+//!
+//! A child zone is in *handover* while it is listed in `delegate`, but its names are still published in the parent.
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Change, CurrentZone, HeldWhy, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
@@ -34,7 +36,7 @@ pub(crate) struct Delegations<'a> {
 }
 
 impl<'a> Delegations<'a> {
-    /// `parent` is `None` if only the delegations are published.
+    /// Starts from the plan of the parent zone's own names. `parent` is `None` if only the delegations are published.
     pub(crate) fn new(inputs: Inputs<'a>, parent: Option<(Plan, DesiredRecords)>) -> Self {
         let (mut changes, mut skipped, desired) = match parent {
             Some((plan, desired)) => (plan.changes, plan.skipped, desired),
@@ -47,10 +49,11 @@ impl<'a> Delegations<'a> {
 
     /// The desired delegation; `None` if the child zone is not served.
     pub(crate) fn delegation(&self, cut: &OwnerName) -> Option<Delegation> {
-        // Checked before and after, because a report may arrive or a link be removed while the source is read.
-        let doubt = || self.inputs.lease.and_then(ZoneLease::outdated_servers_reason);
-        let (before, wanted) = (doubt(), self.inputs.source.delegation(cut)?);
-        Some(Delegation { doubt: wanted.doubt.or(before).or_else(doubt), ..wanted })
+        // Whether this site's data is outdated is checked before and after reading the source, because a site report
+        // may arrive or a link be removed meanwhile.
+        let incomplete_reason = || self.inputs.lease.and_then(ZoneLease::outdated_servers_reason);
+        let (before, wanted) = (incomplete_reason(), self.inputs.source.delegation(cut)?);
+        Some(Delegation { incomplete_reason: wanted.incomplete_reason.or(before).or_else(incomplete_reason), ..wanted })
     }
 
     pub(crate) fn referral(&self, cut: &OwnerName, wanted: Option<&Delegation>, colocated: &[&OwnerName]) -> Referral {
@@ -96,7 +99,8 @@ impl<'a> Delegations<'a> {
                 (below.cloned().collect(), parent_skipped.extract_if(.., |one| one.owner.is_at_or_below(cut)).collect())
             }
         };
-        // Other records at the cut are updated first, because the provider may refuse the NS records.
+        // If other records at the cut change too, the NS change waits for the next plan. The provider may refuse the NS
+        // records, and that must not block the other records.
         cut_changes.retain(|change| published.iter().all(|other| other.owner() != change.owner()));
         // The child zone answers for mcdns's names from now on, so deleting them bypasses the guard. Changes to another
         // owner's records do not.

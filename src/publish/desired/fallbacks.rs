@@ -1,7 +1,8 @@
-//! Replaces the fallback CNAME of an empty level with addresses, where the CNAME cannot be published.
+//! Publishes addresses in place of a fallback CNAME that conflicts with another writer's records.
 //!
-//! A CNAME cannot coexist with another writer's records (RFC 2181 section 10.1). Without this step, such a level would
-//! keep its old addresses. It gets the addresses of the next wider level instead.
+//! A *level* is the global, regional or availability zone name of a service. A level without addresses normally gets a
+//! CNAME to the next wider level. But a CNAME cannot coexist with other records (RFC 2181 section 10.1), so the name
+//! would keep its old addresses. The name is *flattened* instead: it gets a copy of the wider level's addresses.
 
 use std::collections::BTreeSet;
 
@@ -34,8 +35,8 @@ pub(super) fn flatten_blocked_fallbacks(
     }
 }
 
-/// The skipped levels of the same services as `names`. They include the flattened levels, which must be planned
-/// again whenever the addresses that they copy change.
+/// Returns the levels that the last plan skipped and that belong to the same services as `names`. Flattened levels are
+/// reported as skipped, and must be planned again whenever the addresses that they copy change.
 pub(super) fn skipped_levels(zone: &ZoneConfig, skipped: &[Skipped], names: &BTreeSet<OwnerName>) -> Vec<OwnerName> {
     let globals: BTreeSet<_> = names.iter().filter_map(|name| global_name(zone, name)).collect();
     let is_affected =

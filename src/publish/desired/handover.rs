@@ -26,7 +26,8 @@ pub(crate) fn is_in_handover(zone: &ZoneConfig, cut: &OwnerName, current: &Curre
         })
 }
 
-/// Subscribes to the changes of the zones in handover. Call it before their names are read.
+/// Records which child zones are in handover, so that the parent's task is notified of their changes. Call this before
+/// reading their names, or a change could be missed.
 pub(crate) fn subscribe_to_handovers(zone: &ZoneConfig, current: &CurrentZone) {
     let unpublished = zone.cuts.zones.iter().filter(|cut| !is_in_handover(zone, cut, current));
     zone.cuts.unpublished.send_replace(unpublished.cloned().collect());

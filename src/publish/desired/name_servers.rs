@@ -8,8 +8,8 @@ use mcdns_plan::{CurrentZone, Group, Ownership, Plan, SkipReason, Skipped, Stand
 use super::other_writers::foreign_sets;
 use crate::{WantedSource, config::ZoneConfig, records::name_servers};
 
-/// Removes the changes of the names that the provider's NS records at the apex point to, and adoptions of the
-/// name servers of other writers' delegations.
+/// Removes two kinds of change from a plan: any change to a name server in the provider's apex NS records, and the
+/// adoption of a name server that another writer's delegation uses.
 pub(super) fn protect_name_servers(
     zone: &ZoneConfig,
     mut plan: Plan,
@@ -29,7 +29,8 @@ pub(super) fn protect_name_servers(
     if spared.is_empty() {
         return plan;
     }
-    // The provider needs no address of mcdns's own name servers, so leaving that out is not reported.
+    // Report each protected name as skipped, unless it is only the generated address record of one of mcdns's own name
+    // servers, which the provider does not need.
     let wanted = |name: &OwnerName| source.wanted_name(&zone.apex, name).flatten();
     let own_apex = wanted(&zone.apex).map(|apex| Group::of_rrsets(apex.owner, &apex.rrsets));
     let own_servers = name_servers(own_apex.iter().flat_map(Group::sets));

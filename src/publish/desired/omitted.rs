@@ -1,4 +1,8 @@
-//! A published name that `levels` omits keeps following its service for as long as it cannot be deleted.
+//! Handles regional and availability zone names that are already published, but that the publisher's `levels` setting
+//! now omits.
+//!
+//! Such a name is normally deleted. If the policy, the deletion guard or incomplete data prevents that, its addresses
+//! are kept up to date, so that it still fails over.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -21,7 +25,7 @@ pub(super) fn keep_omitted(inputs: Inputs<'_>, may_delete: bool, wanted: &mut Ve
     wanted.retain(|name| !owners.contains(&name.wanted.owner));
     for mut name in kept {
         repair_fallback(&mut name.wanted, |target| inputs.current.names.get(target).is_some_and(is_published));
-        // During a handover, the name comes from the child zone but is published in the parent.
+        // The name may belong to a child zone that is still published in this zone, until its delegation exists.
         name.wanted.apex.clone_from(&inputs.zone.apex);
         wanted.push(name);
     }

@@ -48,12 +48,13 @@ fn hidden_wildcard(
     exists: &mut HashMap<OwnerName, bool>,
 ) -> Option<Notice> {
     let names = iter::successors(Some(owner.clone()), OwnerName::parent);
-    let top = names.take_while(|name| name.is_below(&zone.apex)).find(|name| {
+    let ancestor = names.take_while(|name| name.is_below(&zone.apex)).find(|name| {
         let wildcard = name.parent().and_then(|parent| current.names.get(&parent.child(b"*").ok()?));
         wildcard.is_some_and(|wildcard| foreign_sets(wildcard).next().is_some())
     })?;
-    let exists = exists.entry(top.clone()).or_insert_with(|| foreign_sets_from(current, &top).next().is_some());
-    (!*exists).then(|| if top == *owner { Notice::OverridesWildcard } else { Notice::HidesWildcard(top) })
+    let exists =
+        exists.entry(ancestor.clone()).or_insert_with(|| foreign_sets_from(current, &ancestor).next().is_some());
+    (!*exists).then(|| if ancestor == *owner { Notice::OverridesWildcard } else { Notice::HidesWildcard(ancestor) })
 }
 
 /// Holds the removal of mcdns's last addresses from a name where another writer also has addresses. That writer would
@@ -85,8 +86,8 @@ pub(super) fn foreign_sets(existing: &Standing) -> impl Iterator<Item = &RecordS
 /// The sets of other writers at and below a name. In canonical order, those names follow each other.
 fn foreign_sets_from<'a>(
     current: &'a CurrentZone,
-    top: &'a OwnerName,
+    ancestor: &'a OwnerName,
 ) -> impl Iterator<Item = (&'a OwnerName, &'a RecordSet)> {
-    let names = current.names.range(top..).take_while(move |(name, _)| name.is_at_or_below(top));
+    let names = current.names.range(ancestor..).take_while(move |(name, _)| name.is_at_or_below(ancestor));
     names.flat_map(|(name, existing)| foreign_sets(existing).map(move |set| (name, set)))
 }

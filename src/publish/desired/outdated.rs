@@ -10,6 +10,9 @@
 //!
 //! If the provider does not store the lease, an unreachable server may be publishing too. The holder then withdraws
 //! only targets that are known to be down.
+//!
+//! The *holder* is the one linked site that may write to the provider. A *gap* is data other than addresses that the
+//! holder lacks: a configuration change, a server's report or a link.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -83,7 +86,7 @@ impl<'a> Restrictions<'a> {
         known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
     ) -> BTreeMap<OwnerName, Desired> {
-        self.lease.note_names(names.iter().map(|name| &name.wanted.owner), Knowledge::Wanted);
+        self.lease.record_names(names.iter().map(|name| &name.wanted.owner), Knowledge::Wanted);
         let newer = match self.gap {
             Some(Gap::Configuration(version)) => {
                 let policies = names.iter().filter_map(|name| Some(name.policy.as_ref()?.source.clone()));
@@ -92,7 +95,8 @@ impl<'a> Restrictions<'a> {
             _ => BTreeSet::new(),
         };
         let mut reduced = BTreeMap::new();
-        // A name that is no longer desired but has known targets is safe to write, because it loses only those.
+        // `known` has the targets that this site has seen at each name. If such a name is no longer desired, writing it
+        // is safe, because only those targets are removed.
         self.writable = known.keys().cloned().collect();
         if self.may_have_other_writer {
             let wanted: BTreeSet<_> = names.iter().map(|name| &name.wanted.owner).collect();
@@ -113,7 +117,8 @@ impl<'a> Restrictions<'a> {
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
             let is_writable = if !is_workload {
-                // A missing link also makes names change, so a change counts only if all sites are known.
+                // A record without a workload is written only if this site has seen it change. A missing link also
+                // looks like a change, so all sites must be known.
                 self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
             } else if self.gap <= Some(Gap::Records) || has_newer_policy {
                 self.remove_outdated_targets(
@@ -134,7 +139,8 @@ impl<'a> Restrictions<'a> {
                 reduced.extend(
                     sets_after_withdrawal(zone, name, &published.group, &remaining).map(|group| self.withdrawal(group)),
                 );
-                // A level that has become empty gets a CNAME to the wider level, which adds no address.
+                // A regional or availability zone name that has lost all targets may get its fallback CNAME, because
+                // that adds no address.
                 let is_emptied = name.wanted.targets.is_empty() && has_target(zone, &published.group);
                 let may_be_live = self.may_have_other_writer && has_target(zone, &remaining);
                 reduced.contains_key(&owner) || is_emptied && !may_be_live && self.knows_all_targets(name)

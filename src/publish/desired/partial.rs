@@ -2,6 +2,9 @@
 //!
 //! Only its [known targets](crate::WantedSource::known_targets) are replaced. Its other published addresses may belong
 //! to the unread members, so they stay.
+//!
+//! A name is *unsettled* if its desired records may be incomplete, for example because a cluster has not been read. The
+//! planner keeps the published addresses of such a name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +34,7 @@ pub(super) fn keep_unread_addresses(
             continue;
         };
         let unread = zone.without_targets(&published.group, known).filtered(|set| zone.leads_to_target(set));
-        // A name with nothing left, such as an omitted level, is handled like any other deletion.
+        // The name is no longer desired and has no address of an unread member, so it is an ordinary deletion.
         if unread.is_empty() && !partly_known.contains_key(owner) {
             continue;
         }

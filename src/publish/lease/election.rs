@@ -7,6 +7,11 @@
 //! only the holder fails to publish. A site that lacks a report or a link waits longer, so that a site with complete
 //! data comes first. If the record is missing, its last holder creates it at once; the coordinator creates the first
 //! one.
+//!
+//! The lease also records the version of each site report that has been published, so that a new holder can detect that
+//! its own copy is older. The *coordinator* is the one server site that is designated to publish where a provider has
+//! no conditional writes. An *agent* is a site that only reports its clusters. Each link of a site has an *epoch*, a
+//! number that is higher for later links.
 
 use std::{
     cmp::Reverse,
@@ -28,7 +33,8 @@ const RENEW_PERIOD: Duration = Duration::from_secs(10);
 const POLL_PERIOD: Duration = Duration::from_secs(5);
 /// The time between the reads of an idle installation that has no link and has found no lease.
 const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
-/// The time between the calls of a coordinator that waits for an operator. Each one lists all records.
+/// The polling period of a coordinator that cannot publish until an operator acts. It is long because each poll lists
+/// all records.
 const BLOCKED_POLL_PERIOD: Duration = Duration::from_mins(1);
 /// A lease that has not changed for this long may be taken.
 const EXPIRY: Duration = Duration::from_secs(30);
@@ -36,31 +42,34 @@ const EXPIRY: Duration = Duration::from_secs(30);
 const OUTRANK_SILENT: Duration = Duration::from_secs(20);
 /// How long a site must outrank a reachable holder, which may still be reconnecting after a partition.
 const OUTRANK_REACHABLE: Duration = Duration::from_mins(1);
-/// How long an unlinked server stays listed. A site whose Sites are all being deleted must not lock the others out.
+/// How long an unlinked server stays in the lease's list of eligible sites. Without the delay, a holder whose Site
+/// objects are being deleted one by one would lock the other sites out.
 const UNLINK_DELAY: Duration = Duration::from_secs(10);
-/// The longest wait of a new holder for the first results of probes.
+/// How long a site waits for its first health check results before it takes the lease without them.
 const PROBES_LIMIT: Duration = Duration::from_secs(15);
 /// The time within which a leader's published changes appear in its site report.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
-/// After this long in contact, a site's earlier changes have arrived. Otherwise it would have been marked as silent.
+/// After this long in contact with a site, its earlier changes are assumed to have arrived. A site whose reports took
+/// longer would count as out of contact.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(45);
 /// How long a former holder remembers that it could not publish, so that two failing sites seldom trade the lease.
 const FAILURE_MEMORY: Duration = Duration::from_mins(10);
-/// The record has room for the reports of this many agents. Those that changed last are the likeliest to be missing.
+/// The lease lists the report versions of at most this many agents. It prefers the newest reports, which the next
+/// holder is most likely to lack.
 const MAX_AGENTS: usize = 16;
 
 /// A period in which no other site has written, as far as is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Term {
     number: u64,
-    /// False without a link, and at a provider that stores no lease.
+    /// False if the site publishes without a lease, because it is not linked or the provider stores none.
     pub(super) is_leased: bool,
 }
 
 /// One process's state of one publishing lease. All times come from [`Election::advance`].
 #[derive(Debug, Default)]
 pub(super) struct Election {
-    /// `None` at a provider that stores no lease.
+    /// How the provider decides the holder; `None` if it stores no lease.
     store: Option<Arbiter>,
     writer: u32,
     pub(super) view: Arc<SiteView>,
@@ -70,7 +79,7 @@ pub(super) struct Election {
     pub(super) stored: Option<Vec<u8>>,
     /// The parsed form of `stored`; `None` if that is missing or corrupt.
     record: Option<LeaseRecord>,
-    /// False before the first read, and after a write that was not confirmed.
+    /// Whether `stored` is up to date. False before the first read, and after a write that was not confirmed.
     pub(super) is_certain: bool,
     /// The value of the unconfirmed write.
     attempt: Option<String>,
@@ -85,13 +94,15 @@ pub(super) struct Election {
     pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
     /// Some changes in `own_names` may come from a site report that was outdated when it arrived.
     pub(super) has_older_edit: bool,
-    /// The agents in [`OtherAgents`] for which another writer may have published a newer report. Each has the sequence
-    /// number that would rule this out, and the time at which the lease was read.
+    /// The agents that the lease does not list individually, and of which a previous holder may have published a newer
+    /// report. The values are the sequence number from which a report is known to be new enough, and the time at which
+    /// the lease was read.
     unconfirmed: BTreeMap<SiteName, (u64, Duration)>,
     now: Duration,
     last_read: Duration,
     next_call: Duration,
-    /// The first tick after `stored` changed. The tick of the read is too early, because a read may be slow.
+    /// The start of the expiry timer: the first tick after `stored` changed. Starting at the tick that began the read
+    /// would let a slow read shorten the timeout.
     unchanged_since: Option<Duration>,
     acquired: Duration,
     renewed: Duration,
@@ -119,7 +130,7 @@ impl Election {
         self.store == Some(Arbiter::Coordinator) && self.error.is_some() && self.record.is_none()
     }
 
-    /// Whether the view lets this site publish here.
+    /// Whether this site is eligible to publish at this provider.
     fn is_candidate(&self) -> bool {
         self.view.is_active && (self.arbiter() == Arbiter::Destination || self.view.is_coordinator)
     }
@@ -197,21 +208,21 @@ impl Election {
             || old.reports.iter().any(|(site, version)| version.2 && new.reports.get(site) != Some(version))
     }
 
-    /// The coordinator that has replaced this site without its knowledge.
+    /// The holder named in the lease, if that site has replaced this one as coordinator and no report has said so yet.
     fn successor(&self) -> Option<&SiteName> {
         let (record, view) = (self.record.as_ref().filter(|_| self.arbiter() == Arbiter::Coordinator)?, &self.view);
         let is_later = (record.coordinator_term?, &record.holder) > (view.coordinator_term, &view.name);
         (!view.is_linked() || is_later && record.holder != view.name).then_some(&record.holder)
     }
 
-    /// Whether the lease must be read before a request. Route 53 cannot require that there is none, so a site without a
-    /// link looks for it, at most once per tick.
+    /// Whether the lease must be read before a request. An unlinked site may write only if no lease exists. Route 53
+    /// cannot make a write conditional on that, so such a site reads the lease, at most once per tick.
     pub(super) fn must_read(&self) -> bool {
         !self.is_certain || self.arbiter() == Arbiter::Coordinator || !self.holds_lease() && self.last_read < self.now
     }
 
     /// Records a lease value that was read. A change by any other writer ends the term.
-    pub(super) fn note_read(&mut self, value: Option<Vec<u8>>) {
+    pub(super) fn record_read(&mut self, value: Option<Vec<u8>>) {
         let is_own_write = self.attempt.take().is_some_and(|attempt| value.as_deref() == Some(attempt.as_bytes()));
         self.record = value.as_deref().and_then(LeaseRecord::parse);
         if value != self.stored {
@@ -220,7 +231,7 @@ impl Election {
                 self.next_call = Duration::ZERO;
             }
             if let Some(record) = self.record.clone() {
-                self.note_record(record, is_own_write);
+                self.merge_record(record, is_own_write);
             }
         }
         self.is_leased = value.is_some() || self.is_leased && !self.is_expired();
@@ -228,7 +239,7 @@ impl Election {
         self.update_term();
     }
 
-    fn note_record(&mut self, record: LeaseRecord, is_own_write: bool) {
+    fn merge_record(&mut self, record: LeaseRecord, is_own_write: bool) {
         self.counter = self.counter.max(record.counter);
         if record.holder != self.known.holder {
             self.outranks_since = None;
@@ -265,12 +276,12 @@ impl Election {
 
     /// Records that the write that [`Election::propose`] began has succeeded.
     pub(super) fn confirm(&mut self) {
-        self.note_read(self.attempt.clone().map(String::into_bytes));
+        self.record_read(self.attempt.clone().map(String::into_bytes));
         self.renewed = self.now;
     }
 
     /// Like [`Election::confirm`], for a write that takes or renews the lease.
-    pub(super) fn confirm_claim(&mut self) {
+    pub(super) fn confirm_acquired(&mut self) {
         self.confirm();
         self.next_call = self.now + RENEW_PERIOD;
         if self.term.is_none() {
@@ -280,16 +291,18 @@ impl Election {
         }
     }
 
-    /// Records the result of a tick. Without a link, the zone's own calls report an outage.
-    pub(super) fn note_error(&mut self, error: Option<PublishError>) {
-        // Messages may differ in every call, and each new one would be written to the Domain.
+    /// Records the error of the last lease call, if any. An unlinked site ignores it, because publishing the zone
+    /// reports the same outage.
+    pub(super) fn record_error(&mut self, error: Option<PublishError>) {
+        // Keep the first error of each kind. Messages may differ in every call, and each new message would cause a
+        // write of the Domain's status.
         if error.as_ref().map(PublishError::kind) != self.error.as_ref().map(PublishError::kind) {
             self.error = error.filter(|_| self.view.is_linked());
         }
         self.update_term();
     }
 
-    pub(super) fn note_publishing(&mut self, has_failed: bool) {
+    pub(super) fn record_publishing(&mut self, has_failed: bool) {
         self.failed = has_failed.then_some(self.now);
     }
 
@@ -302,14 +315,14 @@ impl Election {
     }
 
     /// Whether this site should write the lease now, given the value that was just read.
-    pub(super) fn should_claim(&mut self) -> bool {
+    pub(super) fn should_acquire(&mut self) -> bool {
         let view = self.view.clone();
         if !view.is_linked() || !self.is_candidate() || self.is_excluded() {
             return false;
         }
-        let has_verdicts = self.probes_since.is_none_or(|since| self.has_passed(since, PROBES_LIMIT));
+        let has_probe_results = self.probes_since.is_none_or(|since| self.has_passed(since, PROBES_LIMIT));
         if self.arbiter() == Arbiter::Coordinator {
-            return has_verdicts || self.record.as_ref().is_none_or(|record| record.holder == view.name);
+            return has_probe_results || self.record.as_ref().is_none_or(|record| record.holder == view.name);
         }
         let Some(record) = &self.record else {
             let is_first = self.known.sites.is_empty();
@@ -319,11 +332,11 @@ impl Election {
             // Until the coordinator reports, it may not know of the link, and may publish without a lease.
             let coordinator = view.coordinator.as_ref().and_then(|name| view.sites.get(name));
             let is_agreed = !is_first || view.is_coordinator || coordinator.is_some_and(|site| site.sequence > 0);
-            return is_agreed && has_verdicts && self.is_expired();
+            return is_agreed && has_probe_results && self.is_expired();
         };
         // Sites that have all links and reports take precedence.
         if (self.lacks_link() || view.lacks_report) && !self.holds_lease() {
-            return has_verdicts
+            return has_probe_results
                 && self.unchanged_since.is_some_and(|since| self.has_passed(since, EXPIRY + RENEW_PERIOD));
         }
         // Within a site, leader election has already chosen the writer.
@@ -339,12 +352,12 @@ impl Election {
         self.outranks_since = outranks.then(|| self.outranks_since.unwrap_or(self.now));
         let wait = if holder.is_some_and(|holder| holder.is_heard) { OUTRANK_REACHABLE } else { OUTRANK_SILENT };
         let has_outranked = self.outranks_since.is_some_and(|since| self.has_passed(since, wait));
-        has_verdicts && (self.is_expired() || is_unlinked || has_outranked)
+        has_probe_results && (self.is_expired() || is_unlinked || has_outranked)
     }
 
     /// Begins a write of the lease. `is_batch` says that records change with it.
     pub(super) fn propose(&mut self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Swap {
-        // Even a write that fails uses up its number, because it may still arrive.
+        // Increment the counter for every attempt, because a write that seems to fail may still reach the provider.
         self.counter = self.counter.wrapping_add(1);
         if is_batch {
             self.last_batch = self.now;
@@ -355,7 +368,8 @@ impl Election {
         Swap { before: self.stored.clone(), after }
     }
 
-    /// Begins the write of the lease that precedes a request without a condition, unless it would change nothing.
+    /// For a provider without conditional writes, begins the lease update that is sent before a batch. Returns `None`
+    /// if no update is needed.
     pub(super) fn announce(&mut self) -> Option<Swap> {
         self.last_batch = self.now;
         (self.holds_lease() && self.record != Some(self.draft(true))).then(|| self.propose(true, None))
@@ -439,19 +453,20 @@ impl Election {
     /// Whether a site's report may contain entries from a backup that are older than the published ones. A plain
     /// restart does not count.
     fn is_restored(&self, name: &SiteName) -> bool {
-        let (published, is_noted) = (self.published(name), self.known.restored.contains(name));
-        let Some(site) = self.view.sites.get(name) else { return is_noted };
+        let (published, is_marked) = (self.published(name), self.known.restored.contains(name));
+        let Some(site) = self.view.sites.get(name) else { return is_marked };
         if site.repeated.is_empty() {
-            return is_noted && *name != self.view.name && site.version() < published.reported();
+            return is_marked && *name != self.view.name && site.version() < published.reported();
         }
-        // A new leader may publish before its first report.
+        // A new leader of this site may publish before it has written its first report, so its report version can be
+        // below the published one.
         let is_before_report =
             *name == self.view.name && self.known.writer != self.writer && site.version() < published;
         let is_unlisted = self.known.other_agents.is_some() && !self.known.reports.contains_key(name);
         let newest = published.1.saturating_add(published.2.into());
         let is_skipped = |sequence| published.1 > 0 && site.skipped.iter().any(|range| range.contains(&sequence));
         self.is_unstored()
-            || is_noted
+            || is_marked
             || is_before_report
             || is_unlisted
             || is_skipped(published.1)

@@ -1,4 +1,7 @@
 //! Fencing: makes each request to a provider conditional on the term of the publishing lease.
+//!
+//! A *term* is an uninterrupted period in which this replica may write to the provider. Fencing keeps a site that has
+//! lost the lease from overwriting its successor's records.
 
 use std::{collections::BTreeSet, future::pending, sync::Arc};
 
@@ -40,13 +43,14 @@ impl Fence {
         _ = self.lease.0.state.subscribe().wait_for(|now| now.0 != self.term || now.1 != *status).await;
     }
 
-    /// Whether requests replace the lease, and need room for that.
+    /// Whether each request must also update the lease record, which counts towards the provider's request size limit.
     pub fn is_leased(&self) -> bool {
         self.term.is_some_and(|term| term.is_leased)
     }
 
-    /// Proves by a write that the term still lasts, and returns the receipt. `retired` replaces
-    /// [`LeaseRecord::retired`](super::LeaseRecord::retired). A coordinator only reads the lease.
+    /// Writes the lease to prove that the term has not ended, and returns the provider's receipt for the write.
+    /// `retired`, if set, replaces the lease's list of health checks that are about to be deleted. At a provider
+    /// without conditional writes, the lease is only read.
     pub async fn renew(&self, retired: Option<BTreeSet<String>>) -> Result<Option<String>, PublishError> {
         let Some(store) = self.lease.0.publisher.lease_store() else { return Ok(None) };
         if store.arbiter() == Arbiter::Coordinator {
@@ -127,7 +131,7 @@ impl<'a> Write<'a> {
         let Some(fence) = leadership.fence() else { return Ok((Self::default(), read.await?.1)) };
         let call_lock = fence.lease.0.call_lock.lock().await;
         let (value, rest) = read.await?;
-        fence.lease.update(|election| election.note_read(value));
+        fence.lease.update(|election| election.record_read(value));
         if !fence.holds() {
             return Err(PublishError::NotLeader);
         }
@@ -140,7 +144,8 @@ impl<'a> Write<'a> {
         self.swap.as_ref().map(|(swap, _)| swap)
     }
 
-    /// True for a site without a link. A provider that can compare without writing requires that there is no lease.
+    /// True if the site publishes without a lease, because it is not linked. A provider that supports it should then
+    /// make the request conditional on the absence of a lease.
     pub fn expects_no_lease(&self) -> bool {
         self.fence.is_some() && self.swap.is_none()
     }

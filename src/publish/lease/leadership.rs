@@ -58,7 +58,8 @@ pub(crate) struct Revocable {
 }
 
 impl Revocable {
-    /// A batch without refused names rarely needs this many checks.
+    /// `progress` completes after this many calls of `holds`. A batch rarely makes that many calls, unless it is being
+    /// bisected to find refused names.
     const CHECKS_PER_WAKE: usize = 8;
 
     pub(crate) fn new(leadership: Arc<dyn Leadership>) -> Self {

@@ -11,6 +11,10 @@
 //! continued even if its writer has regained the lease meanwhile.
 //!
 //! A provider without conditional writes has the same record, but only the coordinator takes it; see [`Arbiter`].
+//!
+//! A *term* is one site's uninterrupted tenure of the lease. The *coordinator* is the one server site that is
+//! designated for that role. An *agent* is a site that only reports its clusters. Each link of a site has an *epoch*, a
+//! number that is higher for later links.
 
 mod election;
 mod fence;
@@ -97,13 +101,13 @@ pub struct SiteView {
     pub name: SiteName,
     /// False while the site waits for its link.
     pub is_active: bool,
-    /// Another server may have configuration that this process has never known.
+    /// True if no report of some other server has arrived yet, so that its configuration is unknown.
     pub lacks_report: bool,
     /// The coordinator of linked sites.
     pub coordinator: Option<SiteName>,
-    /// The term of that coordinator.
+    /// A number that increases with each change of coordinator.
     pub coordinator_term: u64,
-    /// The highest epoch that was unlinked at this site.
+    /// The highest epoch among the links that were removed at this site.
     pub unlinked_epoch: u64,
     /// True at the coordinator, and in an installation that was never linked.
     pub is_coordinator: bool,
@@ -124,13 +128,14 @@ pub struct LinkedSite {
     pub sequence: u64,
     /// The digest of its configuration.
     pub config: ConfigDigest,
-    /// Its heartbeats and reports arrive.
+    /// Whether the site's heartbeats and reports are arriving.
     pub is_heard: bool,
     /// The clusters whose addresses come from its report.
     pub clusters: Vec<ClusterName>,
-    /// The clusters that it has not read since its start. A new report may repeat their entries from a backup.
+    /// The clusters that the site has not read since it started. Its report repeats their stored entries, which may
+    /// come from a backup.
     pub repeated: BTreeSet<ClusterName>,
-    /// The ranges of sequence numbers that it has no record of using, as after a restore.
+    /// The ranges of report sequence numbers that the site has no record of using, as after a restore from a backup.
     pub skipped: Vec<std::ops::Range<u64>>,
 }
 
@@ -143,11 +148,12 @@ pub struct LeaseStatus {
     pub holder: Option<SiteName>,
     /// This site may publish.
     pub is_held: bool,
-    /// The sites of which this holder has an older report than was published.
+    /// The sites whose published data may be newer than this holder's copy of their report.
     pub behind: BTreeSet<SiteName>,
     /// What this site lacks in addition to the addresses of the sites in `behind`.
     pub gap: Option<Gap>,
-    /// The [`LinkedSite::repeated`] clusters of restored sites. Only the holder sets this.
+    /// The clusters whose addresses may come from a backup, because their site was restored and has not read them
+    /// since. Only the holder sets this.
     pub repeated: BTreeSet<ClusterName>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,
@@ -162,11 +168,11 @@ pub struct LeaseStatus {
 pub enum Gap {
     /// A change of dynamic records, which does not affect the names of workloads.
     Records,
-    /// A change of configuration. It included no policy above this version.
+    /// A change of configuration. The value is the highest policy version that the change can include.
     Configuration(i64),
-    /// Any report of a server.
+    /// All reports of some server: none has arrived.
     Report,
-    /// A link, as after a restore.
+    /// The link to some site, as after a restore from a backup that predates the link.
     Link,
 }
 
@@ -252,8 +258,8 @@ impl ZoneLease {
         let leads = self.0.local.holds();
         let is_due = self.update(|election| election.advance(now, leads));
         if let Some(store) = self.0.publisher.lease_store().filter(|_| is_due) {
-            let result = self.claim(store).await;
-            self.update(|election| election.note_error(result.err()));
+            let result = self.acquire_or_renew(store).await;
+            self.update(|election| election.record_error(result.err()));
         }
     }
 
@@ -267,16 +273,16 @@ impl ZoneLease {
         }
     }
 
-    async fn claim(&self, store: &dyn LeaseStore) -> Result<(), PublishError> {
+    async fn acquire_or_renew(&self, store: &dyn LeaseStore) -> Result<(), PublishError> {
         let _call_lock = self.0.call_lock.lock().await;
         if self.update(|election| !election.holds_lease() || election.must_read()) {
             self.read().await?;
         }
         let leads = self.0.local.holds();
-        let swap = self.update(|election| (leads && election.should_claim()).then(|| election.propose(false, None)));
+        let swap = self.update(|election| (leads && election.should_acquire()).then(|| election.propose(false, None)));
         let Some(swap) = swap else { return Ok(()) };
         let Err(error) = store.replace_lease(&self.0.apex, &swap).await else {
-            self.update(Election::confirm_claim);
+            self.update(Election::confirm_acquired);
             return Ok(());
         };
         self.read().await?;
@@ -293,17 +299,18 @@ impl ZoneLease {
     async fn read(&self) -> Result<(), PublishError> {
         let Some(store) = self.0.publisher.lease_store() else { return Ok(()) };
         let value = store.read_lease(&self.0.apex).await.map_err(|error| match error {
-            // `Refused` would quarantine the names of the batch, which are not at fault.
+            // Do not pass on `Refused`: the caller would quarantine the names of its batch, which are not at fault.
             PublishError::Refused { words, .. } => PublishError::Garbage { words },
             other => other,
         })?;
-        self.update(|election| election.note_read(value));
+        self.update(|election| election.record_read(value));
         Ok(())
     }
 
-    /// Records whether publishing works, so that another site can replace a holder that only renews.
-    pub(crate) fn note_publishing(&self, has_failed: bool) {
-        self.election().note_publishing(has_failed);
+    /// Records whether publishing fails, so that another site can replace a holder that renews the lease but cannot
+    /// write records.
+    pub(crate) fn record_publishing(&self, has_failed: bool) {
+        self.election().record_publishing(has_failed);
     }
 
     /// The status, and the clusters of which the provider may have newer addresses.
@@ -324,7 +331,7 @@ impl ZoneLease {
         election.status().gap.map(|_| "the report or link of a server site is missing here".to_owned())
     }
 
-    pub(crate) fn note_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>, knowledge: Knowledge) {
+    pub(crate) fn record_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>, knowledge: Knowledge) {
         let mut election = self.election();
         if election.view.is_linked() {
             for name in names {

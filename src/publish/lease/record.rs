@@ -3,6 +3,10 @@
 //! The record is `_mcdns-lease-HASH.ZONE`, where the hash depends on the publisher's `manager`. Its value is a
 //! `LeaseRecord` in JSON. Webhook providers differ in how they treat quotes and long strings, so they get the JSON in
 //! Base64, split into numbered TXT values (`00:…`, `01:…`).
+//!
+//! The lease names the one linked site that may publish the zone, the *holder*. It also lists the versions of the site
+//! reports that have been published, so that the next holder does not overwrite them with older data. Each link of a
+//! site has an *epoch*, a number that is higher for later links. An *agent* is a site that only reports its clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +26,8 @@ const PART: usize = 180;
 /// The digest of a server's configuration, the highest version of its policies, and the digest of its dynamic records.
 pub type ConfigDigest = (u32, i64, u32);
 
-/// The content of a lease, stored as JSON. No field name is used by SkyDNS, so CoreDNS serves nothing for it.
+/// The content of a lease, stored as JSON. The field names differ from those of SkyDNS records, so that CoreDNS serves
+/// nothing for a lease in etcd.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LeaseRecord {
@@ -32,12 +37,14 @@ pub struct LeaseRecord {
     pub counter: u64,
     /// Distinguishes the holder's processes, so that no two write the same value.
     pub writer: u32,
-    /// The holder's term as coordinator, at providers without conditional writes.
+    /// At providers without conditional writes, only a designated site, the coordinator, publishes. This number
+    /// increases with each change of coordinator, so that a former coordinator can detect its replacement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coordinator_term: Option<u64>,
     /// The number of servers that the holder is in contact with, including itself.
     pub hears: usize,
-    /// The holder can write the lease, but cannot publish, or lacks a link or report.
+    /// Asks a healthy site to take over. Set if the holder's record changes fail, or if its data is incomplete because
+    /// it is missing another site's link or report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failing: bool,
     /// The sites that may hold the lease, with the epochs of their links.
@@ -49,10 +56,11 @@ pub struct LeaseRecord {
     /// The configuration digest of each server, as of `reports`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub configs: BTreeMap<SiteName, ConfigDigest>,
-    /// The sites that have lost a published report in a restore, until they have read all their clusters again.
+    /// The sites that were restored from a backup older than their last published report. A site stays listed until it
+    /// has read all its clusters again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub restored: BTreeSet<SiteName>,
-    /// The agents for which `reports` has no room.
+    /// A summary of the agents that are left out of `reports` to limit the size of the lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_agents: Option<OtherAgents>,
     /// The highest epoch of the servers and agents whose records may be published.
@@ -71,14 +79,14 @@ pub struct ReportVersion(pub u64, pub u64, pub bool);
 /// Summarises the reports of many agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherAgents {
-    /// No report has a higher sequence number.
+    /// The highest sequence number among these reports.
     pub sequence: u64,
     /// The digest of all names and versions; `None` if the holder does not know them all.
     pub digest: Option<u32>,
 }
 
 impl OtherAgents {
-    /// `None` for no agents.
+    /// Summarises these report versions; `None` if there are none.
     pub(super) fn of(reports: &BTreeMap<SiteName, ReportVersion>) -> Option<Self> {
         let sequence = reports.values().map(|version| version.1).max()?;
         let digest = Sha256::digest(serde_json::to_vec(reports).unwrap_or_default());
@@ -142,7 +150,8 @@ pub fn to_txt(value: &[u8]) -> RecordSet {
     RecordSet::data(RecordType::TXT, TTL, [value.chunks(u8::MAX.into()).flat_map(string).collect()])
 }
 
-/// The inverse of [`to_txt`]. Several records are concatenated, and so count as damaged.
+/// The inverse of [`to_txt`]. If the set has several records, they are concatenated, and the result fails to parse as a
+/// lease.
 pub fn from_txt(set: &RecordSet) -> Vec<u8> {
     let mut value = Vec::new();
     let Content::Data(records) = &set.content else { return value };
@@ -167,7 +176,8 @@ pub fn to_txt_parts(value: &[u8]) -> RecordSet {
     RecordSet::data(RecordType::TXT, TTL, parts)
 }
 
-/// The inverse of [`to_txt_parts`]. Other text is kept, and so damages the value.
+/// The inverse of [`to_txt_parts`]. A TXT value that cannot be decoded is copied unchanged, so that the result fails to
+/// parse as a lease.
 pub fn from_txt_parts(set: &RecordSet) -> Vec<u8> {
     let Content::Data(records) = &set.content else { return Vec::new() };
     let parts: BTreeSet<&[u8]> = records.iter().filter_map(|record| record.get(1..)).collect();

@@ -1,5 +1,8 @@
 //! The TXT registry: determines the owner of each record set in a zone, and plans changes to the ownership records
 //! ([`Mark`]).
+//!
+//! In the code, a *mark* is an ownership TXT record, and *sealed* means encrypted. The *new format* of external-dns has
+//! the record type in the TXT record's name (`a-www`); the *old format* does not (`www`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,9 +25,9 @@ use crate::{Unpublishable, records::name_servers};
 const MARK_TTL: Ttl = 300;
 /// Longest character-string (RFC 1035 section 3.3); external-dns reads only the first.
 const MAX_STRING: usize = 255;
-/// Label with the name of the record, if the ownership record's own name cannot contain it.
+/// The key in an ownership record's value that holds the owned name, if the TXT record's own name cannot contain it.
 const NAME_LABEL: &str = "mcdns-name";
-/// Label with the zone whose NS records or glue the ownership record is for.
+/// The key in an ownership record's value that holds the delegated zone, for NS records and glue.
 const DELEGATION_LABEL: &str = "mcdns-delegation";
 
 /// Reads and writes TXT ownership records in the configured formats.
@@ -134,8 +137,8 @@ impl TxtRegistry {
     }
 
     /// Sets the zones whose delegations are managed; only the first call counts. The ownership records of their NS
-    /// records and glue lie above the zone cut. Without this setting such ownership records count as another owner's,
-    /// so the delegation stays.
+    /// records and glue are stored above the zone cut. If a zone is later removed from this list, its ownership records
+    /// count as another owner's, so the delegation is not deleted.
     #[doc(hidden)]
     pub fn delegate(&self, zones: &[OwnerName]) {
         self.delegated.get_or_init(|| zones.to_vec());
@@ -219,7 +222,7 @@ impl TxtRegistry {
                 _ => step.write.push(mark),
             }
         }
-        // Sets that are not taken over yet keep their ownership records.
+        // A former owner's sets that this change does not take over keep their ownership records.
         let waiting = before.into_iter().flat_map(|before| {
             let sets = before.beside.iter().filter(|beside| before.former_owner(&beside.ownership).is_some());
             sets.flat_map(|beside| {
@@ -292,9 +295,10 @@ impl TxtRegistry {
         if set.identifier.is_some() {
             mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
         }
-        // These properties describe resources that mcdns creates for the set alone.
+        // Properties under `mcdns/` describe resources of the owned set, so the ownership record does not copy them.
         mark.properties.retain(|name, _| !name.starts_with("mcdns/"));
-        // Route 53 requires a health check for a primary TXT set, which the alias that it covers may not have.
+        // Use weighted instead of failover routing for the TXT set. Route 53 requires a health check for a primary TXT
+        // set, and the owned alias may have none.
         if mark.properties.remove(Routing::FAILOVER).is_some() {
             mark.properties.remove("aws/health-check-id");
             mark.properties.insert(Routing::WEIGHT.to_owned(), "1".to_owned());
@@ -417,7 +421,8 @@ impl TxtRegistry {
                 (owner != self.manager.as_str()).then(|| owner.clone())
             };
             let former = own.iter().find_map(|&index| former_of(index));
-            // Sets that are not taken over yet count as foreign; see `Standing::former_owner`.
+            // If a name has sets of both this manager and a former owner, the former owner's sets count as foreign
+            // until they are taken over.
             if let Some(former) = former.as_ref().filter(|_| own.iter().any(|&index| former_of(index).is_none())) {
                 for &index in own.iter().filter(|&&index| former_of(index).is_some()) {
                     ownerships[index] = Ownership::Foreign(former.clone());

@@ -1,4 +1,4 @@
-//! Settings of ownership records, the same forevery provider that stores them as TXT.
+//! Settings of ownership records, the same for every provider that stores them as TXT.
 
 use std::path::PathBuf;
 

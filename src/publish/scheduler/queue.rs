@@ -1,4 +1,8 @@
 //! The queue of changes that have passed the deletion guard and wait to be sent.
+//!
+//! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
+//! and then routine changes. An *interim change* is a reduced change that removes failed targets from a name while its
+//! full change has to wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -51,7 +55,8 @@ pub(super) enum ChangeState {
     Postponed(Instant),
     /// Waits for the change of another name.
     Blocked(OwnerName),
-    /// Has to be planned again. The entry keeps the guard's approval.
+    /// The change must be planned again before it is sent. It stays queued so that the deletion guard does not count it
+    /// twice.
     Stale,
 }
 

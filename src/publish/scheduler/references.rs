@@ -4,6 +4,9 @@
 //! against `current` when a change is picked, because a batch may be applied only in part. A change waits only for a
 //! name that is *unfinished*: queued, quarantined, held or skipped. Waiting for any other name would not help, because
 //! the reference dangles in the desired records too.
+//!
+//! A *level* is the global, regional or availability zone name of a service. An *interim change* is a reduced change
+//! that removes failed targets from a name while its full change has to wait.
 
 use std::collections::HashSet;
 
@@ -35,7 +38,8 @@ pub(super) struct References<'a> {
 impl<'a> References<'a> {
     /// Returns the name that this change must wait for, if any.
     pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
-        // Delegations have their own order. A change that adds a CNAME or alias is not part of one.
+        // NS records and glue are ordered by `delegation_blocker`. A new CNAME or alias below a cut follows the
+        // ordinary rules.
         if let Some(cut) = self.cut_above(change.owner()).filter(|_| new_references(change).next().is_none()) {
             return self.delegation_blocker(cut, change);
         }
@@ -90,8 +94,8 @@ impl<'a> References<'a> {
                 Some(entry) => entry.change.after().into_iter().flat_map(Group::sets).collect(),
                 None => self.sets(&name).collect(),
             };
-            // A partly skipped name may never get its other records. A new name that waited for them would stay
-            // NXDOMAIN.
+            // The plan may skip some records of the target permanently. Do not wait for those if the target already
+            // answers address queries, or if it has any record and the referring name is new and would stay NXDOMAIN.
             let is_enough = sets.iter().any(|set| answers_address_queries(set) || change.before().is_none());
             if self.is_changing(&name) || !is_enough && self.is_skipped(&name) {
                 unfinished.get_or_insert_with(|| name.clone());
@@ -118,8 +122,8 @@ impl<'a> References<'a> {
                         return None;
                     }
                 } else if (refers || self.may_be_applied(referrer)) && seen.insert(referrer) {
-                    // A skipped name blocks only if it is unsettled. Other reasons may be permanent, and would keep the
-                    // addresses of a deleted Service published.
+                    // A skipped name blocks the removal only if it is waiting for complete data (`Unsettled`). Other
+                    // skip reasons may be permanent, and would keep the addresses of a deleted Service published.
                     let is_unsettled = self.skip_reasons(referrer).any(|why| matches!(why, SkipReason::Unsettled(_)));
                     found = found.or((self.is_changing(referrer) || is_unsettled).then_some(referrer));
                     to_visit.push(referrer);

@@ -1,4 +1,9 @@
 //! Drafts plans, and passes them through the quarantine and the deletion guard to the scheduler.
+//!
+//! The *quarantine* delays changes that the provider has refused. A *hold* is a group of changes that the deletion
+//! guard keeps back until an operator releases it by its checksum. An *interim change* is a reduced change that removes
+//! failed targets from a name while its full change has to wait. A child zone is in *handover* while it is listed in
+//! `delegate`, but its names are still published in the parent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -137,7 +142,8 @@ impl PublishedZone {
                 let unchecked = self.config.names_missing_checks(&verdict.plan.changes);
                 self.enqueue(&verdict.plan, &scope);
                 self.guard.accept(verdict, &scope);
-                // These names are as urgent as their interim changes.
+                // A change that waits for new health checks may include a failover, so it gets the priority of its
+                // interim change.
                 let interim = self.unchecked_changes(source, &unchecked).await;
                 for (change, urgency) in interim.iter().zip(urgencies(&self.config.apex, &interim)) {
                     self.scheduler.promote(change.owner(), urgency);
@@ -183,7 +189,8 @@ impl PublishedZone {
         Ok(None)
     }
 
-    /// Adds the changes that keep omitted levels up to date while their deletion is held.
+    /// The guard may hold the deletion of names that the `levels` setting omits. Adds the changes that keep their
+    /// addresses up to date meanwhile.
     async fn update_held_levels(
         &mut self,
         source: &dyn WantedSource,
@@ -217,7 +224,7 @@ impl PublishedZone {
 
     fn enqueue(&mut self, plan: &Plan, scope: &Scope) {
         self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope);
-        self.quarantine.note_plan(plan, scope);
+        self.quarantine.record_plan(plan, scope);
     }
 
     /// Applies the plan if it has this checksum. With `force`, the checksum may also be that of one hold, or of the
@@ -347,10 +354,10 @@ impl PublishedZone {
         Ok((plan, desired))
     }
 
-    /// Without `include_referrals`, the plan has only the names that the parent itself answers for.
+    /// Plans a zone that has delegations. Their NS records and glue are planned only with `include_referrals`.
     async fn draft_with_delegations(&self, inputs: Inputs<'_>, include_referrals: bool) -> Drafted {
         let Inputs { zone, names, current, .. } = inputs;
-        let parent = if zone.cuts.is_exclusive { None } else { Some(self.draft_records(inputs, None).await?) };
+        let parent = if zone.cuts.delegations_only { None } else { Some(self.draft_records(inputs, None).await?) };
         let (mut draft, colocated) = (Delegations::new(inputs, parent), colocated_zones(zone).await?);
         for cut in &zone.cuts.zones {
             if names.is_some_and(|names| !names.iter().any(|name| name.is_at_or_below(cut))) {

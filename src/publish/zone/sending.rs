@@ -3,6 +3,9 @@
 //! A plan passes the deletion guard and is queued as a whole. Before a batch is sent, only its own names are planned
 //! again, which keeps the total work linear. A change that now differs goes through the guard again instead of being
 //! sent.
+//!
+//! A *routine* batch has no failover, and may be interrupted for one. An *interim change* is a reduced change that
+//! removes failed targets from a name while its full change has to wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -46,8 +49,9 @@ impl PublishedZone {
 
     /// Calls `Publisher::maintain` if the state of every name is known. Returns true to be called again at once.
     pub async fn maintain(&self) -> bool {
-        // Queued changes go first, and may need health checks that no published set uses.
-        if self.queued() > 0 || self.config.cuts.is_exclusive || self.config.is_dry_run {
+        // Skip maintenance while changes are queued: it would delay them, and could delete health checks that they are
+        // about to use.
+        if self.queued() > 0 || self.config.cuts.delegations_only || self.config.is_dry_run {
             return false;
         }
         match self.cache.certain().filter(|_| self.leadership.holds()) {
@@ -91,8 +95,8 @@ impl PublishedZone {
             if let Some(replanned) = self.replan_outdated(source, &batch, now).await {
                 step.add(replanned);
             } else if !self.cache.is_listing_fresh() && batch.iter().any(|change| self.adds_cut(change)) {
-                // A conditional write cannot detect a record that another writer has added below the cut, so list the
-                // zone.
+                // New NS or DNAME records hide the names below them. A conditional write cannot detect that another
+                // writer has added such a name, so list the zone first.
                 step.add(self.plan(source, Scope::Zone, now).await);
                 if step.error.is_some() {
                     let names = batch.iter().map(|change| change.owner().clone()).collect();
@@ -201,21 +205,21 @@ impl PublishedZone {
         }
         let started = Instant::now();
         let (mut applied, is_preempted) = self.apply_preemptible(source, &batch).await;
-        self.scheduler.note_progress(&batch, &applied, is_preempted, started.elapsed());
+        self.scheduler.record_progress(&batch, &applied, is_preempted, started.elapsed());
         let deferral = grant
             .and_then(|grant| handle_throttling(grant, &mut applied))
             .or(is_preempted.then_some(Deferral::NextBatch));
-        self.note_done(changes.values().copied(), &mut applied);
-        self.guard.note_results(&applied, batch.len());
+        self.record_done(changes.values().copied(), &mut applied);
+        self.guard.record_results(&applied, batch.len());
         if applied.error.is_none() {
             self.apply_by_type(&changes, &mut applied).await;
         }
         for owner in applied.unknown.keys() {
-            self.doubt(owner.clone());
+            self.cache.invalidate(owner.clone());
         }
         let is_complete = applied.error.is_none() && !is_preempted;
         // The backoff starts at the end of the call, however long that took.
-        self.quarantine.note_results(
+        self.quarantine.record_results(
             &self.config.apex,
             &changes,
             &mut applied,
@@ -223,13 +227,13 @@ impl PublishedZone {
             current_time(now, started),
         );
         let state = ZoneState::new(&self.config, &self.cache, &self.quarantine, self.guard.last_plan());
-        let (completed, again) = self.scheduler.note_results(state, &batch, &applied, deferral, Instant::now());
+        let (completed, again) = self.scheduler.record_results(state, &batch, &applied, deferral, Instant::now());
         done.extend(completed);
         Step { done: applied.done.len(), again, error: applied.error, receipts: applied.receipts, calls: applied.calls }
     }
 
     /// Logs the confirmed changes, and moves their results to the cache.
-    fn note_done<'a>(&mut self, changes: impl IntoIterator<Item = &'a Change>, applied: &mut Applied) {
+    fn record_done<'a>(&mut self, changes: impl IntoIterator<Item = &'a Change>, applied: &mut Applied) {
         for change in changes {
             if let Some(existing) = applied.done.get_mut(change.owner()) {
                 log_change(&self.config, change, self.guard.cause(change.owner()));
@@ -257,7 +261,7 @@ impl PublishedZone {
             revocable.revoke();
             std::future::pending().await
         };
-        // Callers of `converge` need no runtime, and then have no timers.
+        // Interrupting a batch needs timers, but `converge` may be called without a Tokio runtime.
         let can_revoke = time_slice.is_some() && tokio::runtime::Handle::try_current().is_ok();
         let mut applied: Applied = tokio::select! {
             biased;
@@ -295,11 +299,11 @@ impl PublishedZone {
             let parts: Vec<_> = parts.collect();
             let ZoneConfig { publisher, apex, manager, .. } = &self.config;
             let mut result = apply_changes(&**publisher, apex, manager, &self.leadership, parts.clone()).await;
-            self.note_done(&parts, &mut result);
+            self.record_done(&parts, &mut result);
             remaining.retain(|(change, families)| !families.is_empty() && !result.unknown.contains_key(change.owner()));
             applied.calls += result.calls;
             applied.receipts.extend(result.receipts);
-            result.unknown.into_keys().for_each(|owner| self.doubt(owner));
+            result.unknown.into_keys().for_each(|owner| self.cache.invalidate(owner));
             // Some providers report a refusal as an outage, so only the next call can tell whether the error persists.
             if result.error.is_some_and(|error| !matches!(error, PublishError::Unavailable { .. })) {
                 break;

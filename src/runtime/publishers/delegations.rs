@@ -14,9 +14,9 @@ pub(super) fn desired(state: &State, views: &PublisherViews, publisher: &str, zo
     let engine = views.engine(state.engine(), publisher)?;
     let mut delegation = Delegation::of(&engine, zone, state.unread().next())?;
     if !state.may(Action::AddTargets) || state.sites().roster.servers().any(|(_, peer)| peer.header().is_none()) {
-        delegation.doubt = Some("the report of a server site is missing here".to_owned());
+        delegation.incomplete_reason = Some("the report of a server site is missing here".to_owned());
     } else if state.gaps().any(|gap| matches!(gap, Gap::File(_)) || matches!(gap, Gap::Zone(apex, _) if apex == zone)) {
-        delegation.doubt = Some("a file that may name the servers could not be read yet".to_owned());
+        delegation.incomplete_reason = Some("a file that may name the servers could not be read yet".to_owned());
     }
     Some(delegation)
 }
