@@ -1,4 +1,4 @@
-//! The event loop of an agent, which observes and reports but has no listener.
+//! The event loop of an agent: a site that watches its clusters and reports them to linked servers, but serves no DNS.
 
 use crate::{
     Inbox, State,

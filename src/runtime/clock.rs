@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use mcdns_model::Timestamp;
 
-/// The smallest step in milliseconds. Drains allow for a second of error.
+/// The smallest clock step that is reported, in milliseconds. Smaller steps are harmless, because drain schedules have
+/// a margin of one second.
 const MIN_STEP: u64 = 500;
 /// The two clocks are read again if the thread was interrupted for longer than this.
 const MAX_READ_TIME: Duration = Duration::from_millis(50);

@@ -20,7 +20,8 @@ pub struct Commit {
     pub traffic: TrafficChanges,
     /// The links, the contact with a site or a linked site's report may have changed.
     pub sites: bool,
-    /// The configuration and status statements in this site's report that may have changed.
+    /// The keys of the entries in this site's report that may have changed, among those that share configuration and
+    /// status with linked sites.
     pub statements: BTreeSet<StatementKey>,
     /// Further records whose status may have changed.
     pub statuses: BTreeSet<RecordId>,
@@ -32,7 +33,7 @@ pub struct Commit {
     pub ended_problems: Vec<Problem>,
     /// Whether to do work whose cost grows with the number of records. True after changes, at most every two seconds.
     pub review: bool,
-    /// Generations that the leader must write to Domains, by Domain name.
+    /// The SOA serials and content digests that the leader must write to Domain annotations, by Domain name.
     pub serials: Vec<(String, Published)>,
     /// True if an internal error kept a change from being served.
     pub failed: bool,
@@ -47,7 +48,7 @@ pub trait Subscriber: Send {
     /// Called on the runtime's thread after every step; it must not block.
     fn commit(&mut self, commit: &Commit, state: &State);
 
-    /// Completes when the subscriber needs a commit although no source has changed. Dropping it must lose nothing.
+    /// Completes when the subscriber needs a commit although no source has changed. The future must be cancel-safe.
     fn wake(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(future::pending())
     }

@@ -1,4 +1,6 @@
 //! Connects the state machine to sources, subscribers, time and signals.
+//!
+//! A *successor* is the new process that takes over the sockets and the state directory in a zero-downtime restart.
 
 use std::{
     future::pending,
@@ -109,7 +111,8 @@ impl Runtime {
             return Err(StartError::Internal);
         }
         publish_status(&state, &mut reload, &inbox);
-        // Until here there is nothing to shut down, and a signal may simply end the process.
+        // Signal handlers are installed only now. Earlier there is nothing to shut down, so a signal may end the
+        // process.
         let listen = |kind| signal(kind).map_err(StartError::Signals);
         let signals =
             [listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?, listen(SignalKind::hangup())?];
@@ -156,7 +159,8 @@ impl Runtime {
             match AssertUnwindSafe(self.handle_next_event()).catch_unwind().await {
                 Ok(true) => {}
                 Ok(false) => break,
-                // Not a Tokio timer: the workers that drive it may be blocked in `blocking_view`.
+                // Pause after a panic. A Tokio timer might never fire, because the worker threads that drive it may be
+                // blocked in `blocking_view`.
                 Err(_) => std::thread::sleep(ERROR_PAUSE),
             }
         }
@@ -260,7 +264,8 @@ impl Runtime {
 
     fn save_copies(&mut self) {
         self.save_at = (!self.state.catalog.save_copies()).then(|| Instant::now() + SAVE_PAUSE);
-        // Zone copies are read when they are needed, and a reopened directory has warnings of its own.
+        // Damage in the state directory can be found after startup, when a zone copy is first read or the directory is
+        // reopened. Report any new warnings.
         let event = self.inbox.status.borrow().state.as_deref().map(damage_event);
         let known = self.state.diagnostics_of(STATE_DIRECTORY);
         if let Some(event) = event.filter(|event| event.status.as_ref().is_some_and(|new| new.findings != known)) {
@@ -386,11 +391,12 @@ pub(crate) async fn stop_subscribers(subscribers: Vec<Box<dyn Subscriber>>, inbo
 
 fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
     let mut status = state.status(now());
-    // Keep a released state directory, which refuses writes. Without one, writes would be acknowledged.
+    // After the state directory is released to a successor, keep its handle in the status so that `persist` fails.
+    // Without a handle, `persist` would report success although nothing is saved.
     status.state = status.state.or_else(|| inbox.status.borrow().state.clone());
     reload.set_condition(status.condition);
     let reason = state.unready_reason();
-    // The next review updates the list of problems.
+    // If readiness or staleness has changed, schedule a rebuild of the problem list.
     if inbox.handle.unready_reason.send_replace(reason) != reason || inbox.status.borrow().stale != status.stale {
         inbox.handle.submit(Input::Refresh([].into()));
     }

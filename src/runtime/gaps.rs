@@ -21,7 +21,8 @@ pub enum Gap {
     Zone(OwnerName, String),
     /// The Sites cannot be listed, or another server has a newer report of this site.
     Sites,
-    /// A list of objects is neither read, saved nor in a site report.
+    /// The objects of one kind in one cluster are unknown: they have not been read, and neither the state directory nor
+    /// a site report has them.
     List(String),
     /// The site has `site.join`, and is not linked yet.
     Link,
@@ -40,17 +41,17 @@ pub enum Gap {
     Signing {
         /// False while the signed and the served zones are being read.
         is_omitted: bool,
-        /// True once the zones of this site's host are known, and none is affected. A zone of another site may still
-        /// be.
+        /// Whether the server may write its site report. True once it is known that no zone of this site's host cluster
+        /// is affected, although a zone of another site may be.
         may_report: bool,
     },
     /// The host cluster has never been read completely, not even before a restart.
     InitialSync,
     /// The sources have not been read since startup, and may have names that the saved state lacks.
     Resync,
-    /// The controller has not read enough to write whole zones; see [`Role::may_publish`](crate::Role::may_publish).
+    /// The controller's initial sync is incomplete; see [`Role::may_publish`](crate::Role::may_publish).
     WriteGate,
-    /// The first health checks are running, so verdicts may be from before startup.
+    /// The first health checks are running, so the known results may be from before startup.
     Probes,
     /// The server is still in its first wait for the sources and the health checks.
     Startup,
@@ -107,7 +108,7 @@ impl Permissions {
         for gap in &gaps {
             let actions: &[Action] = match gap {
                 Gap::Upstream(_) => &[Delete],
-                // The file may have the addresses or the policy of any name.
+                // The unread file may define addresses or a policy for any name.
                 Gap::File(_) => &[Deny, Transfer, AssignSerials, Publish, Delete],
                 Gap::Zone(apex, _) => {
                     incomplete_zones.insert(apex.clone());
@@ -116,7 +117,7 @@ impl Permissions {
                 Gap::Sites => &[Deny, Transfer, AssignSerials, Publish, AddTargets, Delete],
                 // Publishers may run, because they replace only the targets that the engine knows.
                 Gap::List(_) => &[Deny, Transfer, AssignSerials, Delete],
-                // Another server may have the policy of any name.
+                // The missing server may define a TrafficPolicy for any name, which could exclude a new target.
                 Gap::Link | Gap::ServerReport => &[AddTargets],
                 // Every site may have this gap at once, so failovers must still reach secondaries and providers.
                 Gap::Token => &[Deny, Delete],
@@ -147,7 +148,8 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
     } else if has(Gap::SavedState) && has(Gap::Sites) {
         "the Sites or the latest report of this linked site have never been read"
     } else if has(Gap::SavedState) && gaps.iter().any(|gap| matches!(gap, Gap::File(_))) {
-        // The file may have the primary or the policy of any name, so this server must not replace another.
+        // The unread file may define the primary cluster or the policy of any name, so this server must not replace a
+        // working replica.
         "a file of the federation directory has never been read"
     } else if has(Gap::Addresses) && gaps.iter().any(|gap| matches!(gap, Gap::List(_))) {
         "no name has a known address, and some objects have not been read"

@@ -26,14 +26,14 @@ pub(crate) const STATE_DIRECTORY: SourceId = SourceId("state directory");
 /// How long [`RuntimeHandle::persist`] waits; less than the command line waits for the admin port.
 const PERSIST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Key of the note with [`Engine::memory`].
+/// Key of the note with the engine state that must survive a restart, [`Engine::memory`].
 pub(crate) const MEMORY_NOTE: &str = "engine";
 /// Key of the note with the cordons that were set at this replica.
 pub(crate) const CORDONS_NOTE: &str = "cordons";
 /// Key of the note with [`Engine::traffic_memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
-/// Key of the note with the report sequence numbers of the saved discovery lists.
+/// Key of the note that records how recent the saved objects of each cluster are, as site report sequence numbers.
 pub(crate) const LISTS_NOTE: &str = "lists";
 /// Key prefix of the notes with a copy of each SiteReport.
 const REPORT_NOTES: &str = "report/";
@@ -87,7 +87,8 @@ where
     T: PartialEq + Serialize + Send + Sync + 'static,
 {
     let note = Arc::new(note);
-    // An equal note replaces the last one too: it shares its allocations with the next, which then compares quickly.
+    // Store the new value even if it is equal. It shares allocations with the following value, which makes the next
+    // comparison fast.
     if last.replace(Arc::clone(&note)).as_ref() != Some(&note) {
         state.record_note_with(key, move || json!(note));
     }
@@ -125,7 +126,8 @@ impl RuntimeHandle {
 pub(crate) struct Journal {
     pub(crate) history: Arc<History>,
     pub(crate) state: Option<Arc<StateDirectory>>,
-    /// What was observed since the state directory was released to a successor.
+    /// The objects observed since the state directory was released to a new process. They are saved if that handover
+    /// fails.
     unrecorded: Option<BTreeMap<ObjectKey, Option<Arc<Object>>>>,
     /// The notes as they were last written.
     notes: BTreeMap<String, Value>,
@@ -133,7 +135,7 @@ pub(crate) struct Journal {
     traffic: Option<Arc<TrafficMemory>>,
     /// The last value of [`MEMORY_NOTE`], which lists every held object.
     memory: Option<Arc<Memory>>,
-    /// False until the first computation, which is not a change.
+    /// False until the engine's first result, which is the initial state and is not recorded in the history.
     has_baseline: bool,
 }
 

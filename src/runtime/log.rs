@@ -33,7 +33,8 @@ pub(crate) fn changed_names(update: &Update) -> usize {
 
 impl Subscriber for ChangeLog {
     fn commit(&mut self, commit: &Commit, _: &State) {
-        // The start-up summary reports the initial state, and a reload its own findings.
+        // Skip what is logged elsewhere: the startup summary covers the initial commit, and a reload logs the findings
+        // about settings.
         if commit.initial {
             return;
         }

@@ -52,7 +52,8 @@ impl Overlay {
 
     /// One warning for each overridden object.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
-        // An auxiliary object gets no warning, because its main object has one.
+        // Skip auxiliary objects, which mcdns derives from part of another object. That object already gets the
+        // warning.
         self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.kind.is_companion()).map(|key| {
             let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
             Diagnostic::new(Reason::DuplicateSource, message).about(key).help("remove one of the definitions")

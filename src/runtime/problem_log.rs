@@ -14,7 +14,8 @@ use crate::{
     problems::{Identity, Problem, ProblemList},
 };
 
-/// How long a start, or the first read of anything, may take without a warning.
+/// The grace period before a problem is logged as a warning, for problems that are normal during startup or a first
+/// read.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 /// Logs each finding as a warning, or at info level if that is its severity.
@@ -53,12 +54,13 @@ pub struct ProblemLog {
 }
 
 impl ProblemLog {
-    /// Without `logs_initial`, the caller prints the findings of the start.
+    /// Creates the subscriber. With `logs_initial` false, the problems found at startup are not logged, because the
+    /// caller prints them.
     pub fn new(runtime: RuntimeHandle, logs_initial: bool) -> Self {
         Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: BTreeMap::new() }
     }
 
-    /// Returns whether a warning is due, and notes it.
+    /// Returns whether the problem should be logged as a warning now, and if so records that it was.
     fn take_warning(&mut self, problem: &Problem, now: Instant) -> bool {
         if problem.severity == Severity::Info {
             return false;
@@ -89,7 +91,7 @@ impl Subscriber for ProblemLog {
         if Arc::ptr_eq(&list, &self.list) {
             return;
         }
-        // The publishers log their own start.
+        // The end of `PublishersNotStarted` is not logged, because the publishers log their own start.
         for problem in commit.ended_problems.iter().filter(|one| one.reason != Reason::PublishersNotStarted) {
             self.open.remove(&problem.identity());
             let finding = Finding { help: None, ..problem.finding.clone() };

@@ -1,5 +1,8 @@
 //! The one list of a server's problems. `mcdns status`, `mcdns findings`, the console, Events, the log, the Domain's
 //! verdict and the metrics all derive from it.
+//!
+//! `mcdns status` prints a checklist with one line, a *check*, for each topic. A *verdict* summarises problems as ok,
+//! warning or error. A problem that another problem explains is a *consequence* of that root cause.
 
 mod causes;
 mod checklist;
@@ -25,13 +28,14 @@ use crate::SourceId;
 /// A finding, with its source, its check and its cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// The finding with its effective severity: lowered if the warning is accepted, or raised to that of a consequence.
+    /// The finding with its effective severity. The severity is lowered if the settings accept the warning, and a root
+    /// cause is as severe as its worst consequence.
     pub diagnostic: Diagnostic,
     /// The component that has reported it.
     pub source: SourceId,
-    /// Its line of the checklist.
+    /// The line of the checklist under which the problem is shown.
     pub check: Topic,
-    /// The index of its cause, which has no parent itself.
+    /// The index of the problem's root cause in the list; `None` if it is a root cause itself.
     pub parent: Option<usize>,
 }
 
@@ -59,7 +63,7 @@ pub(crate) type Identity = (Topic, Reason, [Option<String>; 4]);
 #[derive(Debug, Default)]
 pub struct ProblemList {
     problems: Vec<Problem>,
-    /// What each check has found, apart from problems.
+    /// The summary text of each check, such as `2 of 3 ready`.
     summaries: BTreeMap<Topic, String>,
 }
 
@@ -68,7 +72,7 @@ impl Problem {
         Self { check: Topic::of(&diagnostic, source), diagnostic, source, parent: None }
     }
 
-    /// The namespace that has to act; `None` for a problem of the installation.
+    /// The application namespace whose owners must fix the problem; `None` for a problem of the installation.
     pub fn namespace(&self) -> Option<&str> {
         use ResourceKind::{Domain, DomainRules, Drain, DrainStatus};
         let is_of_workload = matches!(self.check, Topic::Names | Topic::Publishing | Topic::Publisher(_))
@@ -78,13 +82,14 @@ impl Problem {
         (is_of_workload && !namespace.is_empty()).then_some(namespace)
     }
 
-    /// Whether it describes the state of a cluster or workload, rather than a mistake in its object.
+    /// Whether the problem is an outage of a cluster or workload, rather than a mistake in an object.
     pub fn is_about_health(&self) -> bool {
         use FindingCode::{AllDown, ClusterUnready, NoTargets, TargetLeftOut};
         matches!(self.code, AllDown | ClusterUnready | NoTargets | TargetLeftOut)
     }
 
-    /// Describes it on one line, with its file and field only if they may have a mistake.
+    /// Describes the problem on one line. The file and field are left out for an outage, because they contain no
+    /// mistake.
     pub fn line(&self) -> String {
         let object = self.object.as_ref().filter(|_| self.is_about_health());
         object.map_or_else(|| self.headline(), |object| format!("{object}: {}", self.message))

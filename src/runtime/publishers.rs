@@ -37,7 +37,8 @@ use crate::{
 /// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
 /// in any case; the wait avoids findings that would end a moment later.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Reports are read this long after the first change, because each batch of a large publication changes one.
+/// The delay between a change of a zone's status report and reading the reports. It coalesces updates, because every
+/// batch of changes updates a report.
 const REPORT_DELAY: Duration = Duration::from_millis(500);
 
 /// The subscriber for all entries of `publish.to`.
@@ -49,7 +50,7 @@ pub struct Publishers {
     dry_runs: BTreeSet<String>,
     manager: ManagerId,
     leadership: Arc<dyn Leadership>,
-    /// The leadership without an election: true unless a successor is taking over.
+    /// Replaces leader election if there is none: true unless a new process is taking over from this one.
     active: watch::Sender<bool>,
     /// Why names may be missing; see [`WantedSource::incomplete`].
     incomplete: watch::Sender<Option<String>>,
@@ -58,7 +59,8 @@ pub struct Publishers {
     deadline: Option<Instant>,
     /// The names that each zone of each publisher skipped at the last report.
     skipped: BTreeMap<(String, OwnerName), BTreeSet<OwnerName>>,
-    /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
+    /// The `mcdns.io/release` annotation of each Domain, which releases held changes. It is kept here because it may be
+    /// set before the publishers start or this replica leads.
     releases: BTreeMap<Arc<str>, String>,
     confirmations: Confirmations,
     /// The delegations that were last passed to the publishers.
@@ -152,7 +154,7 @@ impl Publishers {
         true
     }
 
-    /// Returns true if a Domain changed.
+    /// Updates `releases` from the Domains in a commit. Returns true if a Domain changed.
     fn track_releases(&mut self, commit: &Commit, engine: &Engine) -> bool {
         let mut changed = false;
         let observations = commit.updates.iter().flat_map(|update| &update.accepted);

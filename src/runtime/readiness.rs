@@ -9,13 +9,13 @@ use crate::{Status, faults, plural};
 /// The readiness of a server.
 #[derive(Debug)]
 pub struct ServerReadiness {
-    /// Whether it should get queries.
+    /// Whether the server should get queries.
     pub is_ready: bool,
-    /// The number of zones that it serves.
+    /// The number of served zones.
     pub zones: usize,
-    /// Their generation.
+    /// The generation of the served snapshot.
     pub generation: u64,
-    /// Why it is ready or not.
+    /// Why the server is ready or not.
     pub summary: String,
     /// Problems with the state directory, and internal errors.
     pub problems: Vec<Diagnostic>,
@@ -24,7 +24,7 @@ pub struct ServerReadiness {
 impl ServerReadiness {
     /// `starting` is [`State::unready_reason`](crate::State::unready_reason).
     pub fn of(status: &Status, snapshot: &Snapshot, starting: Option<&str>) -> Self {
-        // The first snapshot is served before its step has published the new status.
+        // The first snapshot is served just before the status is updated. Count no zones until both agree.
         let zones = if status.condition == Condition::NotReady { 0 } else { snapshot.zones().count() };
         let generation = snapshot.generation().0;
         // A replica without DNSSEC keys must not replace a replica that signs.

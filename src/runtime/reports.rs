@@ -8,6 +8,10 @@
 //! | unread | the report; without one, the list is unknown |
 //!
 //! No clocks are compared. The *date* of local data is the report's sequence number when the data last changed.
+//!
+//! The leader writes the site report, so that replicas which cannot read a cluster still know its objects. A
+//! *host-only* server reads only the host cluster, and takes all member data from the report. A list is *repeated* if
+//! it has not been read since startup, so that the report can only restate earlier data.
 
 #[cfg(test)]
 mod tests;
@@ -33,7 +37,7 @@ use crate::SourceId;
 pub(crate) struct Reports {
     sources: BTreeMap<SourceId, Lists>,
     report: Option<Arc<SiteReport>>,
-    /// `report` is another server's copy, so the host cluster may have an earlier version.
+    /// True if `report` was read from another site's copy. This site's host cluster may then have an earlier version.
     is_copy: bool,
     /// This replica was the leader when it received `report`.
     leads: bool,
@@ -52,7 +56,8 @@ pub(crate) struct Reports {
     link: Option<Link>,
     knows_link: bool,
     has_unknown: bool,
-    /// All lists have been known at some time since startup. A list that appears later has no published names.
+    /// Whether all lists have been known at some time since startup. A list that appears after that cannot have
+    /// published names yet, so it does not count as unknown.
     was_complete: bool,
     /// [`Reports::resolve`] may have a new result.
     pub(crate) is_dirty: bool,
@@ -93,7 +98,7 @@ impl Reports {
         self.sources.values().any(|lists| lists.is_host_only)
     }
 
-    /// Whether a list of this scope is not current. A host-only server reads none, so the report decides.
+    /// Whether any list of a cluster is stale or unread. A host-only server takes this from the report.
     pub(crate) fn is_outdated(&self, scope: &Scope) -> bool {
         if self.is_host_only() {
             self.report.as_ref().is_some_and(|report| has_outdated_list(report, scope))
@@ -109,7 +114,8 @@ impl Reports {
         let repeated = self.behind.iter().filter(|(list, _)| !self.read.contains(list) && is_stale(*list));
         let dates = repeated.map(|(list, saved_at)| {
             let reported_at = self.report.as_ref().and_then(|report| report.date(list));
-            // Without a link, saved state has the date of each new version.
+            // At an unlinked site, `set_report` advances the date of saved data with every report. That date does not
+            // show the data's real age, so ignore it.
             let saved_at = saved_at.filter(|_| self.link.is_some());
             (list.clone(), saved_at.map(date_of_saved).max(reported_at).unwrap_or_default())
         });
@@ -123,7 +129,8 @@ impl Reports {
 
     /// Sets the site's own link, once the Sites are known.
     pub(crate) fn set_link(&mut self, link: Option<&Link>) {
-        // An unlinked leader has given its saved state the date of each version, although it may be from a backup.
+        // The site has just been linked. Until now, `set_report` advanced the date of saved data, which may come from a
+        // backup. Lower it to the report's date, so that it cannot override newer data at other sites.
         if let Some(report) = self.report.as_ref().filter(|_| self.link.is_none() && link.is_some()) {
             for (list, at) in self.behind.iter_mut().filter(|(list, _)| !self.read.contains(list)) {
                 *at = at.map(|at| at.min(report.date(list).unwrap_or(at)));
@@ -161,8 +168,8 @@ impl Reports {
         self.is_dirty = true;
     }
 
-    /// Merges a version with the known report, keeping the latest entries. After a restore, either may be the older
-    /// one.
+    /// Merges a newly read version of this site's report with the known version, keeping the latest entries. After a
+    /// restore, either version may be the older one.
     pub(crate) fn merge(&mut self, version: Arc<SiteReport>, is_copy: bool) -> Arc<SiteReport> {
         let known = self.report.clone().unwrap_or_default();
         let is_of_link = known.site.as_ref().zip(self.link.as_ref()).is_some_and(|(of, link)| of.epoch == link.epoch);
@@ -170,14 +177,16 @@ impl Reports {
             (known, version)
         } else {
             self.is_copy = is_copy;
-            // An equal copy is dropped, because the reader of the host keeps the known version in memory anyway.
+            // To save memory, prefer the known version to an equal copy. The Kubernetes source keeps the known version
+            // anyway.
             if is_copy && version == known { (known, version) } else { (version, known) }
         };
         newest.site.as_ref().and_then(|_| mcdns_report::merged(&newest, &other)).unwrap_or(newest)
     }
 
-    /// Stores the report. At the leader, local data is never older than the report, so it gets the report's date. Saved
-    /// state at a linked site is exempt, because other sites may have a later copy than a restored host.
+    /// Stores the report. The leader wrote it from its local data, so that data gets the report's date. At a linked
+    /// site, data that was only loaded from the state directory keeps its date: it may come from a backup, and other
+    /// sites may have newer data.
     pub(crate) fn set_report(&mut self, report: Arc<SiteReport>, leads: bool) {
         if leads {
             self.changed_at.values_mut().for_each(|at| *at = report.sequence);
@@ -191,7 +200,7 @@ impl Reports {
         (self.report, self.leads, self.is_dirty) = (Some(report), leads, true);
     }
 
-    pub(crate) fn note_observed(&mut self, observations: &[Observation]) {
+    pub(crate) fn record_observed(&mut self, observations: &[Observation]) {
         let sequence = self.sequence();
         let is_reported = |one: &&Observation| {
             one.key.kind.is_discovered() || self.link.is_some() && matches!(one.key.scope, Scope::Member(_))
@@ -202,7 +211,7 @@ impl Reports {
     }
 
     /// Records that the sources have announced all their lists.
-    pub(crate) fn note_synced(&mut self) {
+    pub(crate) fn mark_synced(&mut self) {
         self.was_complete |= !self.has_unknown;
     }
 
@@ -224,13 +233,15 @@ impl Reports {
                 own.entry(list).or_insert(ListState::Unread);
             }
         }
-        // Inventories come first, because they decide which members exist.
+        // Decide the sources' own lists first. They include the cluster inventories, which determine which members
+        // exist.
         let mut result = Substitution { report: Arc::clone(&report), ..Substitution::default() };
         self.states.clear();
         for (list, state) in own {
             self.decide(list, state, &known_before, &mut result);
         }
-        // A member that is not watched: its inventory cannot be read, or its deletion is held.
+        // Then decide the lists of members that no source watches, because their inventory cannot be read or their
+        // deletion is held.
         let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
         let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
         let listed = engine.facts().own_readings();
@@ -248,7 +259,8 @@ impl Reports {
                 );
             }
         }
-        // Without a report, a host-only server learns of no member, however long it has run.
+        // Lists that appear after startup count as stale rather than unknown. The exception is a host-only server
+        // without a report, which knows nothing about any member.
         if self.was_complete && (!is_host_only || self.report.is_some()) {
             self.states.extend(std::mem::take(&mut result.unknown).into_iter().map(|list| (list, ListState::Stale)));
         }
@@ -282,11 +294,12 @@ impl Reports {
         let scope = result.report.scopes.get(&list.scope);
         let reported_at = result.report.date(&list).zip(scope);
         let reported_at = reported_at.map(|(date, scope)| if self.link.is_some() { date } else { scope.sequence });
-        // The health in these entries comes from this server's own probes, which go on while the inventory is stale.
+        // Argo CD and Flomesh clusters get their health from this server's own probes. Those continue while the
+        // inventory is stale, so local data is preferred.
         let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
         let prefers_own = if is_repeated {
-            // If the report only repeats the leader's saved state, the leader keeps its local data, part of which it
-            // still watches.
+            // If the report only restates the leader's own saved data, the leader keeps its local data, because watches
+            // may still update part of it.
             let repeated_at = scope.and_then(|scope| scope.repeated.get(&list.kind));
             let is_echo = known_at.is_some_and(|at| repeated_at == Some(&date_of_saved(at)));
             self.leads && is_echo && !self.substituted.contains(&list)

@@ -45,7 +45,8 @@ pub fn load_sites(sites: &mut Sites, engine: &mut Engine, mut local: Vec<Observa
         key.kind == ResourceKind::TrafficPolicy
             || key.is_shared(namespace) && object.as_ref().is_some_and(|object| object.stamp().is_some())
     });
-    // The merge replaces superseded copies in the engine. Nobody changed them, so the guard must not hold them.
+    // The merge may replace local objects with newer copies from other sites. That is not a deletion by a user, so the
+    // deletion guard is disabled meanwhile.
     let guard = engine.guard().deletion_guard();
     engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..guard });
     let mut state = CommandState { sites, engine };

@@ -23,7 +23,7 @@ use crate::{Note, Published, gaps::Gap};
 
 /// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
 pub trait Source: Send {
-    /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
+    /// Waits for the next event. The future must be cancel-safe, because the runtime drops it on every other event.
     fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
 
     /// Called on SIGHUP, and when a secret file changes, with the settings now in effect.
@@ -69,7 +69,8 @@ impl SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects, and the cluster inventory's own report if the source can distinguish it.
+    /// Changed and deleted objects. The second field, if the source provides it, says which clusters the cluster
+    /// inventory itself has just reported.
     Objects(Vec<Observation>, Option<InventoryReport>),
     /// Changed probe results, and the probes that count as failing only because of a hold-down.
     Probes(Vec<(Probe, ProbeResult)>, BTreeSet<Probe>),
@@ -79,9 +80,9 @@ pub enum Change {
     ClientOptions(Box<ClientOptions>),
     /// The compiled geolocation database, if there is one.
     Geoip(Option<Arc<GeoTable>>),
-    /// The generations that Domains are annotated with, by Domain name.
+    /// The SOA serials and content digests in the annotations of Domains, by Domain name.
     Serials(Vec<(String, Option<Published>)>),
-    /// Zones to serve as they are, each with its file and its note for the state directory.
+    /// Zones to serve unchanged, each with its file name and the metadata to save with it in the state directory.
     Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
     /// Static records to copy to the state directory.
     Backup(Box<ZoneContents>, Note),
@@ -93,7 +94,8 @@ pub enum Change {
     DynamicRecords(OwnerName, Arc<DynamicRecords>),
     /// The keys that sign a zone.
     Signer(OwnerName, Arc<dyn ZoneSigner>),
-    /// The state of the source's discovery lists. It takes effect together with the objects that follow it.
+    /// Whether each kind of object in each cluster is current, stale or unread. This takes effect together with the
+    /// objects that follow it.
     Lists(Lists),
     /// A new version of the site's report. It takes effect together with the objects that follow it.
     Report(mcdns_report::Version),

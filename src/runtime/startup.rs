@@ -26,7 +26,7 @@ pub(crate) struct Startup {
     /// The deadlines for the sources and the probes; `None` once the wait is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
-    /// The sources have not been read, and may have names that were created since the stop.
+    /// The sources have not been read, and may have names that were created while the server was down.
     awaits_names: bool,
     /// The sources have not reported their zones yet. When they do, the wait for probes restarts.
     awaits_zones: bool,
@@ -35,7 +35,8 @@ pub(crate) struct Startup {
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
     pub(crate) has_other_servers: bool,
-    /// The links are read, but show that the saved state or the host is behind the other sites.
+    /// The links have been read, but another server has a newer report of this site than the saved state or the host
+    /// cluster has.
     pub(crate) lags: bool,
     is_starting: bool,
 }
@@ -90,7 +91,8 @@ impl Startup {
         [self.sources, self.probes].into_iter().flatten().min()
     }
 
-    /// The gaps for the remaining waits. [`Gap::Startup`] never reopens, so a ready server stays ready.
+    /// The data that is still missing, as gaps that restrict the server. [`Gap::Startup`] never returns once it has
+    /// ended, so a ready server stays ready.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = &Gap> {
         let gaps = [
             self.awaits_names.then_some(&Gap::Resync),

@@ -1,4 +1,9 @@
 //! The runtime's deterministic state machine: the same inputs at the same times produce the same commits.
+//!
+//! A *review* is a step in which work over all records is done, such as rebuilding the problem list. It follows
+//! changes, at most every two seconds. A *gap* is data that has not been read yet, and restricts what the server may
+//! do. A *hold* is a mass deletion that waits for an operator's release. A *list* is the objects of one kind in one
+//! cluster.
 
 mod gaps;
 mod setup;
@@ -69,9 +74,9 @@ pub enum Input {
 /// This replica's leadership, and its permission to publish.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Role {
-    /// It is the elected leader.
+    /// Whether this replica is the elected leader.
     pub leads: bool,
-    /// It has read enough to publish whole zones, in which a missing name counts as deleted.
+    /// Whether this replica has read enough to publish whole zones, in which a missing name counts as deleted.
     pub may_publish: bool,
 }
 
@@ -90,7 +95,7 @@ pub struct State {
     /// Readiness waits for the reports of the other server sites, if there are any.
     awaits_servers: bool,
     startup: Startup,
-    /// No federation was recovered from a state directory.
+    /// True if no objects were recovered from a state directory.
     is_new: bool,
     /// The [`Gap::List`] for the first list that is neither read nor reported.
     unknown_list: Option<Gap>,
@@ -100,12 +105,12 @@ pub struct State {
     shared_holds: Option<SharedHolds>,
     /// Holds of sources that have a guard of their own.
     source_holds: BTreeMap<SourceId, Vec<HoldSummary>>,
-    /// The real options, until it is known which Domains exist. Meanwhile no zone is served from the settings alone: it
-    /// would deny the names of the federation, and secondaries would transfer it.
+    /// The engine options to apply once it is known which Domains exist. Until then, the zones in the settings are not
+    /// served: they would answer NXDOMAIN for the names of workloads, and secondaries would transfer them.
     deferred_options: Option<Options>,
     addresses: AddressWait,
     expects_objects: bool,
-    /// A successor has the state directory.
+    /// True while the state directory is released to a new process, during a zero-downtime restart.
     paused: bool,
     review_at: Option<Timestamp>,
     /// The next review must recompute the engine's findings. A busy publisher causes many reviews that can skip this.
@@ -125,7 +130,7 @@ struct ClientInputs {
 }
 
 impl ClientInputs {
-    /// A clock that was set back does not postpone the rebuild.
+    /// When the client map should be rebuilt. A clock that was set back does not postpone the rebuild.
     fn deadline(&self, now: Timestamp) -> Option<Timestamp> {
         let built_at = self.built_at.filter(|at| *at <= now);
         self.is_changed.then(|| built_at.map_or(now, |at| Timestamp(at.0 + CLIENT_MAP_PAUSE)))
@@ -295,11 +300,11 @@ impl State {
             self.catalog.set_incomplete_zones(&mut self.engine, zones);
         }
         for change in event.changes {
-            // The rest of the event arrives only once, so a panic must not lose it.
+            // Catch panics per change, because the source will not send the event's other changes again.
             let survived = faults::catch_panic(|| self.apply(event.source, change, now, commit));
             commit.failed |= survived.is_none();
         }
-        // This must precede the new status, which may allow denials.
+        // Serve the changes before applying the source's new status, which may allow NXDOMAIN answers.
         self.resolve_records(now, commit);
         if commit.sites && !commit.initial {
             self.resolve_sites(now, commit);
@@ -317,19 +322,20 @@ impl State {
         match change {
             Change::Objects(mut observations, report) => {
                 self.resolve_records(now, commit);
-                // The first objects of the host make this replica ready, so held names must come with them.
+                // The first objects from the host cluster make this replica ready. Apply the other replicas' holds in
+                // the same batch, or the held names would briefly be missing.
                 if let Some(shared) = self.shared_holds.take_if(|_| report.is_some() && !observations.is_empty()) {
                     self.engine.adopt_holds_with_next_batch(shared);
                 }
-                self.reports.note_observed(&observations);
+                self.reports.record_observed(&observations);
                 self.substitute();
                 site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now);
                 self.compute(now, commit, |engine| match &report {
                     Some(report) => engine.apply(&observations, report, Some(now)),
                     None => engine.load(&observations, Some(now)),
                 });
-                // Held and overridden observations change no name, but cause findings. Nodes cause them only through
-                // a hold, a cluster or a record.
+                // Even an observation that changes no name may cause a finding, so schedule a review. Node updates are
+                // exempt: they matter only if they change a hold, a cluster or a record, and `compute` handles those.
                 let of_nodes = [ResourceKind::Node, ResourceKind::NodeNetworks, ResourceKind::NodeAddresses];
                 if observations.iter().any(|one| !of_nodes.contains(&one.key.kind)) || self.overlay.is_some() {
                     self.schedule_review(now);
@@ -422,7 +428,7 @@ impl State {
         commit.sites |= self.sites.set_progress(sync.names, self.role.leads);
         self.resolve_sites(now, commit);
         if sync.names {
-            self.reports.note_synced();
+            self.reports.mark_synced();
         }
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
             self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
@@ -481,7 +487,7 @@ impl State {
         self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
     }
 
-    /// A clock that was set back does not postpone the review.
+    /// When the next review is due. A clock that was set back does not postpone it.
     fn review_deadline(&self, now: Timestamp) -> Option<Timestamp> {
         self.review_at.map(|at| if at.0 - now.0 > REVIEW_DELAY { now } else { at })
     }

@@ -28,9 +28,9 @@ pub struct Status {
     pub stale: Vec<String>,
     /// Held deletions of objects and of SkyDNS keys.
     pub holds: Vec<HoldSummary>,
-    /// The number of findings. Those of the engine are as of the last review.
+    /// The number of findings by severity. The engine's findings are counted up to two seconds after a change.
     pub findings: BTreeMap<Severity, usize>,
-    /// The number of records at the last review.
+    /// The number of records, updated up to two seconds after a change.
     pub records: usize,
     /// The state directory, while this process has one.
     pub state: Option<Arc<StateDirectory>>,

@@ -28,7 +28,7 @@ use crate::{InitialSync, Note, Overlay, Published, Role, SourceId, internal};
 
 /// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
 pub trait Source: Send {
-    /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
+    /// Waits for the next event. The future must be cancel-safe, because the runtime drops it on every other event.
     fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
 
     /// Called on SIGHUP with the settings now in effect.
@@ -54,7 +54,8 @@ pub struct SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects, and the cluster inventory's own report if the source can distinguish it.
+    /// Changed and deleted objects. The second field, if the source provides it, says which clusters the cluster
+    /// inventory itself has just reported.
     Objects(Vec<Observation>, Option<HostWord>),
     /// Results of probes that differ from the last ones reported.
     Probes(Vec<(ProbeKey, ProbeResult)>),
@@ -64,9 +65,9 @@ pub enum Change {
     ClientOptions(Box<ClientOptions>),
     /// The compiled geolocation database, if there is one.
     Geoip(Option<Arc<GeoTable>>),
-    /// The generations that Domains are annotated with, by Domain name.
+    /// The SOA serials and content digests in the annotations of Domains, by Domain name.
     Serials(Vec<(String, Option<Published>)>),
-    /// Zones to serve as they are, each with its file and its note for the state directory.
+    /// Zones to serve unchanged, each with its file name and the metadata to save with it in the state directory.
     Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
     /// Static records to copy to the state directory.
     Backup(Box<ZoneContents>, Note),
@@ -121,7 +122,7 @@ pub enum Input {
     ConfirmDrain(DrainCheckpoint, Confirmation),
     /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
     Release(String),
-    /// The holds and releases of all replicas.
+    /// The held deletions, and the operators' releases of them, that the replicas share.
     SharedHolds(SharedHolds),
     /// The role of this replica has changed.
     Role(Role),
@@ -134,7 +135,7 @@ pub enum Input {
 /// What a [`State`](crate::State) starts from.
 #[derive(Default)]
 pub struct Setup {
-    /// Options of the engine; `None` if only whole zones are served.
+    /// Options of the engine; `None` if the server only serves zone files.
     pub options: Option<Options>,
     /// Options of traffic management.
     pub traffic: TrafficOptions,
@@ -154,7 +155,7 @@ pub struct Setup {
     pub overlay: Option<Overlay>,
     /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
     pub replicated: bool,
-    /// An empty federation is a mistake, and gets a finding.
+    /// Whether to report a finding if the sources have no objects.
     pub expects_objects: bool,
 }
 

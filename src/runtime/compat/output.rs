@@ -26,7 +26,7 @@ pub struct Commit {
     pub new_findings: Vec<(SourceId, Diagnostic)>,
     /// Whether to do work whose cost grows with the number of records. True after changes, at most every two seconds.
     pub review: bool,
-    /// Generations that the leader must write to Domains, by Domain name.
+    /// The SOA serials and content digests that the leader must write to Domain annotations, by Domain name.
     pub serials: Vec<(String, Published)>,
     /// True if an internal error kept a change from being served.
     pub failed: bool,
@@ -41,7 +41,7 @@ pub trait Subscriber: Send {
     /// Called on the runtime's thread after every step; it must not block.
     fn commit(&mut self, commit: &Commit, state: &State);
 
-    /// Completes when the subscriber needs a commit although no source has changed. Dropping it must lose nothing.
+    /// Completes when the subscriber needs a commit although no source has changed. The future must be cancel-safe.
     fn wake(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(future::pending())
     }

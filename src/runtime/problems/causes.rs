@@ -6,8 +6,8 @@ use mcdns_model::check::{Cause, FindingCode, Reason, Severity};
 
 use super::{Problem, Topic};
 
-/// Reasons that mean a site or a cluster is lost. Each is a cause of the later ones, and of the problems of workloads
-/// there.
+/// Reasons that mean a site or a cluster is unavailable. Each can be the root cause of the reasons listed after it,
+/// including `IMPAIRED`, and of the problems of workloads there.
 const LOST: [Reason; 7] = [
     Reason::SiteTokenRejected,
     Reason::SiteSilent,
@@ -17,7 +17,8 @@ const LOST: [Reason; 7] = [
     Reason::TrafficControl,
     Reason::MemberUnread,
 ];
-/// Reasons that mean a site or a cluster cannot be fully read. Each is a cause of the later ones only.
+/// Reasons that mean a site or a cluster cannot be fully read. Each can be the root cause of the reasons listed after
+/// it, but not of the problems of workloads.
 const IMPAIRED: [Reason; 6] = [
     Reason::SiteUnreachable,
     Reason::MemberProbeFailing,
@@ -32,7 +33,8 @@ pub(super) fn outage_rank(reason: Reason) -> Option<usize> {
     LOST.iter().chain(&IMPAIRED).position(|one| *one == reason)
 }
 
-/// Sets the parents, and makes each as severe as its worst consequence. `readers` has the site of each remote cluster.
+/// Sets each problem's `parent` to its root cause, and raises that cause to the severity of its worst consequence.
+/// `readers` maps each remote cluster to the site that reads it.
 pub(super) fn link(problems: &mut [Problem], readers: &BTreeMap<Cause, Cause>) {
     let counted = || problems.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
     let (mut outages, mut unreadable, mut workloads) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());

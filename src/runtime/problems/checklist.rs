@@ -1,4 +1,7 @@
 //! Builds the checklist of `mcdns status` from the problem list, for the installation or for namespaces.
+//!
+//! Each line of the checklist is a *check*, with the verdict ok, warning or error. A problem that another problem
+//! explains is a *consequence*, and is listed below that root cause.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +40,7 @@ impl Audience {
 }
 
 impl Problem {
-    /// The checks whose verdict it affects.
+    /// The checks whose verdict this problem affects.
     fn counts_for(&self) -> impl Iterator<Item = &Topic> {
         [&self.check].into_iter().chain((self.code == FindingCode::PublishHeld).then_some(&Topic::Holds))
     }
@@ -77,7 +80,8 @@ impl ProblemList {
         verdicts.into_iter().map(|(topic, verdict)| (topic.name(), verdict)).collect()
     }
 
-    /// Returns the checklist. A consequence counts for its own check, which refers to that of the cause.
+    /// Returns the checklist. If a problem is listed below a root cause in another check, its own check fails too and
+    /// says where to look.
     pub fn checklist(&self, audience: &Audience) -> Vec<Check> {
         let new = |topic: &Topic| Check::new(topic.name(), self.summaries.get(topic).cloned().unwrap_or_default());
         let is_shown = |topic: &&Topic| {

@@ -16,11 +16,11 @@ use crate::{RuntimeHandle, SourceId, State, plural, readiness::ServerReadiness};
 pub(super) const SERVER: SourceId = SourceId("server");
 /// With up to this many records, the engine's findings are recomputed for each request.
 const FEW_RECORDS: usize = 200;
-/// Fewer failing workloads than this may be a coincidence.
+/// The minimum number of failing workloads for a `MostNamesFailing` finding. Fewer may be a coincidence.
 const MIN_FAILING: usize = 3;
 
 impl RuntimeHandle {
-    /// Builds the list for a request. With many records, the engine's findings are those of the last review, unless
+    /// Builds the problem list for an API request. With many records, the engine's cached findings are used, unless
     /// `is_exact` is set.
     #[doc(hidden)]
     pub fn current_problems(&self, state: &State, is_exact: bool) -> ProblemList {
@@ -28,7 +28,7 @@ impl RuntimeHandle {
         self.build_problems(state, (is_exact || is_cheap).then(|| state.engine_findings()))
     }
 
-    /// `of_engine` replaces the findings of the last review.
+    /// Builds the problem list. `of_engine`, if set, is used instead of the engine's cached findings.
     pub(crate) fn build_problems(&self, state: &State, of_engine: Option<Vec<Diagnostic>>) -> ProblemList {
         let mut list = ProblemList::collect(state, of_engine, crate::now());
         list.add_publishers(self, state);
@@ -65,7 +65,7 @@ impl ProblemList {
         self.problems.extend(findings.into_iter().map(|finding| Problem::new(source, finding)));
     }
 
-    /// Decides the severities and the parents.
+    /// Sets the final severity and the root cause of each problem.
     fn finish(mut self, state: &State, accepted: &[AcceptedWarning]) -> Self {
         self.rate_clusters(state);
         for Problem { diagnostic, check, .. } in &mut self.problems {
@@ -87,7 +87,8 @@ impl ProblemList {
         self
     }
 
-    /// An outage of a cluster is an error once its grace period is over, and information once it is cordoned.
+    /// Adjusts the severity of cluster outages: an error once the grace period is over, and informational once the
+    /// cluster is cordoned.
     fn rate_clusters(&mut self, state: &State) {
         let facts = state.engine().facts();
         let clusters: BTreeMap<_, _> = facts.cluster_states().collect();

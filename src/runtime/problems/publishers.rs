@@ -97,7 +97,8 @@ fn delays(report: &ZoneReport, backlog: u64) -> Vec<Diagnostic> {
     findings
 }
 
-/// Returns one finding for each delegation, and for each record and reason. Names without a record are the Domain's.
+/// Returns findings for the names that were not published: one per blocked delegation, and one per record and reason.
+/// Names that belong to no record are reported on the Domain.
 fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
     let (engine, ZoneReport { publisher, zone, .. }) = (state.engine(), report);
     let view = publishing.views().engine(engine, publisher);
@@ -107,8 +108,8 @@ fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) ->
     for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {
         let record = view.as_ref().and_then(|view| view.owner_of(name));
         let severity = match why {
-            // Keeping obsolete names is the purpose of the policy. A skipped name that is in use may point to a failed
-            // cluster.
+            // A publisher policy such as `upsert-only` is meant to keep obsolete names, so that is informational. A
+            // skipped name that is still in use gets a warning, because it may point to a failed cluster.
             SkipReason::Policy(_) if record.is_none() => Severity::Info,
             SkipReason::Policy(_) => Severity::Warning,
             SkipReason::Quarantined(_) => Severity::Error,

@@ -1,7 +1,8 @@
-//! Confirms each checkpoint of a drain once the providers serve its records.
+//! Tells the engine when the providers have caught up with a drain.
 //!
-//! With linked sites, each zone may be published by a different site. Progress and the holder of the publishing lease
-//! are therefore reported per zone.
+//! A drain proceeds in phases, such as lowering the TTL and removing the addresses. At each *checkpoint* it waits until
+//! the providers serve the records of the current phase. With linked sites, each zone may be published by a different
+//! site, so progress and the holder of the publishing lease are reported per zone.
 
 use std::{collections::BTreeMap, sync::Arc};
 

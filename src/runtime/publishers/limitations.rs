@@ -1,4 +1,5 @@
-//! Reports which parts of each TrafficPolicy the outputs cannot express.
+//! Reports which parts of each TrafficPolicy cannot be expressed in an output: a publisher, zone transfers or
+//! DNSEndpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,7 @@ fn limitations(
         }
     }
     let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
-    // Another record may have one of the names.
+    // A contested name may belong to another record, so drop the limitations of that record's policy.
     limitations.retain(|limitation| limitation.policy == *policy);
     let settings = runtime.policy.get().map(PolicyStore::load);
     let is_transferred = settings.is_some_and(|settings| names.keys().any(|apex| has_secondaries(settings.zone(apex))));
@@ -56,7 +57,8 @@ fn limitations(
     limitations
 }
 
-/// Transfers to loopback without a key are for inspection, unless a secondary is notified.
+/// Whether a zone appears to have secondary servers. Transfers that are allowed only from loopback without a key do not
+/// count, because they are for inspection.
 fn has_secondaries(zone: &ZonePolicy) -> bool {
     let is_local = |rule: &AccessRule| {
         rule.keys.is_empty()

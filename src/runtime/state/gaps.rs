@@ -1,4 +1,7 @@
 //! Collects the gaps of the sources, the engine and the linked sites, and applies what they forbid.
+//!
+//! A *gap* is data that the server has not read yet. A gap can forbid actions that treat missing data as absent, such
+//! as denying a name with NXDOMAIN or deleting a published record.
 
 use mcdns_engine::HolderRole;
 use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
@@ -43,7 +46,8 @@ impl State {
         matches!(Permissions::of(others).readiness, Readiness::Unready(_))
     }
 
-    /// Whether this server may replace its site's report. Settings that have lost `dnssec` may have lost sources too.
+    /// Whether this server may overwrite its site's report. It may not while its settings seem to have lost `dnssec` by
+    /// accident, because they may have lost sources too, and the report would then lack their names.
     #[doc(hidden)]
     pub fn may_report(&self) -> bool {
         !self.gaps().any(|gap| matches!(gap, Gap::Signing { may_report: false, .. }))
@@ -62,7 +66,7 @@ impl State {
         report.is_some_and(|report| crate::reports::has_outdated_list(report, &scope))
     }
 
-    /// True while verdicts may be from before startup, so that nothing may be published.
+    /// True while health check results may be from before startup, so that nothing may be published.
     pub fn awaits_probes(&self) -> bool {
         self.has_gap(&Gap::Probes)
     }
@@ -179,7 +183,8 @@ impl State {
     pub(super) fn advance_startup(&mut self, now: Timestamp) {
         let sync = self.sources.sync().unwrap_or(InitialSync { zones: true, names: true });
         let has_zones = self.catalog.store().load().zones().len() > 0;
-        // A host-only server reads no other server, and exists to outlive its host.
+        // A server that reads only the host cluster does not defer to other sites. It cannot read them, and its purpose
+        // is to keep answering while the host is down.
         self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
         self.startup.lags = self.has_read_links() && self.has_gap(&Gap::Sites);
         self.change_gaps(|Self { startup, engine, .. }| {
@@ -192,7 +197,8 @@ impl State {
         });
     }
 
-    /// Updates the engine's role in assigning contested names, which depends on whether it knows all claims.
+    /// Tells the engine whether it may decide who owns a name that several workloads claim. That depends on leadership,
+    /// and on whether all claims have been read.
     pub(super) fn update_holder_role(&mut self, now: Timestamp, commit: &mut Commit) {
         let permissions = Permissions::of(self.gaps());
         let is_complete = permissions.allows(Action::Deny)

@@ -29,7 +29,7 @@ use crate::{
 /// What a [`State`] starts from.
 #[derive(Default)]
 pub struct Setup {
-    /// Options of the engine; `None` if only whole zones are served.
+    /// Options of the engine; `None` if the server only serves zone files.
     pub options: Option<Options>,
     /// Options of traffic management.
     pub traffic: TrafficOptions,
@@ -49,9 +49,10 @@ pub struct Setup {
     pub overlay: Option<Overlay>,
     /// Replicas agree on serials through a leader, and an [`Input::Role`](super::Input::Role) will follow.
     pub replicated: bool,
-    /// An empty federation is a mistake, and gets a finding.
+    /// Whether to report a finding if the sources have no objects.
     pub expects_objects: bool,
-    /// Readiness, publishing and denials wait until saved objects and verdicts are renewed. A prober must run.
+    /// Whether readiness, publishing and NXDOMAIN answers wait until the saved objects and health check results are
+    /// refreshed. This requires a running health checker.
     pub renews_state: bool,
     /// This site's settings.
     pub site: SiteOptions,
@@ -150,8 +151,8 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if computes {
-            // An unchanged cluster must not count as newly reported at startup, because that would end its local
-            // cordon.
+            // A cordon that was set at this replica ends when the inventory reports the cluster anew. A cluster that
+            // equals its saved copy must therefore not count as reported.
             let mut report = InventoryReport::of(&first);
             for Observation { key, object } in &first {
                 if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {
@@ -189,7 +190,8 @@ impl State {
             commit.sites = true;
             self.reports.set_link(self.sites.roster.own_link());
             self.startup.await_sites(now);
-            // Apply these in the same step as the local objects, so that a restart changes no name.
+            // Apply the other sites' saved reports in the same step as the local objects, so that a restart changes no
+            // name.
             let changes = self.sites.resolve_recovered(&self.engine, now);
             site_rounds::stage(&mut self.engine, changes);
         }

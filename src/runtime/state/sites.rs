@@ -1,4 +1,7 @@
 //! Connects the state machine with `mcdns_sites`: passes events to it, serves its results and saves its state.
+//!
+//! A *round* is one merge of the sites' reports, followed by one step of the engine. The *roster* is the list of linked
+//! sites. A *statement* is a keyed entry that a server shares in its report, such as a configuration object or a drain.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -35,7 +38,8 @@ impl State {
         self.sites.roster.is_known() && !self.startup.awaits_links
     }
 
-    /// The sequence numbers of the lists that come from saved state, for [`mcdns_report::Planner::set_dates`].
+    /// For each kind of object in each cluster that has not been read since startup, the report sequence number from
+    /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_dates`].
     #[doc(hidden)]
     pub fn report_dates(&self) -> BTreeMap<ListId, u64> {
         self.reports.dates()
@@ -101,7 +105,8 @@ impl State {
             self.schedule_review(now);
         }
         let roster = &self.sites.roster;
-        // Another server may have the policy of any name. A server that has been ready stays so while it is linked.
+        // Readiness waits for the report of every other server, because any of them may define a policy for any name.
+        // Once the wait has ended, it does not restart while the site stays linked.
         let lacks_server = || {
             roster.unreported().any(|(_, peer)| peer.link.role == SiteRole::Server)
                 || roster.missing_links().any(|(_, role)| role == SiteRole::Server)
@@ -124,7 +129,8 @@ impl State {
         }
     }
 
-    /// Moves a commit's health verdicts and serials to this site's report if the host has no object to store them.
+    /// Stores health check results and SOA serials in this site's report if their TrafficPolicy or Domain exists only
+    /// at another site, and so has no local object to store them in.
     pub(super) fn report_statuses(&mut self, commit: &mut Commit) {
         let writes = self.sites.roster.is_server() && self.role.leads && self.role.may_publish && !self.awaits_servers;
         let (status, engine) = (&mut self.sites.status, &self.engine);

@@ -265,7 +265,8 @@ impl Simulation {
         }
     }
 
-    /// A new engine that reads the source once. It gets only that history which the source does not have.
+    /// Builds a new engine from the source's current objects, to compare with the incremental result. Only state that
+    /// the objects cannot supply, such as cordons, is copied from the running engine.
     fn rebuild(&self) -> Engine {
         use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute};
         let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
@@ -341,8 +342,8 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
         return trace;
     }
     assert_eq!(digest(&mirrors.patched), digest(rebuilt.snapshot()));
-    // Publishers are not notified if an empty level passes from a discovered record to a record object, because its
-    // CNAME stays the same.
+    // A regional or availability zone name without addresses can change its owner while its fallback CNAME stays the
+    // same. Publishers are not notified of that, so ignore the owner of such names.
     let comparable = |mut names: BTreeMap<OwnerName, WantedName>| {
         for name in names.values_mut().filter(|name| !discovered.is_empty() && name.targets.is_empty()) {
             (name.record, name.reason) = Default::default();

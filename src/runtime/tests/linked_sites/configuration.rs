@@ -69,7 +69,8 @@ fn replicas_share_the_serial_of_a_domain_at_another_site() {
     }
     sites.check_agreement();
 
-    // A local copy continues the serials, with its annotation.
+    // Once Tokyo has its own copy of the Domain, the serial keeps rising, and is stored in the annotation instead of
+    // the site report.
     let domain = sites.world.hosts[OHIO].objects[&domain_key()].resource.clone();
     sites.world.put(TOKYO, domain_key(), domain);
     sites.run(&[Step::Move(PARIS), Step::Wait(10)]);

@@ -8,6 +8,9 @@
 //! 5. With views, no answer, transfer or publisher has an address of another view.
 //! 6. A server whose answers or provider stay wrong does not have the verdict ok. Every server has it once the faults
 //!    stop, if all sites are linked and their copies agree.
+//!
+//! The *holder* is the site that has the publishing lease. A server's *verdict* is the overall result of
+//! `mcdns status`. Each server stores a *copy* of every site's report.
 
 mod configuration;
 mod deleted_crds;
@@ -42,7 +45,7 @@ use crate::{
 
 /// The seconds in which every running process reads and writes once.
 const ROUND: u64 = 5;
-/// Enough seconds for a takeover, and for the new holder to trust its reports.
+/// Enough seconds for the publishing lease to move, and for the new holder to treat its site reports as up to date.
 const SETTLE: u64 = 120;
 
 #[derive(Debug, Clone, Copy)]
@@ -74,7 +77,7 @@ enum Step {
         server: usize,
     },
     /// The first site no longer reaches the API server of the second.
-    Cut(usize, usize),
+    Partition(usize, usize),
     Isolate(usize),
     Reconnect,
     /// A site no longer reaches the provider.
@@ -98,7 +101,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => Just(Step::BackUp),
         2 => (site(), any::<bool>()).prop_map(|(site, is_partial)| Step::LoseMember { site, is_partial }),
         2 => (site(), any::<bool>(), server()).prop_map(|(site, is_partial, server)| Step::RestoreOutdated { site, is_partial, server }),
-        3 => (site(), server()).prop_map(|(site, server)| Step::Cut(site, server)),
+        3 => (site(), server()).prop_map(|(site, server)| Step::Partition(site, server)),
         3 => site().prop_map(Step::Isolate),
         1 => Just(Step::Reconnect),
         2 => server().prop_map(Step::Block),
@@ -189,13 +192,13 @@ impl Federation {
                 self.start(site, false);
             }
             Step::BackUp => self.backup = world.hosts.clone(),
-            Step::LoseMember { site, is_partial } => world.hidden.extend([(site, is_partial)]),
+            Step::LoseMember { site, is_partial } => world.unreadable_members.extend([(site, is_partial)]),
             Step::RestoreOutdated { site, is_partial, server } => self.restore_outdated(site, is_partial, server),
-            Step::Cut(site, server) => world.cuts.extend([(site, server)]),
-            Step::Isolate(site) => world.cuts.extend((0..4).flat_map(|other| [(site, other), (other, site)])),
-            Step::Reconnect => world.cuts.clear(),
+            Step::Partition(site, server) => world.partitions.extend([(site, server)]),
+            Step::Isolate(site) => world.partitions.extend((0..4).flat_map(|other| [(site, other), (other, site)])),
+            Step::Reconnect => world.partitions.clear(),
             Step::Block(site) => self.blocked.extend([site]),
-            // `link` needs all servers.
+            // `mcdns link` works only if this site and all linked sites are reachable.
             Step::Link(site) if world.lost.iter().all(|&lost| lost != site && !world.is_linked(lost)) => {
                 world.link(site);
             }
@@ -253,7 +256,8 @@ impl Federation {
         }
     }
 
-    /// Runs one round of a site. It publishes before it reports, which is the harder order for the next lease holder.
+    /// Lets one site read, publish and report. It publishes before it reports, so that the provider can have newer data
+    /// than the next lease holder knows.
     fn turn(&mut self, site: usize, pauses: bool) {
         let Some(process) = self.processes[site].as_mut().filter(|one| one.paused.is_none()) else { return };
         process.read(&self.world);
@@ -349,7 +353,7 @@ impl Federation {
             // Without the report of another server, a holder lacks its policies and only withdraws addresses.
             let is_informed = self.processes[holder].as_ref().unwrap().state.unread().next().is_none();
             assert!(
-                is_published || !is_informed || self.world.hidden.contains_key(&holder),
+                is_published || !is_informed || self.world.unreadable_members.contains_key(&holder),
                 "{} does not publish",
                 SITES[holder]
             );
@@ -357,8 +361,8 @@ impl Federation {
     }
 
     fn heal(&mut self) {
-        self.world.cuts.clear();
-        self.world.hidden.clear();
+        self.world.partitions.clear();
+        self.world.unreadable_members.clear();
         self.blocked.clear();
         (0..AGENT).for_each(|site| self.resume(site));
         for site in self.world.lost.clone() {
@@ -398,7 +402,8 @@ impl Federation {
         self.wait(2 * ROUND);
         assert!(self.world.hosts.iter().map(|host| &host.reports).eq(&before), "idle sites write reports");
         for server in servers {
-            // Only an operator repairs superseded copies, and a policy that names the Service of an unlinked site.
+            // Two kinds of finding remain until an operator acts: an outdated copy of a configuration object, and a
+            // policy that names the Service of an unlinked site.
             let is_misconfigured =
                 !self.state(server).sites().config.findings().is_empty() || self.established.len() < SITES.len();
             if !is_misconfigured {

@@ -58,7 +58,7 @@ pub(super) struct Process {
     reached: BTreeSet<usize>,
     lists: Lists,
     reader: Reader,
-    /// `None` until the report is resumed from the host.
+    /// The report writer; `None` until it has been initialised from the report in the host cluster.
     planner: Option<Planner>,
     /// The highest sequence number of this site's report at another server.
     copied: u64,
@@ -97,7 +97,7 @@ impl Process {
         let report = report.inspect(|saved| _ = link_memory.note_report(&saved.report));
         let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
         let sources =
-            [SourceKind::Labels].into_iter().chain(world.has_teams.then_some(SourceKind::Annotations)).collect();
+            [SourceKind::Labels].into_iter().chain(world.simulates_teams.then_some(SourceKind::Annotations)).collect();
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
         let saved_keys = saved_keys.collect();
         let Values { join, domain, copies } = world.values[site];
@@ -196,8 +196,8 @@ impl Process {
     }
 
     fn read_objects(&mut self, world: &World) -> Vec<Change> {
-        let hidden = if self.is_host_only { Some(&false) } else { world.hidden.get(&self.site) };
-        let reads = |kind: ResourceKind| hidden.is_none_or(|is_partial| *is_partial && kind.is_for_records());
+        let member_fault = if self.is_host_only { Some(&false) } else { world.unreadable_members.get(&self.site) };
+        let reads = |kind: ResourceKind| member_fault.is_none_or(|is_partial| *is_partial && kind.is_for_records());
         let mut objects = world.objects(self.site);
         let existing: BTreeSet<_> = objects.iter().map(|one| one.key.clone()).collect();
         let member = Scope::Member(SITES[self.site].into());
@@ -207,7 +207,7 @@ impl Process {
         objects.retain(|one| one.key.scope == Scope::Host || watches(one.key.kind) && reads(one.key.kind));
         self.objects.retain(|key, _| key.scope == Scope::Host || has_member);
         let is_gone = |key: &ObjectKey| {
-            let is_listed = key.scope == Scope::Host || world.has_teams && key.scope == member;
+            let is_listed = key.scope == Scope::Host || world.simulates_teams && key.scope == member;
             is_listed && !existing.contains(key) || key.kind.is_discovered() && !self.discovers
         };
         let gone = self.objects.extract_if(.., |key, _| is_gone(key)).map(|(key, _)| key);
@@ -307,7 +307,8 @@ impl Process {
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 
-    /// Writes holds, stamps, statuses and the report to the local host.
+    /// Writes to the site's host cluster: held deletions, the version annotations (stamps) of shared configuration
+    /// objects, statuses and the site report.
     pub(super) fn write_host(&mut self, world: &mut World) {
         let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
         let host = &mut world.hosts[self.site];
@@ -350,7 +351,7 @@ impl Process {
         if !writes.is_empty() {
             report.extend(writes);
             self.version = Encoded::read(report, COPY_NAME).ok();
-            host.ending.take_if(|_| !sites.roster.is_linked());
+            host.unlinking_site.take_if(|_| !sites.roster.is_linked());
         }
     }
 
@@ -382,7 +383,8 @@ impl Process {
         }
     }
 
-    /// Follows the lease and publishes. If it `pauses`, the process stops after its last check before the write.
+    /// Renews or acquires the publishing lease, and publishes. With `pauses`, the process freezes between its last
+    /// leadership check and the write.
     pub(super) fn publish(&mut self, world: &World, pauses: bool) {
         self.lease.set_view(Arc::new(site_view(&self.state)));
         self.lease.tick(world.elapsed).now_or_never().unwrap();

@@ -7,13 +7,14 @@ const PARIS: usize = 1;
 const TOKYO: usize = 2;
 
 impl Federation {
-    /// Leaves the latest address of a site only at `server`, which the site no longer reaches.
+    /// Gives a site a new address that only `server` learns of. Then disconnects the site from `server`, and restores
+    /// it from an older backup.
     pub(super) fn restore_outdated(&mut self, site: usize, is_partial: bool, server: usize) {
-        let cuts = self.world.cuts.clone();
-        self.world.cuts.extend((0..AGENT).filter(|other| *other != server).map(|other| (site, other)));
+        let partitions = self.world.partitions.clone();
+        self.world.partitions.extend((0..AGENT).filter(|other| *other != server).map(|other| (site, other)));
         self.run(&[Step::Move(site), Step::LoseMember { site, is_partial }]);
-        self.world.cuts = cuts;
-        self.apply(Step::Cut(site, server));
+        self.world.partitions = partitions;
+        self.apply(Step::Partition(site, server));
         self.apply(Step::Restore(site));
     }
 
@@ -31,8 +32,9 @@ impl Federation {
     }
 
     pub(super) fn check_copies(&mut self, site: usize) {
-        let hidden = self.established.iter().copied().filter(|author| self.world.hidden.contains_key(author));
-        for author in hidden.filter(|_| self.world.has_current_links(site) && self.runs(site)).collect::<Vec<_>>() {
+        let impaired =
+            self.established.iter().copied().filter(|author| self.world.unreadable_members.contains_key(author));
+        for author in impaired.filter(|_| self.world.has_current_links(site) && self.runs(site)).collect::<Vec<_>>() {
             let servers = self.world.servers_of(site).into_iter();
             let newest = servers.filter_map(|server| self.world.reported_address(author, server)).max();
             for address in self.query(site, SITES[author]).unwrap_or_default() {
@@ -41,7 +43,8 @@ impl Federation {
         }
     }
 
-    /// Lets a further replica read. Returns whether it has the latest address of Tokyo; `None` if it is not ready.
+    /// Lets an additional replica read its sources. Returns whether it serves Tokyo's latest address; `None` if it is
+    /// not ready.
     fn is_current(&mut self, process: &mut Process) -> Option<bool> {
         process.read(&self.world);
         let answer = replica::query(&process.store, &mut self.responder, &name_of("tokyo"));

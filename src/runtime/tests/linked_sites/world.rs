@@ -1,4 +1,5 @@
-//! The API servers, the members and the network of the simulated sites.
+//! The simulated environment of the linked sites: their host clusters, their member clusters and the network between
+//! them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,13 +23,14 @@ use mcdns_sites::{config::sole_copies, transport::Heartbeat};
 
 use crate::views::load_balancer;
 
-/// Each site has a member of its name, with the Service `web` and a Service of its name.
+/// The site names. Each site reads one member cluster, which has two Services: site `ohio` reads the cluster `ohio`,
+/// with the Services `web` and `ohio`.
 pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
 /// The index of the agent. All lower indices are servers.
 pub(super) const AGENT: usize = 3;
 /// The only port at which health checks pass.
 pub(super) const PORT: u16 = 80;
-/// The namespace and name of each Service for record objects; see [`World::has_records`].
+/// The namespace and name of the Services that are published through ServiceDNSRecords; see [`World::has_records`].
 pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")];
 
 /// The chart values that a new Pod of a site gets.
@@ -50,8 +52,9 @@ pub(super) struct Host {
     pub(super) links: Links,
     /// The links whose Site object is missing. Their namespaces and credentials remain.
     pub(super) deleted_sites: BTreeSet<SiteName>,
-    /// The local Site with the record of its unlink. `unlink` deletes it once the report has no header.
-    pub(super) ending: Option<(SiteName, Link)>,
+    /// This site's own Site object while the site is being unlinked. `mcdns unlink` deletes the object once the site's
+    /// report shows that it is no longer linked.
+    pub(super) unlinking_site: Option<(SiteName, Link)>,
     pub(super) holds: SharedHolds,
     /// The Sites with the condition Ready.
     pub(super) ready: Vec<SiteName>,
@@ -66,7 +69,7 @@ impl Host {
         self.links.get_mut(SITES[site]).unwrap().has_reported = false;
     }
 
-    /// The objects, with the last valid version in each policy.
+    /// Lists the host's objects, with `status.lastValid` filled in for each policy.
     fn list(&self) -> BTreeMap<ObjectKey, Arc<Object>> {
         let mut all = self.objects.clone();
         for (key, valid) in &self.last_valid {
@@ -83,7 +86,7 @@ impl Host {
 
     /// The Site objects.
     pub(super) fn sites(&self) -> Links {
-        self.ending
+        self.unlinking_site
             .clone()
             .into_iter()
             .chain(self.links.clone())
@@ -96,22 +99,24 @@ impl Host {
 pub(super) struct World {
     pub(super) values: [Values; 4],
     pub(super) hosts: [Host; 4],
-    /// The links that the operator has made. A host that was lost or restored has others.
+    /// The links that the operator has made. A host that was down or restored from a backup may have outdated links.
     pub(super) links: Links,
     /// The regions whose API server, process and backends are down.
     pub(super) lost: BTreeSet<usize>,
     /// Pairs of a site and an API server that it cannot reach.
-    pub(super) cuts: BTreeSet<(usize, usize)>,
-    /// The sites that cannot read the discovered Services of their member, each with whether it can read other kinds.
-    pub(super) hidden: BTreeMap<usize, bool>,
+    pub(super) partitions: BTreeSet<(usize, usize)>,
+    /// The sites that cannot read their member cluster. The value is true if only the discovered Services are
+    /// unreadable.
+    pub(super) unreadable_members: BTreeMap<usize, bool>,
     /// How often the address of each member has changed.
     pub(super) moves: [u8; 4],
     pub(super) elapsed: Duration,
     pub(super) has_views: bool,
     /// Every member also has the Services of [`RECORDS`], without a label, and an Ingress for each.
     pub(super) has_records: bool,
-    /// Members have the objects of `members` instead of the Services of [`SITES`], and each has its own region.
-    pub(super) has_teams: bool,
+    /// True in the simulation of application teams. Member clusters then have the objects in `members` instead of the
+    /// default Services, and each is in its own region.
+    pub(super) simulates_teams: bool,
     pub(super) members: [BTreeMap<ObjectKey, Arc<Object>>; 4],
     /// The host names of load balancers that resolve.
     pub(super) host_names: BTreeMap<String, Vec<IpAddr>>,
@@ -214,7 +219,7 @@ impl World {
     }
 
     pub(super) fn for_teams(has_views: bool) -> Self {
-        let mut this = Self { has_teams: true, ..Self::new(has_views) };
+        let mut this = Self { simulates_teams: true, ..Self::new(has_views) };
         for site in 0..SITES.len() {
             this.hosts[site].objects.remove(&policy_key());
             this.add_cluster(site);
@@ -226,7 +231,7 @@ impl World {
         let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
         let fact = ClusterFact {
             ready,
-            region: Some(if self.has_teams { region_of(site).into() } else { "earth".into() }),
+            region: Some(if self.simulates_teams { region_of(site).into() } else { "earth".into() }),
             availability_zones: vec!["earth-a".into()],
             identity: Some(SITES[site].into()),
             ..ClusterFact::default()
@@ -234,12 +239,13 @@ impl World {
         self.put(site, cluster_key(site), Resource::Cluster(fact.into()));
     }
 
-    /// The clocks of the sites are a second apart.
+    /// The wall-clock time at a site. The clocks of the sites are a second apart.
     pub(super) fn now(&self, site: usize) -> Timestamp {
         Timestamp(1_800_000_000_000 + i64::try_from(self.elapsed.as_millis() + 1000 * site as u128).unwrap())
     }
 
-    /// Later addresses of a member are higher.
+    /// The current address of a site's Services. It increases with each change, so that tests can tell which address is
+    /// newer.
     pub(super) fn address(&self, site: usize) -> Ipv4Addr {
         Ipv4Addr::new(10, site.try_into().unwrap(), self.moves[site], 1)
     }
@@ -280,7 +286,7 @@ impl World {
             .map(|(key, object)| Observation { key, object: Some(object) })
             .collect();
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
-        for name in ["web", SITES[site]].into_iter().filter(|_| !self.has_teams) {
+        for name in ["web", SITES[site]].into_iter().filter(|_| !self.simulates_teams) {
             let load_balancer = load_balancer(self.address(site), self.has_views);
             let service =
                 ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
@@ -312,7 +318,7 @@ impl World {
             let (own, other) = (&self.hosts[site].links, &self.hosts[server].links);
             [site, server].iter().all(|&one| epoch(own, one).is_some() && epoch(own, one) == epoch(other, one))
                 && !self.is_rejected(site, server)
-                && (site == server || !self.lost.contains(&server) && !self.cuts.contains(&(site, server)))
+                && (site == server || !self.lost.contains(&server) && !self.partitions.contains(&(site, server)))
         };
         (0..AGENT).filter(reaches).collect()
     }
@@ -366,7 +372,7 @@ impl World {
             }
             if let Some((name, mut own)) = host.links.remove_entry(SITES[site]).filter(|_| links.is_empty()) {
                 own.unlinked.insert(name.clone(), own.epoch);
-                host.ending = Some((name, own));
+                host.unlinking_site = Some((name, own));
             }
             host.links = links;
         }

@@ -40,12 +40,12 @@ pub(super) struct Site {
     index: usize,
     pub(super) state: State,
     pub(super) now: Timestamp,
-    /// The objects in its host and its member.
+    /// The objects in the site's host and member clusters.
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
-    /// The annotations of its own Site object.
+    /// The annotations of the site's own Site object, in which commands store cordon and undrain requests.
     pub(super) annotations: BTreeMap<String, String>,
     pub(super) report: Objects,
-    /// False as with `admin.hostActions: false`.
+    /// Whether mcdns may write the cordon annotation. False simulates `admin.hostActions: false`.
     pub(super) may_annotate: bool,
     roles: [SiteRole; 3],
     planner: Planner,
@@ -242,7 +242,8 @@ impl Site {
         self.submit(&self.state.sites().operations.removal_orders("d", self.now));
     }
 
-    /// Makes the leader's writes. Returns whether there were any.
+    /// Performs the leader's writes to the host cluster: version annotations (stamps), cordons, Drain deletions and the
+    /// site report. Returns whether any of the last three were written.
     fn write(&mut self) -> bool {
         self.process(Input::Tick);
         let stamps = self.state.sites().config.due_stamps();
@@ -308,7 +309,7 @@ impl Network {
                 && !self.cut_off.contains(&author)
     }
 
-    /// Cuts off exactly these sites, long enough for them to be silent.
+    /// Disconnects exactly these sites, and simulates the heartbeat timeout that marks them as silent.
     pub(super) fn silence(&mut self, sites: &[usize]) {
         self.cut_off = sites.iter().copied().collect();
         for reader in 0..3 {

@@ -45,7 +45,8 @@ impl Site {
         self.state.engine().report_drain("d", None).unwrap().conditions[1].message.clone()
     }
 
-    /// Reports the holder of its one publisher, and whether this site has published the drain's current step.
+    /// Tells this site which site holds the publishing lease. If `fixed_ttl` is set, this site has also published the
+    /// drain's current phase.
     fn publish(&mut self, holder: usize, fixed_ttl: Option<u32>) {
         let (publisher, holder) = ("aws".to_owned(), Some(NAMES[holder].into()));
         self.handle(Event::Publications(vec![Publication {

@@ -65,7 +65,8 @@ impl Network {
         self.sites[PARIS].objects[&entry()].clone()
     }
 
-    /// Adds enough tombstones to evict all earlier ones that no report needs.
+    /// Sites remember a limited number of deleted Drains, as tombstones. Adds enough new tombstones to evict all
+    /// earlier ones that no report needs.
     fn forget_removals(&mut self) {
         let tokyo = &mut self.sites[TOKYO];
         let orders = (1..=200).map(|number: i64| Order {
@@ -82,7 +83,7 @@ impl Network {
 }
 
 impl Site {
-    /// Creates the Drain again with its stamp, as Velero or `kubectl create` does.
+    /// Creates the Drain again from a backup, with mcdns's version annotation, as Velero or `kubectl create` does.
     fn import_drain(&mut self, backup: &Object, by_velero: bool) {
         let (uid, created): (Option<Arc<str>>, _) = (Some(self.now.0.to_string().into()), Some(self.now));
         let notice = by_velero.then(|| Restored { key: drain(), uid: uid.clone(), created, restore: "nightly".into() });

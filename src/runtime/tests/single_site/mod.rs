@@ -9,6 +9,9 @@
 //! 5. With views, no answer, transfer or publisher has an address of another view.
 //!
 //! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
+//!
+//! A *host-only* server reads only the host cluster, and takes member data from the site report. A *verdict* is the
+//! result of a health check.
 
 pub(crate) mod replica;
 mod scenarios;
@@ -63,7 +66,7 @@ enum Step {
         server: usize,
         has_state: bool,
     },
-    /// The leader stops after this many objects of a report.
+    /// The leader crashes after writing this many of the SiteReport objects that make up one report.
     CrashInReport(usize),
     Lead(usize),
     Write,
@@ -125,7 +128,8 @@ struct Site {
     now: Timestamp,
     responder: Responder,
     ever: Causes,
-    /// The causes since the servers last converged. Every server learns from the report that older causes have ended.
+    /// The events since the servers last converged. Older events justify nothing at a server that can read the site
+    /// report.
     recent: Causes,
     has_lost_report: bool,
 }
@@ -173,15 +177,15 @@ impl Site {
         match step {
             Step::Assign(instance) => {
                 self.world.assign(instance);
-                self.note(|causes| causes.moved.insert(instance));
+                self.record_cause(|causes| causes.moved.insert(instance));
             }
             Step::Delete(instance) => {
                 self.world.services.remove(&instance);
-                self.note(|causes| causes.deleted.insert(instance));
+                self.record_cause(|causes| causes.deleted.insert(instance));
             }
             Step::Backends { member, are_dead } => {
                 set(&mut self.world.dead, member, are_dead);
-                self.note(|causes| are_dead && causes.died.insert(member));
+                self.record_cause(|causes| are_dead && causes.died.insert(member));
             }
             Step::HostDown(is_down) => self.world.is_host_down = is_down,
             Step::Silent { server, member, is_silent } => {
@@ -219,7 +223,7 @@ impl Site {
         self.deliver(false);
     }
 
-    fn note(&mut self, change: impl Fn(&mut Causes) -> bool) {
+    fn record_cause(&mut self, change: impl Fn(&mut Causes) -> bool) {
         change(&mut self.ever);
         change(&mut self.recent);
     }

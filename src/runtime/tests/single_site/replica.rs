@@ -116,7 +116,8 @@ impl Replica {
         }
     }
 
-    /// Delivers what its watches can read. Members are contacted only once the host has named them.
+    /// Delivers the objects that this server's watches can read. Members are read only after the host cluster, which
+    /// lists them.
     pub(super) fn watch(&mut self, world: &World, faults: &Faults) {
         let reads_host = !world.is_host_down && !faults.has_stale_watch;
         self.has_read_host |= reads_host;
@@ -212,7 +213,7 @@ impl Replica {
     pub(super) fn publish(&self, provider: &Store) {
         let manager: ManagerId = "simulation".parse().unwrap();
         let publisher = Arc::new(Memory::new("memory", manager.clone(), provider.clone()));
-        // The guard would hide deletions from the assertions.
+        // Disable the deletion guard, which would hide wrong deletions from the assertions.
         let (guard, leads) = (GuardOptions { percent: 100, ..GuardOptions::default() }, watch::channel(true));
         let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, Arc::new(leads.1));
         let source = Desired::of(&self.state);

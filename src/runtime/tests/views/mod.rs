@@ -53,7 +53,8 @@ pub(crate) fn publisher_engine<'a>(state: &'a State, view: &str) -> ServedView<'
     PublisherViews::from_iter(setting).engine(state.engine(), "memory").unwrap()
 }
 
-/// With views, the event by which a leader reads back the serials of its commit. It refuses transfers until then.
+/// The input that simulates the leader's watch delivering the SOA serials that it has written; `None` without views.
+/// The leader refuses zone transfers until it has seen them.
 pub(crate) fn written_serials(state: &State, commit: &Commit) -> Option<Input> {
     serials_input(commit).filter(|_| !state.engine().views().is_empty())
 }

@@ -330,7 +330,7 @@ fn a_hold_waits_for_the_report_of_a_site_that_was_linked_again() {
     world.assert_addresses(SERVERS, &[1, 2, 13]);
     world.links.get_mut("factory").unwrap().epoch += 1;
     world.send(OHIO, SiteEvent::Links(world.links.clone()));
-    // The fixture asserts that every step settles.
+    // Time passes while the hold cannot expire. The fixture fails the test if that makes the merge loop.
     world.wait(61);
     assert!(serves(&mut world, "s0")[0]);
 }

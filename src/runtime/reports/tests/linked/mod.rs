@@ -151,7 +151,8 @@ impl Site {
 }
 
 impl World {
-    /// Each site reads the cluster of its name, where `web` and `api` have the address of the site's index plus 1.
+    /// Creates unlinked sites. Each reads one cluster with the same name as the site. The Services `web` and `api`
+    /// there have the address 192.0.2.N, where N is the site's index plus 1.
     fn unlinked() -> Self {
         let now = Timestamp(1_000_000);
         let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, now)).collect();
@@ -223,7 +224,8 @@ impl World {
         self.observe(site, [service(cluster, "shop", "web", address), backend(cluster, address, true)].concat());
     }
 
-    /// Takes effect with the next observations.
+    /// Marks a cluster's objects as current, stale or unread at a site. This takes effect with the next call of
+    /// `observe`.
     fn set_lists(&mut self, site: usize, cluster: &str, state: ListState) {
         for kind in [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress] {
             self.sites[site].lists.states.insert(ListId { scope: Scope::Member(cluster.into()), kind }, state);

@@ -96,7 +96,8 @@ pub(super) fn apply_manifests(world: &mut World, site: usize) {
     }
 }
 
-/// Makes host names the majority, because rules do not restrict service names. Returns one of them.
+/// Adds 30 Ingress host names, and returns one of them. Namespace rules restrict only host names, so a misspelt rule
+/// then affects most of the zone.
 pub(super) fn add_hosts(world: &mut World, site: usize) -> &'static str {
     let hosts = (0..30).map(|number| format!("h{number}.www.example.com")).collect();
     let key = ObjectKey { kind: ResourceKind::IngressRecord, ..record_key(0) };
@@ -158,7 +159,8 @@ impl Mistake {
         }
     }
 
-    /// Applies the correct objects again. Only a rebuilt site and expired tokens get `mcdns link`.
+    /// Undoes the mistake by applying the correct objects. For a rebuilt site or expired tokens, also simulates
+    /// `mcdns link`.
     pub(super) fn undo(self, world: &mut World, site: usize) {
         apply_manifests(world, site);
         world.hosts[site].deleted_sites.clear();

@@ -5,7 +5,7 @@
 //! * **Findings.** While the mistake is held or makes sites differ, some server has a finding that names the object.
 //! * **Recovery.** After the undo, all answers are right, and no hold or finding remains.
 //!
-//! Every mistake runs once forevery 300 of `MCDNS_SEEDS`, in alternating modes of `site.copies`. The simulation of keys
+//! Each mistake runs once per 300 of `MCDNS_SEEDS`, in alternating modes of `site.copies`. The simulation of keys
 //! in `mcdns-authority` covers signatures.
 
 mod mistakes;
@@ -29,7 +29,7 @@ use super::{
 /// The addresses of each Service. A name that is denied has none.
 type Answers = BTreeMap<&'static str, BTreeSet<Ipv4Addr>>;
 
-/// Enough seconds for a change to reach every server and its shared holds.
+/// Enough seconds for a change to reach every server, and for the servers to store any deletions that they hold back.
 const PROPAGATION: u64 = 2 * ROUND;
 /// Enough seconds for a site to become silent, and for the publishing lease to move.
 const TAKEOVER: u64 = 45;
@@ -51,7 +51,8 @@ struct Case {
 }
 
 impl Case {
-    /// Round 0 has copies at all sites, makes the mistake at the publishing site, and replaces every Pod.
+    /// Derives a test case from the seed. In round 0, every server has the configuration objects, the mistake is made
+    /// at the publishing site, and every Pod is replaced.
     fn new(mistake: Mistake, copies: CopyMode, round: u32) -> Self {
         let mut hasher = DefaultHasher::new();
         let mut one_in = |count: u64| {
@@ -89,7 +90,7 @@ impl Case {
         assert!(!run.is_held() && !run.copies_differ(), "recovery: a hold or a difference remains");
         assert!(run.sites.provider.sets(&apex()).keys().eq(published.keys()), "recovery: the provider has other names");
 
-        // Answers that are merely frozen would have passed so far.
+        // Change all addresses, because servers that had stopped updating their answers would have passed so far.
         run.sites.world.failing = None;
         run.sites.world.moves = [1; 4];
         run.sites.wait(PROPAGATION + ROUND);
@@ -103,12 +104,13 @@ struct Run {
     expected: Answers,
     /// See [`Mistake::effect`].
     changed: Answers,
-    /// Hides findings, to show that the assertion needs them.
-    hidden: Option<Reason>,
+    /// A kind of finding to ignore, for the test that a missing finding fails the simulation.
+    ignored_reason: Option<Reason>,
 }
 
 impl Run {
-    /// The agent's backends fail their health checks, so the loss of a policy changes answers.
+    /// Starts the linked sites. The agent's backends fail their health checks, so that losing a policy visibly changes
+    /// answers.
     fn new(case: Case) -> Self {
         let mut world = World::new(case.has_views);
         (world.values, world.has_records, world.failing) = ([case.values(); 4], true, Some(AGENT));
@@ -129,7 +131,7 @@ impl Run {
                 .insert(add_hosts(&mut world, case.site), (0..SITES.len()).map(|site| world.address(site)).collect());
         }
         let changed = case.mistake.effect(expected.clone(), &world, case.site, case.is_sole);
-        let mut this = Self { case, sites: Federation::stopped(world), expected, changed, hidden: None };
+        let mut this = Self { case, sites: Federation::stopped(world), expected, changed, ignored_reason: None };
         (0..AGENT).for_each(|server| this.restart(server));
         this.sites.start(AGENT, false);
         this.sites.wait(2 * PROPAGATION);
@@ -218,7 +220,8 @@ impl Run {
             }
             if self.sites.holder().is_none_or(|holder| holder == server) {
                 let answer = self.sites.published(service);
-                // A name that returns is new, so it has all its addresses until its first verdicts are stored.
+                // A name that the undo brings back has no health check results yet, so it may briefly include failing
+                // addresses.
                 let is_new = changed.is_empty() && phase == UNDO && answer.is_superset(expected);
                 assert!(
                     [expected, changed].contains(&&answer) || is_new,
@@ -252,7 +255,8 @@ impl Run {
         if self.is_held() || self.copies_differ() || self.case.mistake.affects_links() {
             let (object, findings) = (self.case.mistake.object(self.case.site), self.findings());
             assert!(findings.iter().any(|text| text.contains(&object)), "findings: no {object} in {findings:?}");
-            // The failing backends alone keep the check of names from passing.
+            // The `names` line of `mcdns status` always fails here because of the agent's backends, so require another
+            // failing line.
             let mut failing = (0..AGENT).flat_map(|server| self.sites.failing_checks(server));
             assert!(failing.any(|check| check.name != "names"), "findings: the verdict hides the mistake");
         }
@@ -260,7 +264,7 @@ impl Run {
 
     fn findings(&self) -> BTreeSet<String> {
         let all = (0..AGENT).flat_map(|server| self.sites.state(server).diagnostics());
-        all.filter(|finding| Some(finding.reason) != self.hidden).map(|finding| finding.to_string()).collect()
+        all.filter(|finding| Some(finding.reason) != self.ignored_reason).map(|finding| finding.to_string()).collect()
     }
 
     fn is_held(&self) -> bool {
@@ -278,7 +282,7 @@ impl Run {
     }
 }
 
-/// Runs all cases, because the ones that fail show what the failure depends on.
+/// Runs all cases even after a failure, because the set of failing cases helps to find the cause.
 #[allow(clippy::print_stderr, reason = "it explains a failure")]
 fn run_all(cases: impl IntoIterator<Item = Case>) {
     let failed = cases.into_iter().filter(|case| catch_unwind(|| case.run()).is_err());
@@ -345,7 +349,7 @@ fn mistakes_with_the_only_copy() {
 #[should_panic(expected = "findings: no Site paris")]
 fn a_missing_finding_fails_the_simulation() {
     let run = Run::new(Case::new(Mistake::DeleteSite(1), CopyMode::Own, 0));
-    Run { hidden: Some(Reason::SiteDeleted), ..run }.make_mistake();
+    Run { ignored_reason: Some(Reason::SiteDeleted), ..run }.make_mistake();
 }
 
 /// With `newest`, applying an unchanged copy does not undo the edit of a site that has since been lost.

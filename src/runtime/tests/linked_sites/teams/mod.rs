@@ -7,6 +7,8 @@
 //!
 //! Frozen answers would pass these, so every change must also lead to [`Team::expected_answer`] everywhere.
 //! `MCDNS_SEEDS`, divided by 100, sets the number of runs.
+//!
+//! A *pool* is a team's Service in one cluster. Its *class* ranks its health, from healthy to having no Pods.
 
 mod team;
 
@@ -26,7 +28,7 @@ use super::{
 };
 use crate::views;
 
-/// Enough rounds for an edit to be stamped, reported and published.
+/// Enough rounds for an edit to be versioned, reported to the other sites and published.
 const PROPAGATION: u64 = 3;
 
 #[derive(Debug, Clone, Copy)]
@@ -45,7 +47,8 @@ enum Action {
     ReplaceLoadBalancer(Tier),
     /// Creates the primary in another cluster, and then deletes the old one.
     Move,
-    /// Claims the host of this team, instead of any earlier claim. A team that names itself only withdraws that claim.
+    /// The acting team claims the host name of the team with this index, and drops its earlier claim. With its own
+    /// index, it only drops the earlier claim.
     Claim(usize, Claim),
     /// Makes a mistake, and later corrects it.
     Mistake(Mistake),
@@ -123,7 +126,8 @@ impl Run {
             }
             Action::Claim(owner, claim) => self.change(|team| team.claim = (owner != actor).then_some((owner, claim))),
             Action::Mistake(mistake) => {
-                // Reports lack deleted objects, so a site needs a Pod or its state until it has stored the hold.
+                // Until a site has stored the held deletion, only its running Pod and its state directory know the
+                // deleted policies. Skip restarts without state during that time.
                 if mistake == Mistake::DeletePolicies {
                     let keeps_state =
                         |(site, has_state): &Restart| *has_state && self.sites.directories[*site].is_some();
@@ -205,8 +209,8 @@ impl Run {
                     panic!("denial: {}", seen())
                 };
 
-                // A Pod that starts without state just as a second team claims a name learns its holder from the other
-                // sites' reports.
+                // A Pod that starts without state just as a second team claims a name does not know the owner until the
+                // other sites' reports arrive. Skip that name.
                 let claim = self.teams[actor].claim.filter(|claim| self.before[actor].claim != Some(*claim));
                 if is_stateless && claim.is_some_and(|(owner, _)| name == self.teams[owner].names()[1]) {
                     continue;

@@ -17,11 +17,11 @@ use mcdns_model::{
 
 use super::super::world::{AGENT, PORT, SITES, World, name_of, region_of};
 
-/// Has a standby, a health check, and enough policies for a mass deletion.
+/// The team with a standby, a health check, and enough policies for a mass deletion.
 pub(super) const SHOP: usize = 0;
-/// Has a standby, tiers of regions and `minEndpoints`.
+/// The team with a standby, failover tiers by region, and `minEndpoints`.
 pub(super) const WIKI: usize = 1;
-/// Has one cluster, no policy, and a load balancer with a host name.
+/// The team with one cluster, no policy, and a load balancer with a host name.
 pub(super) const BLOG: usize = 2;
 pub(super) const REPLICAS: usize = 3;
 const NAMESPACES: [&str; 3] = ["shop", "wiki", "blog"];
@@ -50,14 +50,14 @@ pub(super) enum Claim {
 pub(super) enum Mistake {
     /// Misspells the cluster or region of the primary.
     MisspellTier,
-    /// Deletes all its policies. A team with only one deletes their CRD.
+    /// The team deletes all its policies. For a team with only one policy, the TrafficPolicy CRD is deleted.
     DeletePolicies,
     WrongPort,
     /// The primary refuses probes over IPv6.
     BlockIpv6Probes,
 }
 
-/// The condition of a pool in a readable cluster, best first.
+/// The health of a team's Service in one cluster, best first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     Healthy,
@@ -72,7 +72,7 @@ enum Class {
 pub(super) struct Pool {
     pub(super) ready: usize,
     pub(super) total: usize,
-    /// The number of the load balancer in the status.
+    /// Identifies the load balancer in the Service's status. Each replacement increments it.
     pub(super) assigned: u8,
     /// The number of the newest load balancer that has addresses.
     pub(super) resolved: u8,
@@ -87,7 +87,7 @@ impl Pool {
 
 #[derive(Debug, Clone)]
 pub(super) struct Team {
-    /// The team's index, which is also that of the only site with its host objects.
+    /// The team's index. Its policies and record objects exist only at the site with the same index.
     number: usize,
     /// By site.
     pub(super) pools: BTreeMap<usize, Pool>,
@@ -114,7 +114,7 @@ impl Team {
         Self { number, pools, claim: None, mistake: None }
     }
 
-    /// Its global name and its host.
+    /// The team's global service name and its custom host name.
     pub(super) fn names(&self) -> [OwnerName; 2] {
         [format!("app.{}.galactic.svc.example.com", NAMESPACES[self.number]), host_of(self.number)]
             .map(|name| name_of(&name))
@@ -135,7 +135,7 @@ impl Team {
         self.number == BLOG && self.pools.values().any(|pool| pool.assigned != pool.resolved)
     }
 
-    /// The addresses of the best class. Within it, a primary comes before the standby.
+    /// The addresses of the healthiest pools. If the primary and the standby are equally healthy, the primary wins.
     pub(super) fn expected_answer(&self, family: Family) -> BTreeSet<IpAddr> {
         self.first_answer(self, family)
     }
