@@ -1,8 +1,8 @@
-//! A hosts(5) file, which provides the addresses of host names among the targets.
+//! Reads and watches a hosts(5) file, which provides the addresses of load balancers that have a host name.
 //!
-//! It replaces the resolvers in tests and where there is no network. Each line has one address and its names, and `#`
-//! starts a comment; the lines of one name are combined; names are normalised (lower case, no trailing dot). An invalid
-//! line is left out with a finding, as is an invalid name within a line. Addresses from a hosts file have no TTL.
+//! The file replaces the system's resolvers in tests and where there is no network. Each line has one address and its
+//! names, and `#` starts a comment; the lines of one name are combined; names are normalised (lower case, no trailing
+//! dot). An invalid line or name is left out with a finding. Addresses from a hosts file have no TTL.
 //!
 //! Changes take effect as in a federation directory: at once after a rename, on close after an in-place write, and
 //! after one second if the file is emptied. If it is missing or unreadable, the last known state stays, with a finding.
@@ -39,7 +39,7 @@ use crate::directory::{
 const EMPTY_DELAY: Duration = Duration::from_secs(1);
 /// How often the file is checked without a notification.
 const RESCAN: Duration = Duration::from_secs(30);
-/// How often it is checked if the system provides no notifications, and while it cannot be read.
+/// How often the file is checked if the system provides no notifications, and while the file cannot be read.
 const POLL: Duration = Duration::from_secs(1);
 
 /// The addresses of each name, and the line on which it first appears.
@@ -134,10 +134,10 @@ impl HostsFile {
         sender: Sender<T>,
         message: fn(FileBatch) -> T,
     ) -> io::Result<Follower> {
-        let (stop, notices) = mpsc::channel();
+        let (stop, notifications) = mpsc::channel();
         let watches = if Watches::SUPPORTED { Watches::start(stop.clone()).ok() } else { None };
         let mut watcher = HostsWatcher { hosts: self, pending: Pending::new(EMPTY_DELAY), watches, steps: Vec::new() };
-        Follower::spawn("hosts", stop, move || watcher.run(&notices, &sender, message))
+        Follower::spawn("hosts", stop, move || watcher.run(&notifications, &sender, message))
     }
 
     /// Applies new file content. Returns the changes, or `None` if both objects and findings are unchanged.
@@ -206,11 +206,11 @@ struct HostsWatcher {
     steps: Vec<(PathBuf, std::ffi::OsString)>,
 }
 
-/// The only path in `pending`.
+/// The key of the hosts file in `HostsWatcher::pending`, which tracks no other file.
 const FILE: &str = "file";
 
 impl HostsWatcher {
-    fn run<T>(&mut self, notices: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
+    fn run<T>(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
         let mut next_check = Instant::now();
         loop {
             let now = Instant::now();
@@ -231,23 +231,23 @@ impl HostsWatcher {
                 return;
             }
             let due = self.pending.next().map_or(next_check, |due| due.min(next_check));
-            match notices.recv_timeout(due.saturating_duration_since(Instant::now())) {
+            match notifications.recv_timeout(due.saturating_duration_since(Instant::now())) {
                 Ok(WatchMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return,
-                Ok(notice) => self.handle(notice, &mut next_check),
+                Ok(notification) => self.handle(notification, &mut next_check),
                 Err(RecvTimeoutError::Timeout) => {}
             }
-            while let Ok(notice) = notices.try_recv() {
-                if matches!(notice, WatchMessage::Stop) {
+            while let Ok(notification) = notifications.try_recv() {
+                if matches!(notification, WatchMessage::Stop) {
                     return;
                 }
-                self.handle(notice, &mut next_check);
+                self.handle(notification, &mut next_check);
             }
         }
     }
 
-    fn handle(&mut self, notice: WatchMessage, next_check: &mut Instant) {
+    fn handle(&mut self, notification: WatchMessage, next_check: &mut Instant) {
         let now = Instant::now();
-        let (path, event) = match notice {
+        let (path, event) = match notification {
             WatchMessage::Event(path, event) => (path, event),
             WatchMessage::Overflow => {
                 self.pending.forget_writers();
@@ -261,7 +261,7 @@ impl HostsWatcher {
             }
             WatchMessage::Stop => return,
         };
-        let is_relevant = self.steps.iter().any(|(folder, name)| path == folder.join(name));
+        let is_relevant = self.steps.iter().any(|(directory, name)| path == directory.join(name));
         if !is_relevant {
             return;
         }
@@ -280,17 +280,19 @@ impl HostsWatcher {
     }
 
     /// Reads the file; returns a batch if anything has changed.
-    fn check(&mut self, is_notified: bool, settled: bool, now: Instant) -> Option<FileBatch> {
+    fn check(&mut self, is_notified: bool, is_delay_over: bool, now: Instant) -> Option<FileBatch> {
         if !is_notified && (self.pending.is_being_written(FILE) || self.pending.is_gone(FILE)) {
             return None;
         }
         match read(&self.hosts.path) {
-            Ok(text) if text.is_empty() && !settled && self.hosts.scanned && !self.hosts.objects.is_empty() => {
+            Ok(text) if text.is_empty() && !is_delay_over && self.hosts.scanned && !self.hosts.objects.is_empty() => {
                 self.pending.record(FILE, PathState::Gone, now);
                 None
             }
             Ok(text) => self.hosts.apply(&text).map(|observations| self.hosts.batch(observations)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !settled && self.hosts.unreadable.is_none() => {
+            Err(error)
+                if error.kind() == io::ErrorKind::NotFound && !is_delay_over && self.hosts.unreadable.is_none() =>
+            {
                 self.pending.record(FILE, PathState::Gone, now);
                 None
             }
@@ -301,12 +303,14 @@ impl HostsWatcher {
     /// Watches the directories that resolving the path currently traverses.
     fn rewatch(&mut self) {
         let path = std::path::absolute(&self.hosts.path).unwrap_or_else(|_| self.hosts.path.clone());
-        let folder = path.parent().and_then(|parent| fs::canonicalize(parent).ok());
-        let (Some(folder), Some(name), Some(watches)) = (folder, path.file_name(), &mut self.watches) else { return };
-        let now = steps(&folder, name);
-        let results: Result<Vec<()>, String> = now.iter().map(|(folder, _)| watches.add(folder)).collect();
-        for (folder, _) in std::mem::replace(&mut self.steps, now) {
-            watches.remove(&folder);
+        let directory = path.parent().and_then(|parent| fs::canonicalize(parent).ok());
+        let (Some(directory), Some(name), Some(watches)) = (directory, path.file_name(), &mut self.watches) else {
+            return;
+        };
+        let now = steps(&directory, name);
+        let results: Result<Vec<()>, String> = now.iter().map(|(directory, _)| watches.add(directory)).collect();
+        for (directory, _) in std::mem::replace(&mut self.steps, now) {
+            watches.remove(&directory);
         }
         if let Err(reason) = results {
             tracing::warn!(file = &*self.hosts.display_path, reason, "no notifications of changed files");
@@ -367,8 +371,8 @@ mod tests {
     fn utf_16_is_read_and_a_pipe_or_truncated_file_is_unreadable() {
         let wide: Vec<u8> = "\u{feff}192.0.2.1 bücher.example\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parsed(&wide), (vec!["1 xn--bcher-kva.example {192.0.2.1}".to_owned()], Vec::new()));
-        let folder = tempfile::tempdir().expect("a folder");
-        let (cut, pipe) = (folder.path().join("cut"), folder.path().join("pipe"));
+        let directory = tempfile::tempdir().expect("a directory");
+        let (cut, pipe) = (directory.path().join("cut"), directory.path().join("pipe"));
         fs::write(&cut, &wide[..wide.len() - 1]).expect("a file");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
         let error = |path: &Path| HostsFile::open(path).expect_err("unreadable").to_string();
@@ -402,8 +406,8 @@ mod tests {
 
     #[test]
     fn names_deleted_during_a_restart_are_reported() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("hosts");
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example b.example\n").expect("a file");
         let (mut hosts, batch) = HostsFile::open(&path).expect("a file");
         assert_eq!(changes(&batch), ["+a.example", "+b.example"]);
@@ -416,8 +420,8 @@ mod tests {
 
     #[test]
     fn changes_are_detected_and_a_missing_file_removes_no_name() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("hosts");
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example\n").expect("a file");
         let (hosts, _) = HostsFile::open(&path).expect("a file");
         let (sender, mut batches) = mpsc::channel(8);
@@ -432,10 +436,10 @@ mod tests {
                 std::thread::sleep(Duration::from_millis(1));
             }
         };
-        // The follower may not be ready yet; then its first check sees this, otherwise a notification does.
+        // The watcher thread may still be starting. Then its first read sees this write; otherwise a notification does.
         fs::write(&path, "192.0.2.1 a.example b.example\n").expect("a file");
         assert_eq!(changes(&next()), ["+b.example"]);
-        let new = folder.path().join("new");
+        let new = directory.path().join("new");
         fs::write(&new, "192.0.2.9 a.example b.example\n").expect("a file");
         fs::rename(&new, &path).expect("a rename");
         assert_eq!(changes(&next()), ["+a.example", "+b.example"]);

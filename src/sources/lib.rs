@@ -1,4 +1,4 @@
-//! Sources of observations.
+//! Reads the inputs of mcdns, and reports each new, changed or deleted object to the runtime as an `Observation`.
 //!
 //! ```text
 //!   directory ── files of Kubernetes objects ──┐
@@ -32,7 +32,7 @@ mod lookup;
 mod nacos;
 mod topology;
 
-/// The successors of released items, for use by other mcdns crates. Not a stable interface.
+/// Items for other mcdns crates, including the current versions of those that `compat` wraps. Not a stable interface.
 #[doc(hidden)]
 pub mod internal {
     use std::sync::Arc;

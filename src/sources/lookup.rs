@@ -41,14 +41,14 @@ impl MemberObjects {
         if let Some(client) = self.kubernetes.as_ref().and_then(|handle| handle.member_client(cluster)) {
             return get_object(client, workload.clone()).await;
         }
-        let (folder, workload) = (format!("members/{cluster}"), workload.clone());
+        let (member_path, workload) = (format!("members/{cluster}"), workload.clone());
         let root = self
             .directory
             .clone()
-            .filter(|root| root.join(&folder).is_dir())
+            .filter(|root| root.join(&member_path).is_dir())
             .ok_or("the cluster is not read directly")?;
         let search = move || {
-            let found = walk::walk(&root, &folder);
+            let found = walk::walk(&root, &member_path);
             let mut result =
                 found.inaccessible.keys().next().map_or(Ok(None), |path| Err(format!("{path} cannot be read")));
             let versions: Vec<_> = resource_type(&workload).iter().flat_map(|one| one.api_versions).collect();
@@ -76,7 +76,7 @@ impl MemberObjects {
     }
 }
 
-/// Reads an object from an API server, in the first version that has it.
+/// Reads an object from an API server, trying each API version of its kind in turn.
 pub async fn get_object(client: Client, workload: WorkloadRef) -> Found {
     let resource = resource_type(&workload).ok_or("mcdns does not read this kind")?;
     let paths: Vec<_> = resource.paths(Some(&escape(&workload.name.namespace))).collect();
@@ -85,7 +85,8 @@ pub async fn get_object(client: Client, workload: WorkloadRef) -> Found {
         match request::get_body(&client, &path, ResponseFormat::Objects, TIME_LIMIT, SIZE_LIMIT).await {
             Ok(text) => return serde_json::from_slice(&text).map_err(|error| error.to_string()),
             Err(ApiError::NotFound) => {}
-            // Older versions may be in a group that no role mentions.
+            // An older API version may be in an API group that the RBAC roles do not cover, so its 403 is treated like
+            // a 404.
             Err(ApiError::Forbidden(_)) if index > 0 => {}
             Err(failure) => return Err(failure.message()),
         }

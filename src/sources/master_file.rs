@@ -41,11 +41,12 @@ pub struct Reading {
     pub(crate) versions: Versions,
     /// When the first signature will expire.
     pub(crate) expiry: Option<SystemTime>,
-    /// A problem with its signatures that comes from the clock or the settings, and so is not among its [`Errors`].
+    /// A problem with the zone's DNSSEC signatures that is caused by the clock or the settings. It is not an error in
+    /// the file, so it is not among the [`Errors`].
     signatures: Option<Diagnostic>,
 }
 
-/// Adds the reason to a finding about a master file.
+/// Converts a finding about a master file to a diagnostic, which adds a machine-readable `Reason`.
 fn diagnose(finding: &Finding) -> Diagnostic {
     let reason = match finding.code {
         FindingCode::Unreadable => Reason::MasterFileUnreadable,
@@ -95,7 +96,8 @@ pub(crate) struct ServedVersion {
     pub(crate) errors: Errors,
 }
 
-/// The last good versions of master files, from the state directory.
+/// The last good versions of master files, from the state directory. A *note* is a JSON value that is stored there
+/// under a key; each master file has one, which holds its `ServedVersion`.
 #[derive(Debug, Default)]
 pub(crate) struct LastGood {
     notes: BTreeMap<String, Value>,
@@ -121,8 +123,8 @@ impl LastGood {
         (!copy.is_presigned() || !signing.contains_key(apex)).then_some(copy)
     }
 
-    /// Replaces a note, and returns it for the state directory.
-    pub(crate) fn note(&mut self, key: String, served: &ServedVersion) -> Note {
+    /// Records which version of a file is served, and returns the note to store in the state directory.
+    pub(crate) fn set_served(&mut self, key: String, served: &ServedVersion) -> Note {
         let value = serde_json::json!(served);
         self.notes.insert(key.clone(), value.clone());
         (key, value)
@@ -135,10 +137,10 @@ pub(crate) fn warn_of_refusal(path: &Path, apex: &OwnerName) {
 }
 
 /// Identifies a version of a file: inode, length, time of its last change.
-type Stamp = (u64, u64, Option<SystemTime>);
+type FileVersion = (u64, u64, Option<SystemTime>);
 
-/// A master file and the files it includes, as they were when they were read; without a stamp if missing.
-pub(crate) type Versions = Vec<(PathBuf, Option<Stamp>)>;
+/// The versions of a master file and its includes when they were read; `None` for a missing file.
+pub(crate) type Versions = Vec<(PathBuf, Option<FileVersion>)>;
 
 /// Master files that are checked for changes, and the files they include.
 ///
@@ -154,9 +156,9 @@ pub(crate) struct FileWatch {
 #[derive(Debug)]
 struct WatchedFile {
     read: Versions,
-    /// The stamps at the last check.
-    seen: Vec<Option<Stamp>>,
-    /// When to read it again even if it is unchanged, to report that its signatures have expired.
+    /// The versions of the same files at the last check.
+    seen: Vec<Option<FileVersion>>,
+    /// When to reread the file even if it is unchanged, to report that its signatures have expired.
     expiry: Option<SystemTime>,
 }
 
@@ -164,14 +166,14 @@ impl FileWatch {
     /// Starts watching these files.
     pub(crate) fn new(paths: impl IntoIterator<Item = PathBuf>) -> Self {
         let files = paths.into_iter().map(|path| {
-            let read = vec![(path.clone(), stamp(&path))];
+            let read = vec![(path.clone(), file_version(&path))];
             (path, WatchedFile { read, seen: Vec::new(), expiry: None })
         });
         Self { files: files.collect(), next_check: Instant::now() + CHECK_PERIOD }
     }
 
     /// Records the versions of a file and its includes that were just read.
-    pub(crate) fn note(&mut self, path: &Path, versions: &Versions, expiry: Option<SystemTime>) {
+    pub(crate) fn mark_read(&mut self, path: &Path, versions: &Versions, expiry: Option<SystemTime>) {
         if let Some(file) = self.files.get_mut(path) {
             file.read.clone_from(versions);
             file.expiry = expiry;
@@ -195,7 +197,7 @@ impl FileWatch {
         self.next_check = Instant::now() + CHECK_PERIOD;
         let mut changed = Vec::new();
         for (path, file) in &mut self.files {
-            let now: Vec<Option<Stamp>> = file.read.iter().map(|(path, _)| stamp(path)).collect();
+            let now: Vec<Option<FileVersion>> = file.read.iter().map(|(path, _)| file_version(path)).collect();
             let is_new = file.read.iter().zip(&now).any(|((_, read), now)| read != now);
             let has_expired = file.expiry.is_some_and(|expiry| expiry < SystemTime::now());
             if all || (is_new || has_expired) && now == file.seen {
@@ -208,7 +210,7 @@ impl FileWatch {
     }
 }
 
-fn stamp(path: &Path) -> Option<Stamp> {
+fn file_version(path: &Path) -> Option<FileVersion> {
     let metadata = fs::metadata(path).ok()?;
     Some((metadata.ino(), metadata.len(), metadata.modified().ok()))
 }
@@ -220,8 +222,8 @@ mod tests {
     #[test]
     fn existing_errors_may_move_but_new_errors_are_detected() {
         let errors = |text: &str| {
-            let folder = tempfile::tempdir().expect("a folder");
-            let file = folder.path().join("example.com.zone");
+            let directory = tempfile::tempdir().expect("a directory");
+            let file = directory.path().join("example.com.zone");
             fs::write(&file, format!("@ 60 SOA ns host 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n{text}"))
                 .expect("written");
             Errors::of(&read(&file, None).findings)
@@ -237,9 +239,9 @@ mod tests {
 
     #[test]
     fn a_file_without_an_origin_is_refused_instead_of_becoming_the_root_zone() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let apex = |name: &str, text: &str| {
-            let file = folder.path().join(name);
+            let file = directory.path().join(name);
             fs::write(&file, format!("{text} 60 IN SOA ns host 1 2 3 4 5\n")).expect("written");
             let Reading { zone, findings, .. } = read(&file, None);
             assert_eq!(zone.is_none(), findings.iter().any(|finding| finding.message.starts_with("neither `$ORIGIN`")));
@@ -255,8 +257,8 @@ mod tests {
 
     #[test]
     fn a_changed_file_is_read_once_it_is_stable_for_one_check() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let file = folder.path().join("zone");
+        let directory = tempfile::tempdir().expect("a directory");
+        let file = directory.path().join("zone");
         fs::write(&file, "one").expect("written");
         let mut watched = FileWatch::new([file.clone()]);
         assert!(watched.changed(false).is_empty());

@@ -65,7 +65,7 @@ pub struct Answers {
 /// Time since an arbitrary starting point.
 pub type Instant = Duration;
 
-/// All names that are wanted, with their known addresses.
+/// The *wanted* host names, which the caller has asked to keep resolved, with their known addresses.
 #[derive(Debug, Default)]
 pub struct Resolution {
     hosts: BTreeMap<String, Host>,
@@ -81,7 +81,7 @@ struct Host {
     ttl: Option<u32>,
     /// Number of consecutive look-ups that left the name without an address.
     attempts: u32,
-    /// When it is due; `None` while it is being looked up.
+    /// The time of the next look-up; `None` while one is in progress.
     due: Option<Instant>,
     /// The families that have been answered, IPv4 first.
     answered: [bool; 2],
@@ -139,7 +139,8 @@ impl Resolution {
     pub fn finish(&mut self, name: &str, answers: &Answers, now: Instant, jitter: f64) -> Option<HostAddressesFact> {
         let host = self.hosts.get_mut(name)?;
         if host.due.is_some() {
-            // It was dropped and wanted again in the meantime; the look-up that is due will provide the answer.
+            // The name was removed and added again during this look-up. A new look-up is already scheduled, so this
+            // result is dropped.
             return None;
         }
         let mut ttl_now: Option<u32> = None;

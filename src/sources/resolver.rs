@@ -40,7 +40,7 @@ pub const CONCURRENCY: usize = 32;
 /// Time limit of a look-up.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The host names that are wanted, in normal form.
+/// The host names to keep resolved, in lower case and without a trailing dot.
 pub type Wanted = Arc<BTreeSet<String>>;
 
 /// Why there is no resolver. Retrying helps once the system's settings are fixed.
@@ -94,9 +94,9 @@ impl Resolver {
         }
     }
 
-    /// Keeps the names in `wanted` resolved until its sender or the receiver of the observations is gone. A name that
-    /// is no longer wanted is reported as gone; an empty set takes effect only once it has been sent. Must be called
-    /// inside a tokio runtime.
+    /// Keeps the names in `wanted` resolved until either channel closes. A name that leaves the set is reported as
+    /// deleted. If the channel's initial value is an empty set, that value is ignored. Must be called inside a tokio
+    /// runtime.
     pub fn start(self, wanted: watch::Receiver<Wanted>, sender: mpsc::Sender<Vec<Observation>>) -> JoinHandle<()> {
         tokio::spawn(self.run(wanted, sender, std::convert::identity))
     }

@@ -1,4 +1,4 @@
-//! The released interface of directories, hosts files and the resolver.
+//! Compatibility wrappers that keep the previous release's API for manifest directories, hosts files and the resolver.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -138,7 +138,8 @@ pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
     Hosts { names, findings: findings(diagnostics) }
 }
 
-/// Reports a file such as `hosts.txt` in a directory for which no hosts file is in use.
+/// Returns a finding if the directory has a file, such as `hosts.txt`, that looks like a hosts file. Call it when no
+/// hosts file is in use.
 pub fn unused_hosts_file(directory: &Path) -> Option<Finding> {
     internal::unused_hosts_file(directory).map(Finding::from)
 }

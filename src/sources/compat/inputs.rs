@@ -1,4 +1,4 @@
-//! The released constructors of sources.
+//! Compatibility wrappers that keep the previous release's constructors of the runtime's sources.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,4 +1,4 @@
-//! The released interface of the watches.
+//! Compatibility wrappers that keep the previous release's API for watching Kubernetes clusters.
 
 use std::{sync::Arc, time::Instant};
 
@@ -23,13 +23,14 @@ use crate::{
 pub struct Batch {
     /// The changes, sorted by key. The first batch has all objects, and the deletions since [`Kubernetes::adopt`].
     pub observations: Vec<Observation>,
-    /// Changes to the objects in the host that mcdns writes, sorted by key.
+    /// The new state of the fields that mcdns writes, such as statuses, for each changed object in the host. Sorted by
+    /// key.
     pub standings: Vec<StandingChange>,
-    /// The health status to write for each member. Empty if another controller maintains it. A member has `None` once,
-    /// when another controller takes over.
+    /// The health status to write to each member's KubeFedCluster. Empty while another controller writes it. When
+    /// another controller takes over, each member is listed once with `None`.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// The host's inventory report. Observations cannot replace it: a local probe also causes an observation of a
-    /// KubeFedCluster, and the objects of a removed cluster are not reported as deleted.
+    /// Which clusters the host has just reported, and which are no longer watched. `observations` shows neither: a
+    /// local health probe also changes a cluster there, and the objects of a removed cluster are not listed as deleted.
     pub word: HostWord,
     /// The progress of the initial sync as of this batch.
     pub progress: Progress,
@@ -71,8 +72,8 @@ impl Handle {
     }
 }
 
-/// Adds the clusters of the enabled inventories to the observations of a host, as members that have been read. An
-/// inventory that cannot be listed gives a finding.
+/// Lists the clusters that are registered in Karmada, Argo CD or Flomesh, where enabled, and adds them to
+/// `observations`. Each cluster is marked as read. A failed list gives a finding.
 pub async fn add_inventories(
     host: &Client,
     karmada: &Client,
@@ -85,7 +86,8 @@ pub async fn add_inventories(
     convert(&diagnostics)
 }
 
-/// Derives member objects from the status of a record object. `text` is that object as JSON.
+/// Reconstructs the members' Services, Ingresses and endpoints from the status of a ServiceDNSRecord or
+/// IngressDNSRecord. `text` is that object as JSON.
 pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
     convert(&internal::member_objects(text, &record.into()))
 }

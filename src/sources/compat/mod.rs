@@ -1,4 +1,5 @@
-//! Released types and functions, kept for compatibility as wrappers of their internal successors.
+//! The public types and functions of the previous release, kept for compatibility. Each wraps its *successor*, the
+//! internal item that the program now uses.
 
 #![allow(deprecated, reason = "it converts the released types of other crates")]
 
@@ -19,7 +20,7 @@ use mcdns_model::{
 
 use crate::internal;
 
-/// `Kind::from` for the rows of the resource table, which is a constant.
+/// Converts a kind to the released enum. Unlike `Kind::from`, this is `const`, so the `RESOURCES` table can use it.
 pub(crate) const fn released_kind(kind: ResourceKind) -> Kind {
     match kind {
         ResourceKind::Domain => Kind::Domain,
@@ -42,7 +43,7 @@ fn successors(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> in
     objects.into_iter().map(|object| object_successor(&object)).collect()
 }
 
-/// Released keys sort differently from their successors.
+/// Converts observations to the released type, and sorts them again because released keys have a different order.
 fn sorted(observations: &[mcdns_model::Observation]) -> Vec<Observation> {
     let mut released: Vec<Observation> = convert(observations);
     released.sort_by(|one, other| one.key.cmp(&other.key));

@@ -1,4 +1,4 @@
-//! The released interface of the parsers.
+//! Compatibility wrappers that keep the previous release's API for parsing Kubernetes manifests.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

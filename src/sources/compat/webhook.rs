@@ -1,4 +1,5 @@
-//! The released interface of the webhook, in which routing properties are packed into lists of RRsets.
+//! Compatibility wrappers that keep the previous release's API for the external-dns webhook. That API has no field for
+//! routing properties, such as weights, so they are encoded ("packed") into its lists of RRsets.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,7 +13,7 @@ use tokio::net::TcpListener;
 
 use crate::webhook::{KeepError, Options, RecordStore, Report, StoredNames, owner_of, run};
 
-/// The name suffix, after `@`, of objects that are stored without Kubernetes.
+/// Without Kubernetes, the webhook stores records in objects named `NAME@webhook`. This is the part after the `@`.
 pub const FAMILY: &str = "webhook";
 
 /// The stored RRsets by owner name, [packed](pack_endpoints) with their routing properties; an empty list means that
@@ -49,8 +50,8 @@ pub async fn serve(listener: TcpListener, options: Options, keeper: Arc<dyn Keep
     run(listener, options, Arc::new(keeper), report).await;
 }
 
-/// The owner name that is stored in an object; `None` if the object was not made by the webhook. `namespace` is where
-/// Kubernetes stores them.
+/// Returns the DNS name whose records an object stores; `None` if the webhook did not create the object. `namespace` is
+/// the Kubernetes namespace of the webhook's objects.
 pub fn name_of(key: &NamespacedName, rrsets: &[ForeignRrset], namespace: &str) -> Option<OwnerName> {
     let id = match key.name.split_once('@') {
         Some((name, FAMILY)) => {

@@ -36,7 +36,8 @@ pub struct HostsSource {
 }
 
 impl HostsSource {
-    /// Reads the file. It may be unreadable only if there are `recovered` addresses to use instead.
+    /// Reads the file and starts to watch it. An unreadable file is an error, unless there are `recovered` addresses
+    /// from the state directory.
     pub fn launch(file: &Path, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
         let has_fallback = !recovered.is_empty();
         let mut hosts = HostsFile::new(file);
@@ -83,7 +84,7 @@ impl ResolverSource {
         match Resolver::system() {
             Ok(mut resolver) => {
                 resolver.recover(recovered);
-                // The task ends with its channels.
+                // The task stops when its channels close, so its handle is not needed.
                 drop(resolver.start(wanted, sender));
             }
             Err(error) => tracing::warn!(

@@ -1,4 +1,4 @@
-//! The runtime source that reads a federation directory.
+//! The runtime source that reads a federation directory: Kubernetes manifests in files, in place of live clusters.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -29,7 +29,8 @@ impl DirectorySource {
     /// The name of this source.
     pub const ID: SourceId = SourceId("federation directory");
 
-    /// Reads the directory. It may be unreadable only if there are `recovered` objects to serve instead.
+    /// Reads the directory and starts to watch it. An unreadable directory is an error, unless there are `recovered`
+    /// objects from the state directory.
     pub fn launch(
         path: &Path,
         settings: &Settings,

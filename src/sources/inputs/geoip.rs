@@ -1,4 +1,4 @@
-//! The settings for locating clients, and the MaxMind database that they name.
+//! The runtime source for locating DNS clients: the `clients` settings and the MaxMind database that they name.
 
 use std::{
     collections::HashMap,
@@ -23,8 +23,8 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use crate::master_file::FileWatch;
 
 const ID: SourceId = SourceId("clients");
-/// A search tree has one more leaf than nodes. This leaves room for subtrees that a writer shares, and ends the walk
-/// through a damaged tree whose cycles would give 2¹²⁸ networks.
+/// The most networks that a database may yield per node of its search tree. A plain tree has about one, and shared
+/// subtrees add more. Without a limit, a damaged tree with a cycle would yield up to 2¹²⁸ networks.
 const NETWORKS_PER_NODE: usize = 16;
 
 type Loaded = Result<GeoTable, Box<Diagnostic>>;
@@ -97,7 +97,8 @@ impl Source for ClientSource {
     }
 }
 
-/// After an error, the previous table stays.
+/// Builds the event for a loaded database. After an error, the event has only a finding, so the previous table stays in
+/// use.
 fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
     match loaded {
         Ok(table) => SourceEvent::new(ID, vec![Change::Geoip(table.map(Arc::new))], Some(SourceStatus::default())),
@@ -131,7 +132,7 @@ fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
             return Err("its search tree is damaged".into());
         }
         let Some(offset) = found.offset() else { continue };
-        // Millions of networks share far fewer records.
+        // Millions of networks share far fewer records, so each record is decoded only once.
         let coordinates = if let Some(known) = decoded.get(&offset) {
             *known
         } else {
@@ -166,7 +167,7 @@ mod tests {
 
     use super::*;
 
-    /// A database of both families, which has IPv4 below `::/96`.
+    /// Builds an IPv6 database. IPv4 networks are written as subnets of `::/96`.
     fn database(field: &str, networks: &[(&str, f64, f64)]) -> Vec<u8> {
         let mut database = Database::default();
         database.metadata.ip_version = IpVersion::V6;
@@ -199,8 +200,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_changed_database_is_reloaded_and_a_bad_one_changes_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("city.mmdb");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("city.mmdb");
         let options = ClientOptions { geoip_database: Some(path.clone()), ..ClientOptions::default() };
         let (mut source, first) = ClientSource::with_options(options);
         assert!(refusal(first).contains("No such file"));
@@ -233,7 +234,7 @@ mod tests {
             damaged[at] = if at % 2 == 0 { 0 } else { !damaged[at] };
             read(&damaged);
         }
-        // Both branches of the first 40 nodes lead to the next node.
+        // Points both branches of the first 40 nodes at the next node, so that the tree has 2⁴⁰ paths.
         let mut shared = good.clone();
         for (node, next) in shared.chunks_exact_mut(6).zip(1..=40) {
             node.copy_from_slice(&[0, 0, next, 0, 0, next]);

@@ -1,4 +1,7 @@
 //! The runtime source that watches a host cluster and its members.
+//!
+//! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
+//! objects.
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
@@ -40,9 +43,9 @@ pub struct KubernetesSource {
     in_karmada: Vec<&'static ResourceType>,
     has_first_batch: bool,
     knows_names: bool,
-    /// Members whose discovered names are unknown. `None` if discovery is off, if the runtime derives this from the
-    /// list states and the site report, or once all members have been read: a member that joins later has no published
-    /// names.
+    /// The members in which discovery has not finished its first lists, so that their DNS names are unknown. `None`
+    /// where this is not tracked: if discovery is off; if the site report is watched, because the runtime then tracks
+    /// it; and once all members have been read, because a member that joins later has no published names to lose.
     unread: Option<BTreeSet<ClusterName>>,
     sites: Option<SiteReader>,
     /// A batch that is delayed until the other sites have been read. Otherwise a server with stale state would become
@@ -55,11 +58,11 @@ impl KubernetesSource {
     /// The name of this source.
     pub const ID: SourceId = SourceId("kubernetes");
 
-    /// Starts the watches. `karmada` is the Karmada API server, unless that is the host. The site's report is read only
-    /// with a `saved_report`, which may be empty.
+    /// Starts the watches. `karmada` is the Karmada API server, unless that is the host. `saved_report` is the state
+    /// directory's copy of the site report, which may be empty; with `None`, the site report is not watched.
     ///
-    /// After an event has been applied, `listener` gets the remaining fields of its batch, if any, and the watch
-    /// report.
+    /// After the runtime has applied an event, `listener` is called with the state of the watches. If the event came
+    /// from a batch, `listener` also gets the fields of the batch that the runtime did not consume.
     pub fn launch(
         client: kube::Client,
         karmada: Option<kube::Client>,
@@ -89,7 +92,7 @@ impl KubernetesSource {
         let system_namespace = options.system_namespace.clone();
         let discovery = settings.discovery_options();
         let mut reader = saved_report.map(|_| mcdns_report::Reader::new(&kubernetes.lease_name.value));
-        // A damaged copy is replaced as soon as the host has been read.
+        // A damaged saved report is ignored, because the host's version replaces it as soon as the host has been read.
         let saved = reader.as_mut().zip(saved_report).and_then(|(reader, saved)| reader.read(saved).ok()?);
         let unread = (reader.is_none() && !discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
         let rows = discovery_resources(&discovery).into_iter().map(|one| one.resource);
@@ -124,12 +127,12 @@ impl KubernetesSource {
         (source, first)
     }
 
-    /// Also reports the other sites. `first` is the first event of this source.
+    /// Adds the events about linked sites to this source. `first` is the event that `launch` returned.
     #[doc(hidden)]
     pub fn add_sites(&mut self, mut sites: SiteReader, first: &mut SourceEvent) {
         for change in &first.changes {
             if let Change::Report(saved) = change {
-                sites.note_own_report(&saved.report);
+                sites.set_local_report(&saved.report);
             }
         }
         self.sites = Some(sites);
@@ -162,7 +165,8 @@ impl KubernetesSource {
             event.changes.extend(Some(self.serials(batch)).filter(|serials| !serials.is_empty()).map(Change::Serials));
         }
         let (report, listener) = (self.reports.borrow().clone(), self.listener.clone());
-        // The cost of a status grows with the number of members, so an ordinary batch has none.
+        // Building the source status takes time for each member, so it is skipped for a batch that does not advance the
+        // initial sync.
         if batch.is_none() || has_read_more || before != (self.has_first_batch, self.knows_names) {
             event.status = Some(self.status(&report));
         }
@@ -197,7 +201,7 @@ impl KubernetesSource {
             }
         };
         if let Some(sites) = &mut self.sites {
-            batch.report.iter().for_each(|version| sites.note_own_report(&version.report));
+            batch.report.iter().for_each(|version| sites.set_local_report(&version.report));
             if batch.first || batch.has_host && !self.has_read_host {
                 self.has_read_host = batch.has_host;
                 self.delayed = Some((batch, sites.begin_catch_up(self.has_read_host)));
@@ -207,7 +211,7 @@ impl KubernetesSource {
         Some(self.event(Some(batch)))
     }
 
-    /// The changed generation annotations, by Domain name.
+    /// Returns the zone serials from the changed `mcdns.io/published` annotations, by Domain name.
     fn serials(&self, batch: &KubernetesBatch) -> Vec<(String, Option<Published>)> {
         let changes = batch.standings.iter();
         changes

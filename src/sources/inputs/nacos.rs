@@ -36,9 +36,9 @@ pub struct NacosSource {
 #[derive(Default)]
 struct RegistryState {
     name: String,
-    /// `None` until the first attempt to read it has ended.
+    /// Whether the last read of this registry succeeded; `None` until the first attempt has ended.
     is_current: Option<bool>,
-    /// Whether its services were read or recovered.
+    /// Whether the registry's services have been read, or recovered from the state directory.
     is_known: bool,
     findings: Vec<Diagnostic>,
 }
@@ -84,8 +84,9 @@ impl NacosSource {
         Some((source, first))
     }
 
-    /// An entry that has failed counts as synced, so that Nacos cannot keep other names from being served. Its list
-    /// stays unread, so no name is denied.
+    /// Builds the event for these observations. A registry that has failed does not delay the initial sync, so that
+    /// Nacos cannot keep other names from being served. While its services are unknown, it is reported as unread, which
+    /// prevents NXDOMAIN for their names.
     fn event(&self, observations: Vec<Observation>) -> SourceEvent {
         let entries = || self.entries.iter();
         let names = entries().all(|entry| entry.is_known || entry.is_current.is_some());

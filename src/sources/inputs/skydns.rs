@@ -35,7 +35,7 @@ impl SkyDnsSource {
         Ok(Some((source, first)))
     }
 
-    /// The handle that releases held keys.
+    /// Returns the handle with which an operator confirms a mass deletion of keys that is being held back.
     pub fn releases(&self) -> Releases {
         self.follower.releases()
     }
@@ -62,7 +62,8 @@ impl Source for SkyDnsSource {
     }
 }
 
-/// Adds the reason to a finding. Among the SkyDNS finding codes, only `held` has more than one reason.
+/// Converts a finding to a diagnostic, which adds a machine-readable `Reason`. The code `held` is shared with other
+/// sources, so its reason is set explicitly.
 fn diagnose(finding: &Finding) -> Diagnostic {
     let reason = if finding.code == FindingCode::Held { Reason::KeysHeld } else { finding.code.into() };
     Diagnostic { reason, ..finding.clone().into() }

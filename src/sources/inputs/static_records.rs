@@ -31,7 +31,8 @@ pub struct StaticRecords {
 }
 
 impl StaticRecords {
-    /// Reads all files. One that has a new error is replaced by its copy in the state directory.
+    /// Reads all master files. If a file has an error that its last served version lacked, that version is served from
+    /// the state directory.
     pub fn launch(settings: &Settings, state: Option<&OpenState>) -> (Self, SourceEvent) {
         Self::with_last_good(settings, LastGood::new(state))
     }
@@ -48,7 +49,8 @@ impl StaticRecords {
         self.files.findings().cloned().collect()
     }
 
-    /// Fails if a zone that is signed online has a signed file, and no unsigned copy to serve instead.
+    /// Fails if mcdns is configured to sign a zone whose master file is already signed, unless an unsigned copy can be
+    /// served instead.
     #[doc(hidden)]
     pub fn ensure_signable(&self) -> Result<(), OpenError> {
         self.files
@@ -95,11 +97,12 @@ impl StaticRecords {
             self.watch = FileWatch::new(self.settings.zone_files().map(|(_, file)| file.to_owned()));
         }
         let backups = self.files.read(self.settings.zone_files(), changed);
-        self.files.zones.values().for_each(|file| self.watch.note(&file.path, &file.versions, file.expiry));
+        self.files.zones.values().for_each(|file| self.watch.mark_read(&file.path, &file.versions, file.expiry));
         SourceEvent::new(SourceId("static records"), backups, Some(self.status()))
     }
 
-    /// Reports each unread master file as a gap, because a Domain or the webhook can still create its zone.
+    /// Returns the source status. A zone whose master file was never read is reported as incomplete (a `Gap`): a Domain
+    /// or the webhook can still create the zone, which would then answer NXDOMAIN for the file's names.
     fn status(&self) -> SourceStatus {
         let mut status = SourceStatus::with_findings(self.diagnostics());
         for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
@@ -152,7 +155,8 @@ struct ZoneFile {
 }
 
 impl ZoneFiles {
-    /// Reads these files and forgets all others; with `changed`, only those and new ones. Returns the backups to make.
+    /// Reads `files`, and forgets all other files. With `changed`, a file that is already loaded is reread only if it
+    /// is in that list. Returns the zone copies to save in the state directory.
     fn read<'s>(
         &mut self,
         files: impl IntoIterator<Item = (&'s OwnerName, &'s Path)>,
@@ -206,7 +210,7 @@ impl ZoneFile {
             return None;
         };
         (self.zone, self.errors) = (Some(Arc::new(static_zone(&contents))), errors.clone());
-        let note = last_good.note(key, &ServedVersion { apex: apex.clone(), errors });
+        let note = last_good.set_served(key, &ServedVersion { apex: apex.clone(), errors });
         last_good.state.is_some().then(|| Change::Backup(Box::new(contents), note))
     }
 }
@@ -225,9 +229,9 @@ mod tests {
 
     #[test]
     fn a_broken_file_keeps_its_zone_and_does_not_block_others() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let zones = ["a.example", "b.example"].map(|apex| OwnerName::parse(apex).expect("a name"));
-        let files = ["a", "b"].map(|name| folder.path().join(name));
+        let files = ["a", "b"].map(|name| directory.path().join(name));
         let soa = "@ 60 SOA ns host 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n";
         let write = |file: usize, more: &str| fs::write(&files[file], format!("{soa}{more}")).expect("written");
         let both = || zones.iter().zip(files.iter().map(PathBuf::as_path));

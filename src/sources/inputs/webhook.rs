@@ -1,7 +1,7 @@
-//! Records that external-dns publishes to mcdns.
+//! The runtime source for the records that external-dns sends to mcdns through its webhook provider API.
 //!
-//! With Kubernetes they are stored as DNSEndpoints and also come back through the watch. Without it, the state
-//! directory holds them like any other observation, but they are written before they are served.
+//! With Kubernetes, the records are stored as DNSEndpoints in the host cluster. Without Kubernetes, they are stored in
+//! the state directory. Either way, they are stored before they are served.
 
 use std::{
     collections::HashSet,
@@ -68,7 +68,7 @@ pub enum WebhookStorage {
 
 /// The webhook server.
 pub struct WebhookSource {
-    /// Its counters and findings.
+    /// The server's counters and findings.
     pub report: Report,
     findings: watch::Receiver<Vec<Finding>>,
     events: mpsc::Receiver<SourceEvent>,
@@ -96,7 +96,8 @@ impl WebhookSource {
         let (address, zones) = (settings.webhook.listen.value, settings.webhook.zones.value.clone());
         let listener = match TcpListener::bind(address).await {
             Ok(listener) => Some(listener),
-            // The predecessor uses the address until it ends.
+            // During a handover, the previous mcdns process uses the address until it exits, so binding is retried
+            // later.
             Err(error) if settings.server.handover.value.is_some() && error.kind() == ErrorKind::AddrInUse => None,
             Err(error) => {
                 let help = "set another webhook.listen";
@@ -175,7 +176,7 @@ impl RecordStore for Records {
             let objects = state.engine().facts().dns_endpoints();
             let named = objects.filter_map(|(key, entries)| {
                 let owner = owner_of(key, entries, &system_namespace)?;
-                // Outside these zones, only ownership records are stored.
+                // Outside the webhook's zones, only the TXT ownership records of external-dns are listed.
                 let is_ownership_record = entries.iter().all(|entry| entry.rrset.record_type == "TXT");
                 let is_managed = is_ownership_record || zones.iter().any(|apex| owner.is_at_or_below(apex));
                 is_managed.then(|| (owner, entries.to_vec()))

@@ -87,8 +87,9 @@ impl ZoneSource {
         }
     }
 
-    /// Returns the new zone of a file. If the file has no zone or a new error, the previous zone stays; after a restart
-    /// that comes from the state directory.
+    /// Reads a file, and returns its zone with the `Note` (metadata) to save in the state directory. If the file has no
+    /// zone or a new error, the previous version stays in use; after a restart, that version is loaded from the state
+    /// directory.
     fn load(&mut self, path: &Path) -> Result<Option<(Arc<AuthoritativeZone>, Note)>, PatchError> {
         let reading = read_with(path, None, &self.signing);
         let (errors, findings) = (Errors::of(&reading.findings), reading.diagnostics());
@@ -96,12 +97,13 @@ impl ZoneSource {
         if let Some(zone) = guessed_apex.filter(|_| !self.served.contains_key(path)) {
             tracing::info!(file = %path.display(), %zone, "apex taken from the file name");
         }
-        self.watch.note(path, &versions, expiry);
+        self.watch.mark_read(path, &versions, expiry);
         let findings = self.findings.entry(path.to_owned()).insert_entry(findings).into_mut();
         if let (Some(before), Some(contents)) = (self.served.get(path), &contents)
             && before.apex != contents.apex
         {
-            // Probably a mistake in `$ORIGIN`, which would remove every name.
+            // The file's apex has changed. That is probably a mistake in `$ORIGIN`, and accepting it would remove every
+            // name.
             let message = format!("the file now has the zone {}; {} stays as it was", contents.apex, before.apex);
             let finding = Diagnostic::new(FindingCode::ZoneSoa, message).at(&path.display().to_string().into(), 0, 0);
             findings.push(finding.help("restart to serve the other zone instead"));
@@ -138,7 +140,7 @@ impl ZoneSource {
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
             return Ok(None);
         }
-        let note = self.last_good.note(note_key(path), &served);
+        let note = self.last_good.set_served(note_key(path), &served);
         self.by_apex.insert(served.apex.clone(), path.to_owned());
         self.served.insert(path.to_owned(), served);
         Ok(Some((zone, note)))

@@ -1,5 +1,13 @@
 //! The aggregator merges the messages of all watches and probes into batches, in order of arrival.
 //!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret. The *site report* is the leader's summary of what it has read from the members, stored
+//! in the host's SiteReport objects.
+//!
+//! A *standing* is the current state of the fields that mcdns writes in an object. A *verdict* is the health status to
+//! write to a KubeFedCluster. A *sighting* is an observed state of a cordon annotation. A watch is *settled* once
+//! start-up need not wait for it.
+//!
 //! ```text
 //!   watches, probes, Secrets ──► inbox ──► aggregator ──► pending (latest per object) ──► KubernetesBatch
 //!                               (bounded)      │
@@ -66,12 +74,12 @@ const FIRST_BATCH_TIMEOUT: Duration = Duration::from_secs(5);
 const MEMBER_GRACE: Duration = Duration::from_secs(2);
 /// Pause after a batch with observations. Each batch has a fixed cost, and a thousand changes per second are common.
 const BATCH_PAUSE: Duration = Duration::from_millis(8);
-/// Interval of the report and of the check for expired health conditions.
+/// How often the state of the watches is published, and health conditions are checked for expiry.
 const TICK: Duration = Duration::from_secs(1);
-/// How long the objects of a removed cluster are retained. Its deletion may be held, and if it returns, only these
-/// objects show what was deleted in the meantime.
+/// How long the objects of a removed cluster are retained. The deletion guard may keep serving them. If the cluster
+/// returns, they are compared with its new lists to find what was deleted in the meantime.
 const RETENTION: Duration = Duration::from_hours(24);
-/// Number of probe periods after which a condition in the host expires.
+/// Number of probe periods after which the health conditions of a KubeFedCluster expire, unless they are rewritten.
 const FRESH_PERIODS: u32 = 3;
 
 /// The changes for the next batch.
@@ -89,7 +97,7 @@ struct Pending {
     since: Option<Instant>,
 }
 
-/// The chosen inventory entry of a cluster.
+/// The inventory entry that is in effect for a cluster. Several inventories may list the same cluster.
 struct ClusterEntry {
     key: ObjectKey,
     object: Arc<Object>,
@@ -118,9 +126,10 @@ pub(super) struct Aggregator {
     entries: BTreeMap<ClusterName, ClusterEntry>,
     /// Nodes of each member.
     nodes: BTreeMap<ClusterName, BTreeMap<Arc<str>, NodeFact>>,
-    /// Member objects derived from the initial record statuses, until [`Aggregator::seed_from_status`] consumes them.
+    /// The members' Services and Ingresses as reconstructed from the statuses of ServiceDNSRecords and
+    /// IngressDNSRecords. [`Aggregator::seed_from_status`] uses them for members that cannot be read.
     status_objects: Vec<StatusObject>,
-    /// Cluster locations from record statuses, for a host-only server.
+    /// Cluster locations from the same statuses, for a server that reads only the host cluster.
     locations: BTreeMap<ClusterName, ClusterLocation>,
     /// The objects of members that are not started yet or were removed. A starting member takes them over.
     retained: BTreeMap<ClusterName, RetainedObjects>,
@@ -144,8 +153,8 @@ pub(super) struct Aggregator {
     /// When the required kinds of the host had been listed.
     host_ready_at: Option<Instant>,
     first_sent: bool,
-    /// [`Aggregator::host_ready_at`] as of the last batch. With saved objects, the first batch may come before that
-    /// time.
+    /// The value of [`Aggregator::host_ready_at`] when the last batch was sent. With saved objects, the first batch may
+    /// be sent before the host has been listed.
     host_ready_as_sent: Option<Instant>,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
@@ -329,7 +338,8 @@ impl Aggregator {
 
     /// Whether a batch should be sent.
     fn is_ready(&self) -> bool {
-        // A host that is listed late starts its members only then, and their saved objects may be old.
+        // If the host is listed only after the first batch, its members start only then, and their saved objects may be
+        // old. The next batch therefore waits for them, as a first batch does.
         if self.first_sent && self.host_ready_as_sent == self.host_ready_at {
             let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, renewals, .. } =
                 &self.pending;
@@ -338,7 +348,8 @@ impl Aggregator {
             return !is_empty || *is_report_unusable || *inventory != InventoryReport::default() || self.has_progress;
         }
         let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
-        // An earlier batch would cause NXDOMAIN for names that have not been read.
+        // Until the host is listed, a batch is sent only if there are saved objects. Otherwise, unread names would get
+        // NXDOMAIN.
         let Some(since) = self.host_ready_at else { return waited && self.has_recovered };
         if self.discovery == discovery::Phase::Listing && !self.has_recovered {
             return false;
@@ -368,7 +379,8 @@ impl Aggregator {
             renewals,
             since,
         } = std::mem::take(&mut self.pending);
-        // Comparing the lists of all members would cost too much for a batch that has only objects of members.
+        // Looking for changed list states visits every member, so it is skipped for a batch that has only object
+        // changes.
         let is_routine = self.first_sent && !self.has_progress && inventory == InventoryReport::default();
         let lists = if is_routine { None } else { self.changed_lists() };
         if let Some((watch, lists)) = self.site_report.as_mut().zip(lists.as_ref()) {
@@ -386,7 +398,7 @@ impl Aggregator {
             report,
             is_report_unusable,
             progress: self.progress(),
-            // The age of the first batch would only measure the API servers.
+            // The first batch has no arrival time, because its delay would measure the API servers rather than mcdns.
             since: since.filter(|_| !first).map(Instant::into_std),
             first,
             has_host: self.host_ready_at.is_some(),
@@ -485,7 +497,7 @@ impl Aggregator {
         let member = match (&from.member, self.member(from)) {
             (None, _) => None,
             (Some(_), Some((name, _))) => Some(name),
-            // The sender has been removed.
+            // The message comes from a member that has since been removed.
             (Some(_), None) => return,
         };
         let Changes {
@@ -498,7 +510,8 @@ impl Aggregator {
             status_objects,
             without_crd,
         } = changes;
-        // The engine identifies an entry of a non-KubeFed inventory by its cluster key.
+        // The engine knows every cluster under a KubeFedCluster key, so the keys of other inventories' entries are
+        // translated.
         let in_engine = |key| self.inventories.name_of(&key).map_or(key, |name| self.inventories.cluster_key(&name));
         self.pending.inventory.without_crd.extend(without_crd.into_iter().map(in_engine));
         if self.site_report.is_some() {
@@ -530,7 +543,7 @@ impl Aggregator {
         }
         let mut conditions = standings.iter().flat_map(|one| &one.standing).flat_map(|one| &one.kept.conditions);
         self.host.awaits_traffic |= !self.has_recovered && conditions.any(|one| one.kind == TRAFFIC_CONDITION);
-        self.site_report.iter_mut().for_each(|watch| watch.note_standings(&standings));
+        self.site_report.iter_mut().for_each(|watch| watch.detect_workloads(&standings));
         self.pending.standings.extend(standings.into_iter().map(|change| (change.key, change.standing)));
         for (cluster, writer) in status_writers {
             match writer {
@@ -591,13 +604,14 @@ impl Aggregator {
         let moved = match member.written {
             Some((before, _)) if before == probed => return,
             Some((_, seen)) => {
-                // A hanging host breaks no watch, so a new write is the only sign of its recovery.
+                // A write after a long gap means that the host has recovered. If the host was only hanging, no watch
+                // failed, so there is no other sign.
                 if seen.elapsed() >= fresh {
                     self.pending.inventory.reported.insert(Arc::clone(name));
                 }
                 true
             }
-            // The first observed value can only be judged by its age.
+            // There is no earlier value to compare with, so the timestamp is compared with the local clock.
             None => now().0.abs_diff(probed.0) < u64::try_from(fresh.as_millis()).unwrap_or(u64::MAX),
         };
         let long_ago = || Instant::now().checked_sub(fresh).unwrap_or(self.started);
@@ -692,9 +706,9 @@ impl Aggregator {
     }
 }
 
-/// Returns the local condition, with the transition time of the host's condition if that has the same status and is
-/// later. The grace period must not end sooner because a writer has stopped, and an earlier time may belong to another
-/// outage.
+/// Returns the condition from local probes, to replace an expired condition in the host. If both have the same status,
+/// the later transition time is used. An earlier time may belong to a previous outage, and would shorten the grace
+/// period of an unready cluster.
 fn with_later_transition(own: Condition, written: Option<&Condition>) -> Condition {
     let since = written.filter(|written| written.status == own.status).and_then(|written| written.since);
     Condition { since: since.max(own.since), ..own }

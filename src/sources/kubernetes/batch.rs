@@ -1,4 +1,7 @@
-//! The batch of changes that the aggregator emits.
+//! The batch of changes that the Kubernetes watches deliver to the runtime.
+//!
+//! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
+//! objects.
 
 use std::time::Instant;
 
@@ -16,15 +19,17 @@ use super::Progress;
 pub struct KubernetesBatch {
     /// The changes, sorted by key. The first batch has all objects, and the deletions of recovered objects.
     pub observations: Vec<Observation>,
-    /// Changes to the objects in the host that mcdns writes, sorted by key.
+    /// The new state of the fields that mcdns writes, such as statuses, for each changed object in the host. Sorted by
+    /// key.
     pub standings: Vec<StandingChange>,
-    /// The health status to write for each member. Empty if another controller maintains it. A member has `None` once,
-    /// when another controller takes over.
+    /// The health status to write to each member's KubeFedCluster. Empty while another controller writes it. When
+    /// another controller takes over, each member is listed once with `None`.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// Changes to the inventories. Observations cannot replace this: a probe also causes an observation of a cluster,
-    /// and the objects of an unwatched cluster are not reported as deleted.
+    /// Which clusters the host has just reported, and which are no longer watched. `observations` shows neither: a
+    /// local health probe also changes a cluster there, and the objects of a removed cluster are not listed as deleted.
     pub inventory: InventoryReport,
-    /// The state of the lists of discovery, if it has changed and the site's report is read.
+    /// Whether each discovery kind in each cluster is current, stale or unread. `None` if unchanged, or if the site
+    /// report is not watched.
     pub lists: Option<Lists>,
     /// A new version of the site's report.
     pub report: Option<Version>,
@@ -40,7 +45,8 @@ pub struct KubernetesBatch {
     pub(crate) has_host: bool,
     /// Changes to cordon annotations, if the site report is watched.
     pub(crate) sightings: Sightings,
-    /// Dropping these completes [`Handle::renew_health`](super::Handle::renew_health).
+    /// The channels on which callers of [`Handle::renew_health`](super::Handle::renew_health) wait. Dropping the batch
+    /// closes them, which ends the wait.
     #[expect(dead_code, reason = "they are only dropped")]
     pub(crate) renewals: Vec<mpsc::Sender<()>>,
 }

@@ -1,5 +1,8 @@
 //! The cache of one resource in one cluster. Each event and list is compared with it.
 //!
+//! An *auxiliary object* holds extra data derived from a watched object, such as a Node's networks. A *standing* is the
+//! current state of the fields that mcdns writes in an object. A *record* is a ServiceDNSRecord or an IngressDNSRecord.
+//!
 //! ```text
 //!   apply ──► new or different? ──► Observation, StandingChange, … ──► flush ──► aggregator
 //!   complete ──► cached objects that the list lacks are deleted
@@ -55,7 +58,7 @@ pub(super) trait Sink: Send {
 #[derive(Debug, Default)]
 pub(super) struct ObjectCache {
     slots: BTreeMap<ObjectKey, Slot>,
-    /// Stored separately, so that they are not included in the object count.
+    /// The auxiliary objects. They are stored separately, so that they are not included in the object count.
     auxiliaries: BTreeMap<ObjectKey, Slot>,
     findings: BTreeMap<ObjectKey, Vec<Diagnostic>>,
     list_epoch: u32,
@@ -73,14 +76,14 @@ struct Slot {
     emitted: bool,
     /// Digest of the resource version that was last reported to the status writer.
     standing: Option<NonZeroU64>,
-    /// The last list that contained it.
+    /// The number of the last list that contained the object.
     list_epoch: u32,
 }
 
 /// A cache that a watch shares with the aggregator.
 pub(super) type SharedCache = Arc<Mutex<ObjectCache>>;
 
-/// The interner of all watches, because a workload has the same name in every cluster.
+/// The string interner that all watches share. It saves memory, because a workload has the same name in every cluster.
 pub(super) type SharedInterner = Arc<Mutex<Interner>>;
 
 /// Locks a cache. No panic can leave it inconsistent.
@@ -103,7 +106,8 @@ impl ObjectCache {
         if self.listed || self.slots_for(key).contains_key(key) {
             return false;
         }
-        // It does not belong to the list that may be in progress.
+        // The object gets the number of the previous list, so that a list in progress removes it unless it really
+        // exists.
         let list_epoch = self.list_epoch.wrapping_sub(1);
         let slot = Slot { object: Some(Arc::clone(object)), emitted: true, list_epoch, ..Slot::default() };
         self.slots_for(key).insert(key.clone(), slot);
@@ -141,10 +145,10 @@ pub(super) struct ObjectSink {
     pub(super) cache: SharedCache,
     pub(super) stats: Arc<WatchStats>,
     pub(super) sender: Sender,
-    /// If true, statuses of records are read as facts.
+    /// If true, members are not contacted, so the statuses of records provide their addresses.
     pub(super) host_only: bool,
     pub(super) annotation_prefix: Option<Arc<str>>,
-    /// Set for the custom resources of the host.
+    /// The resource's CRD, if it is a custom resource of the host.
     pub(super) crd: Option<Crd>,
     pub(super) interner: SharedInterner,
     resource: &'static ResourceType,
@@ -193,7 +197,8 @@ impl ObjectSink {
         let list_epoch = cache.list_epoch;
         let slot = cache.slots_for(&key).entry(key.clone()).or_default();
         slot.list_epoch = list_epoch;
-        // An unchanged object keeps its allocation, which is shared with the engine after a restart.
+        // An unchanged object is not replaced. After a restart, the engine shares the cached allocation, so a new one
+        // would double the memory.
         if slot.object != object {
             slot.object = object;
         } else if slot.emitted || object.is_none() {
@@ -348,7 +353,8 @@ impl Sink for ObjectSink {
                 self.changes.push_deletion(key, &slot, standing);
             }
         }
-        // Lists are sorted, and inserting in order leaves the nodes of a B-tree half empty.
+        // Rebuilds the map to save memory: lists arrive sorted, and inserting in order leaves the nodes of a B-tree
+        // half empty.
         cache.slots = std::mem::take(&mut cache.slots).into_iter().collect();
         for (key, slot) in cache.auxiliaries.extract_if(.., |_, slot| slot.list_epoch != list_epoch) {
             self.changes.push_deletion(key, &slot, None);
@@ -384,8 +390,9 @@ impl Sink for ObjectSink {
     }
 }
 
-/// Whether a complete list of `row` proves the deletion of an object of `kind`. A record's status is deleted with the
-/// record. A DNSEndpoint watch also owns the recovered objects of API groups that are no longer watched.
+/// Whether a cached object of `kind` is deleted if a complete list of the resource `row` lacks it. Besides the
+/// resource's own kinds, that applies to the status of a record, and to saved DNSEndpoints of API groups that are no
+/// longer watched.
 fn is_covered_by(row: &ResourceType, kind: ResourceKind) -> bool {
     row.produces(kind)
         || matches!(

@@ -110,7 +110,7 @@ pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Re
     watching_client(config)
 }
 
-/// A client for watches and writers, which wait, retry and report by themselves.
+/// Creates a client without automatic retries, because watches and status writers retry and report failures themselves.
 pub(super) fn watching_client(mut config: Config) -> Result<Client, ClientError> {
     config.default_retry = false;
     config.connect_timeout = Some(super::member_client::CONNECT_TIMEOUT);

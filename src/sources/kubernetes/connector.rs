@@ -1,14 +1,18 @@
 //! Keeps the client of a member up to date with its inventory entry and Secret.
 //!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret.
+//!
 //! ```text
 //!   KubeFedCluster ──┐
 //!   Secret ──────────┴──► changed? ──► new client ──► watches and probes
 //!     └─ a fifth of the token's life is over ──► TokenRequest ──► a token that only this replica has
 //! ```
 //!
-//! The leader normally renews the tokens in Secrets before that point. If it cannot, for example because the host is
-//! down, each replica requests its own token, so that healthy members are not lost as their tokens expire. A replica
-//! returns to the Secret as soon as that holds a new, unexpired token.
+//! The leader normally renews the token in a Secret before a fifth of its lifetime has passed; after that, the renewal
+//! is *overdue*. This happens, for example, while the host is down. Each replica then requests its own token, so that
+//! healthy members are not lost as their tokens expire. A replica returns to the Secret as soon as that holds a new,
+//! unexpired token.
 
 use std::{
     sync::{Arc, PoisonError},
@@ -77,18 +81,18 @@ pub(super) struct Connector {
     /// The earliest time for the next TokenRequest.
     request_at: Instant,
     iam: eks::Tokens,
-    /// Digest of the server whose UID lookup has completed.
+    /// Digest of the API server whose `kube-system` UID has already been looked up.
     identified: Option<u64>,
 }
 
 /// Notifications for the connector and the prober of a member.
 #[derive(Default)]
 pub(super) struct Signals {
-    /// Its Secret has changed.
+    /// The member's Secret has changed.
     pub(super) secret_changed: Notify,
-    /// It has refused the credentials.
+    /// The member has refused the credentials.
     pub(super) refused: Notify,
-    /// Its health must be probed now.
+    /// The member's health must be probed now.
     pub(super) renew_health: Notify,
 }
 
@@ -181,7 +185,7 @@ impl Connector {
         let read = self.read(settings).await.map(|secret| self.secret = Some((name.clone(), secret)));
         // If the Secret cannot be read, its last known content is used.
         if let Some((_, secret)) = self.secret.clone().filter(|(known, _)| known == name) {
-            // Other inventories renew their own tokens.
+            // mcdns renews only the tokens of KubeFedClusters. Karmada and Argo CD manage their own.
             if settings.inventory.is_some() {
                 return self.connect(settings, secret).await.and(read);
             }
@@ -222,7 +226,7 @@ impl Connector {
             }
             failure => ConnectError::SecretUnreadable(failure),
         })?;
-        // The parser's error message could quote a secret.
+        // The parser's error is discarded, because its message could quote the Secret.
         let secret: Result<Value, _> = serde_json::from_slice(&text);
         secret.ok().filter(|secret| secret["kind"] == "Secret").ok_or_else(not_a_secret)
     }
@@ -250,7 +254,8 @@ impl Connector {
             access.client = connect(&self.name)
                 .ok_or_else(|| ConnectError::Misconfigured("no client is provided for this member".to_owned()))?;
         }
-        // A duplicate is recognised before anything is read from it.
+        // Identifies the cluster before the watches get the client, so that a cluster that is registered twice is
+        // recognised before it is read.
         self.identify(&access.client, access.server).await;
         let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
         clients.insert(Arc::clone(&self.name), MemberClient { client: access.client.clone(), secret, validity: None });
@@ -288,14 +293,15 @@ impl Connector {
         if let Some((_, own)) = &self.own_token {
             own.put_into(&mut secret);
         }
-        // After a settings change, the current client may belong to a different cluster.
+        // The current client may request a token only if the settings are unchanged. Otherwise it may point at a
+        // different cluster.
         let client = self.session.borrow().client.clone().filter(|_| self.settings.as_ref() == Some(settings));
         if let Ok(Some(token)) = MemberToken::of_secret(&secret)
             && until(token.overdue()).is_zero()
             && self.request_at <= Instant::now()
             && let Some(client) = client
         {
-            // At most twenty attempts in the token's remaining lifetime.
+            // The next attempt waits for at least a twentieth of the token's remaining lifetime.
             self.request_at = Instant::now() + TOKEN_PAUSE.max(until(token.expires) / 20);
             let cluster = &*self.name;
             match request(&client, &token).await {
@@ -334,7 +340,7 @@ async fn request(client: &Client, token: &MemberToken) -> Result<IssuedToken, St
         }
         failure => failure.message_for(Server::Member(None)),
     })?;
-    // The parser's error message could quote the token.
+    // The parser's error is discarded, because its message could quote the token.
     let response = serde_json::from_slice(&response).map_err(|_| "the answer is not JSON".to_owned())?;
     token.next(&response).map_err(str::to_owned)
 }

@@ -1,4 +1,8 @@
-//! Collects the evidence by which linked sites distinguish an edit of a cordon annotation from a restored backup.
+//! Tracks the annotation `mcdns.io/cordon`, which takes a cluster out of DNS answers, on inventory entries such as
+//! KubeFedClusters.
+//!
+//! Linked sites must distinguish an operator's edit from an old value that a restored backup brings back. So each
+//! observed state (a `Sighting`) is reported with how it was learned (its `Evidence`).
 
 use std::collections::BTreeMap;
 
@@ -34,7 +38,8 @@ impl CordonTracker {
         let Resource::Cluster(fact) = &object.resource else { return None };
         let before = self.seen.get_mut(key);
         let restore = fact.labels.get(RESTORE_LABEL).cloned();
-        // Velero can also restore in place.
+        // Velero can restore over an existing object. If the restore label has changed, the entry is treated as new
+        // rather than edited.
         let before = before.filter(|before| restore.is_none() || restore == before.restore);
         if !fact.cordoned && before.as_ref().is_some_and(|before| !before.cordoned) {
             return None;
@@ -49,12 +54,14 @@ impl CordonTracker {
         };
         let evidence = match before {
             Some(before) => {
-                // A field manager's timestamp also advances when its other fields change.
+                // A field manager's timestamp also advances when its other fields change, so only a changed cordon
+                // value counts as an edit.
                 before.written = before.written.max(seen.written);
                 seen.written = before.written;
                 (before.cordoned != seen.cordoned).then_some(Evidence::Watched)?
             }
-            // A restore keeps the managed fields of the backup, or gives them the object's creation time.
+            // A restored object's managed fields are never newer than its creation time. A later write of the
+            // annotation is therefore an edit after the restore.
             None if seen.restore.is_some() && last_write(metadata, true) > time(&metadata["creationTimestamp"]) => {
                 Evidence::AfterRestore
             }

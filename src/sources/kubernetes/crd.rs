@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{error::ApiError, request::METADATA_OF_EVENT};
 
-/// The watch blocks on this request, so these limits bound the delay of its changes.
+/// The limits for reading a CRD. They are small, because the resource's watch delivers no changes during the read.
 const ATTEMPTS: u32 = 3;
 const TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -19,7 +19,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The CRD of one resource.
 pub(super) struct Crd {
     client: Client,
-    /// Its name in each API group that the resource can have.
+    /// The CRD's name in each API group that the resource can have.
     names: BTreeSet<String>,
 }
 
@@ -29,7 +29,7 @@ impl Crd {
         (!names.is_empty()).then_some(Self { client, names })
     }
 
-    /// Whether it is being deleted, or is gone. False if it cannot be read.
+    /// Whether the CRD is being deleted, or is gone. False if it cannot be read.
     pub(super) async fn is_deleted(&self) -> bool {
         for name in &self.names {
             match self.read_with_retries(name).await {
@@ -64,7 +64,8 @@ impl Crd {
             .map_err(|_| ApiError::Timeout)?
         {
             Ok(crd) => Ok(crd["metadata"]["deletionTimestamp"].is_string()),
-            // A 404 without the name comes from a proxy, or from a server that lacks this API.
+            // A 404 proves the deletion only if its details name the CRD. Other 404s come from a proxy, or from a
+            // server that lacks this API.
             Err(kube::Error::Api(status))
                 if status.code == 404 && status.details.as_ref().is_some_and(|details| details.name == name) =>
             {

@@ -1,7 +1,8 @@
-//! IAM authentication to EKS members: validates the token request of an inventory entry, and renews the token.
+//! IAM authentication to EKS member clusters: validates the token parameters in a member's Secret, and renews the
+//! token.
 //!
-//! Whoever writes an entry chooses both the cluster that a token is valid for and the server that receives it. So the
-//! settings limit servers and roles, and the connection must be one that the entry cannot intercept.
+//! Whoever writes that Secret chooses both the cluster that a token is valid for and the server that receives it, and
+//! so could steal a token for another cluster. The settings `sources.eks` therefore limit the servers and the roles.
 
 use std::{
     collections::BTreeMap,
@@ -17,11 +18,12 @@ use mcdns_model::{check::shorten, discovery::InventoryOptions};
 const MARGIN: Duration = Duration::from_mins(1);
 /// Time limit for finding credentials.
 const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(20);
-/// The domains that can follow the region in an EKS endpoint, besides `.eks.` plus the partition's domain.
+/// The DNS suffixes that can follow the region in an EKS endpoint, besides the usual form such as `.eks.amazonaws.com`.
 const OTHER_DOMAINS: [&str; 4] =
     [".api.aws", ".api.amazonwebservices.com.cn", ".amazonwebservices.com.cn", ".api.amazonwebservices.eu"];
 
-/// Translates a command that prints an EKS token; `None` for any other command, option or variable.
+/// Parses a credential command such as `aws eks get-token` into a token request, without running it. Returns `None` for
+/// an unknown command, option or environment variable.
 pub(super) fn parse_command(
     command: &str,
     arguments: &[String],
@@ -129,7 +131,7 @@ impl Tokens {
         self.current.as_ref().map_or(Duration::MAX, left)
     }
 
-    /// Drops a token that the member has refused. If it refuses the next one too, that is kept for a minute.
+    /// Drops a token that the member has refused, so that a new one is signed. This happens at most once a minute.
     pub(super) fn refuse(&mut self, now: SystemTime) {
         if self.refused.is_none_or(|last| !(last..last + MARGIN).contains(&now)) {
             (self.current, self.refused) = (None, Some(now));

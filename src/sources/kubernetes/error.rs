@@ -9,14 +9,14 @@ use mcdns_model::{
     check::{causes, said},
 };
 
-/// The API server that a request went to, which decides the advice.
+/// The API server that a request went to. The advice in an error message depends on it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Server {
     #[default]
     Host,
     /// A Karmada API server that is not the host.
     Karmada,
-    /// A member of this inventory; `None` stands for KubeFed.
+    /// A member cluster, with the system that registers it, such as Argo CD; `None` for KubeFed.
     Member(Option<Inventory>),
     /// The host of another site.
     Site,
@@ -176,7 +176,7 @@ impl ApiError {
     }
 }
 
-/// Whether a 403 is about the use of a proxy such as Karmada's, so that no right to the requested resource would help.
+/// Whether a 403 denies the use of a proxy such as Karmada's, rather than access to the requested resource.
 pub(super) fn is_proxy_refusal(detail: &str) -> bool {
     detail.contains("cannot impersonate") || detail.contains("clusters/proxy")
 }

@@ -25,7 +25,7 @@ const MAX_NAMESPACE: u64 = 1 << 20;
 const RENEWAL_LIMIT: Duration = Duration::from_secs(5);
 /// The pause between on-demand probes.
 const RENEWAL_PAUSE: Duration = Duration::from_millis(250);
-/// How long the result of a UID lookup, including a refusal, is cached while the member stays ready.
+/// How long to cache the lookup of a member's `kube-system` UID, even a forbidden one, while the member stays ready.
 const IDENTITY_PERIOD: Duration = Duration::from_mins(10);
 
 /// Probes a member at once, then periodically, when its client changes, and on demand.
@@ -41,7 +41,8 @@ pub(super) async fn follow(
     while !prober.sender.is_closed() {
         let epoch = prober.session.borrow().epoch;
         let probe = async {
-            // After a client change or an outage, the endpoint may belong to a different cluster.
+            // After a client change or an outage, the address may belong to a different cluster, so its UID is looked
+            // up again.
             let is_ready = prober.probe().await == Some(ProbeOutcome::Ready);
             identified.take_if(|(known, at)| !is_ready || *known != epoch || at.elapsed() >= IDENTITY_PERIOD);
             if is_ready && identified.is_none() && prober.identify().await {
@@ -50,7 +51,7 @@ pub(super) async fn follow(
         };
         let mut is_renewal = tokio::select! {
             () = probe => false,
-            // A probe in progress may have begun during the outage.
+            // An on-demand request cancels the running probe, which may be stuck on an outage that has just ended.
             () = signals.renew_health.notified() => true,
         };
         loop {
@@ -87,7 +88,7 @@ impl Prober {
             None => None,
         };
         if matches!(outcome, Some(ProbeOutcome::Unauthorized(_))) {
-            // There may be a newer token.
+            // Makes the connector reread the Secret, which may have a newer token.
             self.signals.refused.notify_one();
         }
         self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), now())).await;

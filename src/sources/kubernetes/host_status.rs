@@ -1,8 +1,9 @@
-//! Derives member objects from the statuses of record objects, which show the members as the leader last saw them.
+//! Reconstructs the members' Services, Ingresses and endpoints from the statuses of ServiceDNSRecords and
+//! IngressDNSRecords (*records*) in the host. A status shows the members as the leader last saw them.
 //!
-//! A host-only server has no other source. Other servers use them for an unreadable member without saved state.
-//! Otherwise a new replica would drop the last known addresses, which the other replicas keep, and would also remove
-//! them from the host.
+//! A server that reads only the host depends on these statuses. Other servers use them for a member that is unreadable
+//! and has no saved state. Without them, a new replica would drop the member's last known addresses, and as leader
+//! would remove them from the host too.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,13 +16,14 @@ use serde::Deserialize;
 
 use crate::objects::reported_pools;
 
-/// Limits the placeholder endpoints created for one count, because anyone who may write the status controls that count.
+/// A status has only the number of ready endpoints, so that many placeholders are created. This limit keeps a forged
+/// number from exhausting memory.
 const MAX_ENDPOINTS: u32 = 10_000;
 
 /// The region and availability zones of a cluster, from a record status.
 pub(super) type ClusterLocation = (Option<Arc<str>>, Vec<Arc<str>>);
 
-/// The status of a record as a fact, and the locations of clusters that it contains.
+/// The key and parsed form of a record's status, and the cluster locations that it contains.
 pub(super) type Status = (ObjectKey, Arc<Object>, Vec<(ClusterName, ClusterLocation)>);
 
 /// A member object derived from a record status.
@@ -62,7 +64,7 @@ pub(super) fn derive_objects(text: &str, record: &ObjectKey) -> Vec<StatusObject
             facts.push((key(ResourceKind::Ingress, &record.name), Resource::LoadBalancer(items)));
             let mut backends = BTreeMap::new();
             for (host, ready) in ready_endpoints.by_host {
-                // No real Service has a slash in its name.
+                // Invents a backend Service for each host name. The slash prevents a collision with a real Service.
                 let service: Arc<str> = format!("{}/{host}", record.name).into();
                 facts.push(endpoints(service.clone(), ready));
                 backends.insert(host, vec![service]);

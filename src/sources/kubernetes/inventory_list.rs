@@ -1,4 +1,4 @@
-//! Lists the clusters of non-KubeFed inventories once, for CLI commands.
+//! Lists the clusters that are registered in Karmada, Argo CD or Flomesh (the *inventories*) once, for CLI commands.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,8 +22,8 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest list, in octets.
 const MAX_LIST: u64 = 128 << 20;
 
-/// Adds the clusters of the enabled inventories to the observations of a host, as members that have been read. An
-/// inventory that cannot be listed gives a finding.
+/// Lists the clusters that are registered in Karmada, Argo CD or Flomesh, where enabled, and adds them to
+/// `observations`. Each cluster is marked as read. A failed list gives a finding.
 pub async fn add_inventories(
     host: &Client,
     karmada: &Client,

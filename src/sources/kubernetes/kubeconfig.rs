@@ -42,13 +42,13 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let bytes = fs::read(path).map_err(unreadable)?;
     let text = text::decode(&bytes).map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     let mut kubeconfig = Kubeconfig::from_yaml(&text).map_err(|error| match error {
-        // The snippet would show the credentials near the error.
+        // Removes the source excerpt from a parse error, because it could show credentials.
         KubeconfigError::Parse(error) => {
             KubeconfigError::Parse(Box::new(serde::de::Error::custom(error.without_snippet())))
         }
         other => other,
     })?;
-    // Paths in a kubeconfig are relative to its folder.
+    // Paths in a kubeconfig are relative to its directory.
     for file in referenced_files(&mut kubeconfig) {
         *file = path.with_file_name(&*file).to_string_lossy().into_owned();
     }
@@ -126,13 +126,13 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_in_every_encoding_with_paths_relative_to_its_folder() {
-        let folder = tempfile::tempdir().unwrap();
-        let inside = |name: &str| folder.path().join(name).to_str().map(str::to_owned);
-        fs::create_dir(folder.path().join("pki")).unwrap();
+    fn a_file_is_read_in_every_encoding_with_paths_relative_to_its_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let inside = |name: &str| directory.path().join(name).to_str().map(str::to_owned);
+        fs::create_dir(directory.path().join("pki")).unwrap();
         let pem = "-----BEGIN CERTIFICATE-----\nYWJj\n-----END CERTIFICATE-----";
-        fs::write(folder.path().join("pki/ca.crt"), pem).unwrap();
-        let file = folder.path().join("config");
+        fs::write(directory.path().join("pki/ca.crt"), pem).unwrap();
+        let file = directory.path().join("config");
         for text in [TEXT.to_owned(), format!("\u{feff}{TEXT}")] {
             for bytes in [text.clone().into_bytes(), utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes)] {
                 fs::write(&file, bytes).unwrap();

@@ -1,4 +1,8 @@
-//! A member: its client, its probes and its watches, each a separate task.
+//! The state of a cluster's watches, and the tasks of a member cluster: its connector, its health probes and its
+//! watches.
+//!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret. A watch is *settled* once start-up need not wait for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,7 +51,7 @@ pub(super) struct Cluster {
 pub(super) struct WatchState {
     pub(super) kind: ResourceKind,
     pub(super) row: &'static ResourceType,
-    /// The part of its objects that mcdns writes.
+    /// Which fields of the watched objects mcdns writes, if any.
     pub(super) standing: Option<StandingKind>,
     /// Advice for when the API server does not serve the kind.
     pub(super) install_help: Option<&'static str>,
@@ -66,11 +70,11 @@ pub(super) struct WatchState {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Missing {
     No,
-    /// It returned 404, as a starting server or a proxy also can.
+    /// The server returned 404. That proves little, because a starting server or a proxy can too.
     Reported,
-    /// It returned 404 or 403 while it was not starting. Only for policies, drains and discovery.
+    /// The server returned 404 or 403 while it was not starting. Used only for policies, drains and discovery kinds.
     Likely,
-    /// It returned 404 while it served the required kinds.
+    /// The server returned 404 while it served the required kinds.
     Confirmed,
 }
 
@@ -91,8 +95,8 @@ impl WatchState {
         self.read || self.missing >= Missing::Likely || (self.missing == Missing::Reported && is_optional)
     }
 
-    /// Whether start-up need not wait for this watch: it is settled, or deferred until the slices are known. After a
-    /// failure in discovery, the aggregator decides how long to wait.
+    /// Whether start-up need not wait for this watch. That includes the Endpoints watch before it starts, and a failing
+    /// discovery watch, for which the aggregator has a separate timeout.
     fn is_settled(&self) -> bool {
         self.settled || self.start_signal.is_some() || (self.row.is_discovery() && self.stats.report().error.is_some())
     }
@@ -108,12 +112,12 @@ impl WatchState {
         self.is_required() || self.row.is_traffic()
     }
 
-    /// Whether its objects affect which DNS names exist.
+    /// Whether the watched objects affect which DNS names exist.
     pub(super) fn defines_names(&self) -> bool {
         matches!(self.row.role, Role::RequiredNames | Role::OptionalNames | Role::Traffic)
     }
 
-    /// True if all records depend on it.
+    /// Whether all DNS records depend on the watched kind.
     pub(super) fn affects_all_records(&self) -> bool {
         !matches!(self.row.role, Role::OptionalNames | Role::Discovery)
     }
@@ -185,7 +189,8 @@ impl Cluster {
             sink.annotation_prefix = annotation_prefix.cloned();
             sink.interner = Arc::clone(interner);
             sink.crd = session.borrow().client.clone().and_then(|client| Crd::new(client, row.host_crds()));
-            // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
+            // Some Karmada kinds come from an aggregated API server, whose support for streaming lists may differ, so
+            // each Karmada watch detects that separately.
             let streaming = if row.is_in_karmada() { Arc::default() } else { Arc::clone(&self.streaming) };
             let mut watch = Watch {
                 cluster: Arc::clone(&cluster),
@@ -206,14 +211,14 @@ impl Cluster {
         }
     }
 
-    /// Starts the Endpoints watch once the EndpointSlices are known. Endpoints apply only to a Service without slices,
-    /// and their first list removes the placeholders derived from record statuses.
+    /// Starts the Endpoints watch once the EndpointSlices are known. The first Endpoints list removes the placeholder
+    /// endpoints that stand in for an unread member, so an earlier start would leave Services without any.
     pub(super) fn begin_endpoints(&mut self) {
         let slices =
             self.watches.iter().find(|watched| watched.kind == ResourceKind::EndpointSlice && watched.is_known());
         let Some(has_slices) = slices.map(|slices| slices.read) else { return };
         for start_signal in self.watches.iter_mut().filter_map(|watched| watched.start_signal.take()) {
-            // A watch ends only with its cluster.
+            // Sending fails only if the cluster's tasks have been stopped.
             let _ = start_signal.send(has_slices);
         }
     }
@@ -252,7 +257,7 @@ impl Cluster {
         changed
     }
 
-    /// Notes that policies or drains exist, so that a forbidden list of them is unread rather than empty.
+    /// Records that policies or drains exist, so that a forbidden list of them counts as unread rather than empty.
     pub(super) fn await_traffic(&mut self) {
         self.awaits_traffic = true;
         for watched in self.watches.iter_mut().filter(|one| one.row.is_traffic() && one.missing == Missing::Likely) {
@@ -271,7 +276,7 @@ impl Cluster {
         self.watches.iter().filter(|one| one.is_required() && one.kind != ResourceKind::EndpointSlice).all(is_served)
     }
 
-    /// Whether listing has completed, or has failed in a way that is not worth waiting for.
+    /// Whether all watches are settled.
     pub(super) fn is_settled(&self) -> bool {
         self.watches.iter().all(WatchState::is_settled)
     }
@@ -308,7 +313,7 @@ pub(super) struct Member {
     pub(super) epoch: u64,
     pub(super) cluster: Cluster,
     pub(super) monitor: Monitor,
-    /// The error in its inventory entry or Secret.
+    /// The error in the member's inventory entry or Secret.
     pub(super) misconfigured: Option<String>,
     /// The UID of its namespace `kube-system`.
     pub(super) identity: Option<Arc<str>>,
@@ -316,9 +321,9 @@ pub(super) struct Member {
     pub(super) last_probe: Option<ProbeOutcome>,
     /// The unreadable kinds, as last reported; `None` until all kinds have been tried.
     pub(super) unreadable: Option<BTreeMap<ResourceKind, Unreadable>>,
-    /// True once it was read and reported as observed.
+    /// Whether the engine has been notified that the member's Services and endpoints are listed.
     pub(super) observed: bool,
-    /// Whether it started with recovered or retained objects. They may have been dropped since.
+    /// Whether the member started with objects from the state directory, or from before it was last removed.
     pub(super) known_before: bool,
     /// When its watches were started.
     pub(super) started: Instant,
@@ -413,8 +418,8 @@ impl Member {
         self.settings.borrow()
     }
 
-    /// Whether the health in its inventory entry takes precedence over local probes. Karmada's always does, because a
-    /// failure of its proxy would otherwise remove all members at once.
+    /// Whether the health in the member's inventory entry takes precedence over local probes, because it was written
+    /// within `fresh`. A Karmada entry always does: if Karmada's proxy fails, the probes of all members fail at once.
     pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
         self.settings().inventory == Some(Inventory::Karmada)
             || self.written.is_some_and(|(_, seen)| seen.elapsed() < fresh)
@@ -456,7 +461,7 @@ impl Member {
         self.session.send_modify(|_| {});
     }
 
-    /// Probes an unready member at once; false if it is not unready.
+    /// Requests an immediate probe if the member is unready. Returns whether it did.
     pub(super) fn renew_health(&self) -> bool {
         let is_unready = self.monitor.outcome().is_some_and(|outcome| *outcome != ProbeOutcome::Ready);
         if is_unready {
@@ -487,7 +492,7 @@ impl Member {
         self.known_before || self.cluster.watches.iter().all(is_read)
     }
 
-    /// True while it may hold discovered names that are unknown here.
+    /// Whether the member may have DNS names that discovery has neither listed nor recovered.
     pub(super) fn has_unread_names(&self) -> bool {
         !self.known_before && self.cluster.unread_discovery().next().is_some()
     }

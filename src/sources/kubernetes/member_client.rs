@@ -1,4 +1,5 @@
-//! Makes the client of a member from its inventory entry and the Secret named there.
+//! Builds the Kubernetes client of a member cluster from the object that registers it, such as a KubeFedCluster, and
+//! the Secret named there.
 //!
 //! Write access to that Secret must not give access to the machine that runs mcdns, so a kubeconfig in it may neither
 //! run commands nor read files.
@@ -22,7 +23,7 @@ use tower::BoxError;
 
 use super::{argocd, eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
 
-/// Time limit for connecting, including TLS. A member that takes longer is not reached by its probes (3 s) either.
+/// Time limit for connecting, including TLS. It equals the default timeout of a health probe.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keys of the Secret that may hold a kubeconfig, as other programs write them.
@@ -169,7 +170,7 @@ pub(super) fn authorities(
     let bundle = bundle.map(str::trim).filter(|bundle| !bundle.is_empty());
     let (field, pem) = match (bundle, of_secret.filter(|pem| !pem.is_empty())) {
         (Some(bundle), _) => {
-            // The same decoder that reads Secrets.
+            // Decodes the base64 through `ByteString`, as the data of Secrets is decoded.
             let quoted = serde_json::Value::String(bundle.split_ascii_whitespace().collect());
             let decoded: Result<ByteString, _> = serde_json::from_value(quoted);
             (field, decoded.map_err(|_| format!("{field} is not valid base64"))?.0)
@@ -186,7 +187,7 @@ pub(super) fn authorities(
 
 /// Parses an untrusted kubeconfig from a Secret.
 fn parse_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
-    // The parser's error message may quote what it read, which is secret.
+    // The parser's error is discarded, because its message could quote credentials.
     let config = Kubeconfig::from_yaml(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
     for user in config.auth_infos.iter().filter_map(|user| user.auth_info.as_ref()) {
         let refused = [

@@ -1,4 +1,7 @@
 //! Parses the connection settings and the last probe time from a member's inventory entry.
+//!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +41,7 @@ pub(super) struct ConnectionSettings {
     pub(super) proxy_url: Option<String>,
     /// The Secret with the credentials.
     pub(super) secret_ref: SecretReference,
-    /// `None` for a KubeFedCluster.
+    /// The system that registers the member; `None` for KubeFed.
     #[serde(skip)]
     pub(super) inventory: Option<Inventory>,
     #[serde(skip)]
@@ -49,7 +52,7 @@ pub(super) struct ConnectionSettings {
     /// Whether access to cluster-scoped kinds is disallowed.
     #[serde(skip)]
     pub(super) lacks_cluster_scope: bool,
-    /// Whether it is the host of another site instead of a member.
+    /// Whether these settings are for the host cluster of a linked site instead of a member.
     #[serde(skip)]
     pub(super) is_site: bool,
 }
@@ -64,7 +67,7 @@ pub(super) enum Route {
     Host,
     /// The cluster proxy of Karmada.
     KarmadaProxy,
-    /// It is not read.
+    /// mcdns does not connect to the member.
     None,
 }
 
@@ -77,7 +80,7 @@ pub(super) struct SecretReference {
     /// Its namespace, unless that is the system namespace.
     #[serde(skip)]
     pub(super) namespace: Option<String>,
-    /// Its version, if the Secret is the entry itself.
+    /// The Secret's resource version, if the Secret is itself the inventory entry, as in Argo CD.
     #[serde(skip)]
     pub(super) version: String,
 }
@@ -107,7 +110,7 @@ impl ConnectionSettings {
         }
     }
 
-    /// Whether both need the same watches and health source, so that the member need not be restarted.
+    /// Whether a running member can switch from these settings to `other` without restarting its watches.
     pub(super) fn is_compatible_with(&self, other: &Self) -> bool {
         let watches =
             |settings: &Self| (settings.inventory, settings.route == Route::None, settings.lacks_cluster_scope);
@@ -145,7 +148,8 @@ pub(super) fn read(text: &str, inventory: Option<Inventory>) -> Option<MemberSpe
             settings.secret_ref.namespace = Some(text(&spec["secretRef"]["namespace"]));
             settings.disabled_tls_validations =
                 (spec["insecureSkipTLSVerification"] == true).then(|| vec!["*".to_owned()]);
-            // Only Karmada can send `proxyHeader`.
+            // mcdns cannot send the headers in `spec.proxyHeader`, so a cluster that needs them is read through
+            // Karmada's proxy.
             let has_headers = spec["proxyHeader"].as_object().is_some_and(|headers| !headers.is_empty());
             let is_incomplete = settings.api_endpoint.is_empty() || settings.secret_ref.name.is_empty();
             if spec["syncMode"] == "Pull" || has_headers || is_incomplete {

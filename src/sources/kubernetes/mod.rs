@@ -1,4 +1,8 @@
-//! Kubernetes clusters: the host, and the members that it names.
+//! Watches Kubernetes clusters: the host, which holds the configuration, and the members that are registered in it.
+//!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret. The *site report* is the leader's summary of what it has read from the members, stored
+//! in the host's SiteReport objects.
 //!
 //! ```text
 //!   host ─── Domain, KubeFedCluster, records, DNSEndpoints … ───┐
@@ -138,8 +142,8 @@ pub struct Progress {
     pub names: bool,
     /// Whether every kind is known, so that each name has all its addresses.
     pub whole: bool,
-    /// The written kinds whose current state in the host is fully reported, because they have been listed, are not
-    /// served, or are not watched.
+    /// The kinds that mcdns writes and whose current state in the host is fully known. A kind that is not served or not
+    /// watched can count as known.
     pub stands: Vec<StandingKind>,
     /// Members without saved state whose initial lists are incomplete. Members without a client are included only if
     /// discovery is on.
@@ -187,7 +191,7 @@ pub struct Handle {
     diagnostics: channel::Receiver<Vec<Diagnostic>>,
     clients: SharedClients,
     inbox: aggregator::Sender,
-    /// The lists before anything was read.
+    /// The state of each watched kind in each cluster at start-up, before anything was read.
     pub(crate) first_lists: Lists,
 }
 
@@ -241,8 +245,8 @@ impl Kubernetes {
         Self { report_reader, ..self }
     }
 
-    /// Also collects the data that a named site reports: each member's identity, and the list states for record
-    /// objects.
+    /// Also collects the data that linked sites need: each member's `kube-system` UID, and whether its KubeFed-managed
+    /// Services and Ingresses have been listed.
     pub(crate) fn with_site_facts(self, is_site: bool) -> Self {
         Self { is_site, ..self }
     }
@@ -253,8 +257,8 @@ impl Kubernetes {
         self.recovered.extend(objects.into_iter().filter(|(key, _)| key.scope != Scope::World));
     }
 
-    /// Connects to members through `connect` instead of the address in their KubeFedCluster, which must be valid
-    /// otherwise and have its Secret: for tests and benchmarks with API servers in the same process.
+    /// Takes the members' clients from `connect`, for tests and benchmarks with in-process API servers. Each member
+    /// still needs a valid KubeFedCluster and Secret.
     #[must_use]
     pub fn with_connect(mut self, connect: Connect) -> Self {
         self.connect = Some(connect);
@@ -295,7 +299,8 @@ impl Handle {
         self.diagnostics.borrow().clone()
     }
 
-    /// Probes the unready members at once. Completes when the batch with the results is dropped.
+    /// Probes the unready members at once. The future completes once the receiver has processed and dropped the batch
+    /// with the results.
     pub fn renew_health(&self) -> impl Future<Output = ()> + Send + use<> {
         let (inbox, (done, mut receiver)) = (self.inbox.clone(), mpsc::channel(1));
         async move {
@@ -316,8 +321,8 @@ impl Handle {
         clients.iter().filter_map(|(name, member)| Some((name.clone(), member.secret.clone()?))).collect()
     }
 
-    /// The validity of the token in each member's Secret, if it expires. A replica that starts now depends on that
-    /// token.
+    /// Returns the validity period of each expiring token in a member's Secret. A running replica may have a newer
+    /// token of its own, but a new replica has only this one.
     pub fn member_tokens(&self) -> Vec<(ClusterName, Validity)> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
         clients.iter().filter_map(|(name, member)| Some((name.clone(), member.validity?))).collect()

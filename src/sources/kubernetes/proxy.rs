@@ -9,7 +9,7 @@ pub(super) fn add_from_environment(config: &mut Config) -> Result<(), String> {
     let url = &config.cluster_url;
     let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
     if let Some(own) = &config.proxy_url {
-        // The client's own error would quote the URL.
+        // Validates the URL here, because the error of the `kube` client would quote it, including any password.
         parse("proxy-url", &own.to_string())?;
     } else if let Some(proxy) =
         mcdns_model::proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok())

@@ -37,7 +37,7 @@ pub(super) fn client(path: &Path, context: Option<&str>) -> Result<Client, Clien
 /// A kubeconfig and the files that it refers to.
 struct Files {
     path: PathBuf,
-    /// Fixed by the first read, so that `kubectl config use-context` has no effect.
+    /// The context to use. The first read fixes it, so that `kubectl config use-context` has no effect.
     context: Option<String>,
     /// Each file, with its version from just before it was read.
     versions: Vec<(PathBuf, Option<(SystemTime, u64)>)>,
@@ -58,7 +58,8 @@ impl Files {
         kubeconfig::config(&file, self.context.as_deref()).map_err(unusable)
     }
 
-    /// Refuses another server: if it were another cluster, all objects would appear to be deleted.
+    /// Rereads the kubeconfig and builds a new client. Fails if the address is no longer `server`: with another
+    /// cluster, all objects would appear to be deleted.
     fn client_for(&mut self, server: &Uri) -> Result<Client, String> {
         let config = self.read().map_err(|error| match error {
             ClientError::Kubeconfig { path, source } => format!("{}: {source}", path.display()),

@@ -72,7 +72,7 @@ pub struct KindReport {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchError {
     /// One word: `Unauthorized`, `Forbidden`, `NotFound`, `Gone`, `Refused`, `Busy`, `Status`, `CertificateRejected`,
-    /// `NotReachable`, `Timeout`, `Disconnected`, `Malformed` or `TooLarge`.
+    /// `NotReachable`, `Timeout`, `Cut` (a broken connection), `Garbage` (a malformed response) or `TooLarge`.
     pub reason: &'static str,
     /// The error message, with advice where possible.
     pub message: String,
@@ -85,7 +85,7 @@ pub struct WatchError {
 /// Health of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthReport {
-    /// Who maintains it: Own or Observe; Auto is resolved.
+    /// Who writes the member's health status. Never `Auto`, which is resolved to `Own` or `Observe`.
     pub mode: HealthMode,
     /// The reason for that mode.
     pub why: String,

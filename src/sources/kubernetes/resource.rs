@@ -6,10 +6,11 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::member_spec::ConnectionSettings;
 use crate::objects::{DiscoveryResource, Location, RESOURCES, ResourceType};
 
-/// Starts the name of each watch of discovery, which may read the same kind as a watch for KubeFed.
+/// The prefix of the names of discovery watches. It distinguishes them from the KubeFed watches of the same kinds.
 pub(super) const DISCOVERY_PREFIX: &str = "discovery/";
 
-/// Excludes the Endpoints that Kubernetes manages, which it labels since 1.33 (KEP-4974). Their Services have slices.
+/// A label selector that excludes the Endpoints that Kubernetes manages, which it labels since 1.33 (KEP-4974). Their
+/// EndpointSlices have the same data.
 const UNMANAGED_ENDPOINTS: &str = "endpoints.kubernetes.io/managed-by notin (endpoint-controller)";
 
 /// A resource to watch in one cluster.
@@ -19,7 +20,7 @@ pub(super) struct Resource {
     pub(super) name: String,
     /// The candidate API paths, newest version first. The first path that is served is used.
     pub(super) paths: Vec<String>,
-    /// The namespace that it is limited to, if it is one of several watches of its kind.
+    /// The namespace to watch, if the kind has one watch per namespace.
     pub(super) namespace: Option<String>,
     /// Label selector in the form of a query.
     pub(super) labels: String,
@@ -27,11 +28,11 @@ pub(super) struct Resource {
     pub(super) fields: String,
     /// If true, only names and versions are requested, not the objects.
     pub(super) metadata_only: bool,
-    /// If true, a server that forbids reading it is treated like one that does not have it.
+    /// Whether a 403 response is treated as if the server did not serve the kind.
     pub(super) may_be_forbidden: bool,
 }
 
-/// A row of the resource table and the request that watches it.
+/// A resource type, and the paths and selectors with which it is watched.
 pub(super) type Subscription = (&'static ResourceType, Resource);
 
 impl Resource {

@@ -1,4 +1,7 @@
-//! Reads the SiteReports in the host.
+//! Reads the site report from the host cluster, once or through a watch.
+//!
+//! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
+//! objects.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

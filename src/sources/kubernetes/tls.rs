@@ -38,8 +38,8 @@ use super::{error::ApiError, member_client::CONNECT_TIMEOUT};
 
 /// Maximum number of certificates in a chain whose validity period can be ignored.
 const MAX_CHAIN: usize = 8;
-/// The limit of a connection's buffer, and so of a response's headers. By default, every watch would keep 500 kB after
-/// its list.
+/// The size limit of a connection's read buffer, and so of a response's headers. With hyper's default, each watch would
+/// keep about 500 kB allocated after its initial list.
 const MAX_BUFFER: usize = 32 << 10;
 
 /// The checks that are disabled.
@@ -183,7 +183,8 @@ impl ServerCertVerifier for LenientVerifier {
                 {
                     return Ok(ServerCertVerified::assertion());
                 }
-                // Checked again as of a time at which that certificate was valid.
+                // To ignore the validity period, the chain is verified again as of a time at which the rejected
+                // certificate was valid.
                 CertificateError::ExpiredContext { not_after, .. }
                     if self.disabled_checks.validity && at != *not_after =>
                 {

@@ -8,9 +8,9 @@
 //!    └──────────────────────────┘
 //! ```
 //!
-//! After its etcd was restored from a backup, a server's versions can be behind the position of a watch. Servers accept
-//! such a position and send nothing until they reach it (kubernetes/kubernetes#107457), so their version is checked
-//! first.
+//! After etcd is restored from a backup, the API server's resource version can be lower than the one that a watch
+//! resumes from. The server accepts such a watch, but sends nothing until it reaches that version
+//! (kubernetes/kubernetes#107457). So the server's version is checked before resuming.
 //!
 //! This resembles `kube::runtime::watcher`, with four differences. A watch resumes through a new client when a token is
 //! renewed. Bookmarks are visible, so a dead connection is detected after 100 seconds instead of 300. Objects are
@@ -60,8 +60,8 @@ const MAX_EVENT: usize = 8 << 20;
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time limit for the start of a watch: API servers send its header at once.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
-/// Idle timeout of a server's first streaming list, after which streaming is assumed to be unsupported. It is short
-/// enough for an ordinary list to arrive in time for the first batch.
+/// Idle timeout of a server's first streaming list, after which streaming is assumed to be unsupported. It is short, so
+/// that the fallback to an ordinary list fits into the time that start-up waits for a cluster.
 const FIRST_STREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Idle timeout during a streaming list.
 const STREAM_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -163,8 +163,8 @@ impl<S: Sink> Watch<S> {
                             result = &mut reading => break Some(result),
                             changed = session.changed() => match changed {
                                 Err(_) => return,
-                                // An initial list can saturate the network and fail a probe. The resulting reconnect
-                                // must not restart it.
+                                // A reconnect to the same server does not interrupt the initial list. A large list can
+                                // itself fail a health probe and so cause the reconnect, and would never finish.
                                 Ok(()) if !stats.is_synced() && session.borrow().server == server => {}
                                 Ok(()) => break None,
                             },
@@ -186,7 +186,8 @@ impl<S: Sink> Watch<S> {
                 }
                 Err(failure) => {
                     let is_forbidden = resource.may_be_forbidden && matches!(failure, ApiError::Forbidden(_));
-                    // The message names the verb of the attempt, and each new text would be a new finding.
+                    // The first 403 message is kept. Later ones may name another verb (list or watch), and each new
+                    // text would appear as a new finding.
                     let refusal = is_forbidden.then(|| stats.refusal().unwrap_or_else(|| failure.message()));
                     if is_forbidden {
                         if stats.refusal().is_none() {
@@ -194,11 +195,13 @@ impl<S: Sink> Watch<S> {
                         }
                         (position.version, position.was_listed) = (None, false);
                     } else if failure != ApiError::NotFound || position.was_listed {
-                        // Having to try an older version is not a failure.
+                        // A 404 for an API version that was never listed is not recorded as a failure, because an older
+                        // version is tried next.
                         stats.failed(&failure, now());
                         position.log(&failure, label, stats.server, &resource.name);
                     }
-                    // The first batch waits for an unreadable host, whatever is wrong.
+                    // Start-up stops waiting for a member whose error needs an operator. It keeps waiting for the host,
+                    // whatever the error.
                     if failure.is_definite() && failure != ApiError::NotFound && !cluster.is_empty() {
                         position.settle();
                     }
@@ -450,7 +453,8 @@ impl<S: Sink> Reader<'_, S> {
         (position.version, position.was_listed, position.unpaged) = (Some(version), true, false);
         self.stats.synced(&self.resource.paths[position.path_index], now());
         position.succeeded(self.cluster, &self.resource.name);
-        // Sent even if an earlier failure has settled the watch, so that the aggregator learns of the list.
+        // `Settled` tells the aggregator to stop waiting for this watch. It is sent even if a failure has already
+        // caused one, so that the aggregator learns of the list.
         position.send_settled = true;
         self.send_pending(position).await;
     }

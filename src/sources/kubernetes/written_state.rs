@@ -18,26 +18,29 @@ pub(super) fn is_foreign(kind: StandingKind, name: &str) -> bool {
         && !RecordId::is_system_endpoint(name)
 }
 
-/// The key by which the writer identifies an object.
+/// Returns the key by which the controller that writes statuses identifies an object.
 pub(super) fn key_of(kind: StandingKind, key: &ObjectKey) -> StandingKey {
     StandingKey { kind, namespace: key.namespace.to_string(), name: key.name.to_string() }
 }
 
-/// The state of an object, and whether it is a DNSEndpoint made for a record; `None` if the text is not an object.
+/// Returns the state of an object's written fields, and whether the object is a generated DNSEndpoint rather than a
+/// user's. `None` if the text is not a JSON object.
 pub(super) fn read(text: &str, kind: StandingKind) -> Option<(Standing, bool)> {
     let object: Value = serde_json::from_str(text).ok().filter(Value::is_object)?;
     let mut standing = Standing::of(kind, &object);
     if let Some(published) = &mut standing.kept.published {
         *published = after_restore(published, &object["metadata"]).unwrap_or_else(|| published.clone());
     }
-    // mcdns gives no owner to the DNSEndpoint of a record at another site.
+    // mcdns sets no owner reference on the DNSEndpoint that it generates for another site's record, so owner references
+    // prove nothing for such a name.
     let may_be_owned = object["metadata"]["name"].as_str().and_then(RecordId::of_system_endpoint).is_none();
     let is_generated = may_be_owned && standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
         || kind.is_endpoint() && standing.is_ours_without_owner();
     Some((standing, is_generated))
 }
 
-/// Raises the serial in a restored Domain to the time of the restore; `None` if it needs no change.
+/// If a Domain was restored from a backup, returns its `mcdns.io/published` annotation with the zone serial raised to
+/// the Unix time of the restore. `None` if no change is needed.
 ///
 /// Secondaries may have any serial that was published after the backup. Serials start at the Unix time and grow by at
 /// most one per second, so none of those is higher.

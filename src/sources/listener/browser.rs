@@ -33,7 +33,8 @@ pub fn check_same_origin(method: &Method, headers: &HeaderMap, is_loopback: bool
     if !origin.iter().all(is_own) || is_foreign && !is_link {
         return Err((StatusCode::FORBIDDEN, "cross-origin requests are refused; send no Origin header"));
     }
-    // A neighbour on the local network can make any other name resolve to loopback, and so get the same origin.
+    // On loopback, a page must use localhost or an IP address. An attacker on the local network could serve a page
+    // under any other name, and then rebind that name to loopback.
     if is_loopback && origin.is_some() && !host.parse().is_ok_and(|host| needs_no_lookup(&host)) {
         return Err((StatusCode::FORBIDDEN, "open the console at localhost or at an IP address, or use TLS"));
     }
@@ -43,7 +44,8 @@ pub fn check_same_origin(method: &Method, headers: &HeaderMap, is_loopback: bool
 fn check_host_and_type(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), Refusal> {
     let values =
         |name| headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase());
-    // A page whose own name resolves to loopback (DNS rebinding) reads without an Origin header.
+    // After DNS rebinding, a page's GET requests are same-origin and have no Origin header, so the Host header is
+    // checked.
     if is_loopback && !values(header::HOST).all(|host| is_local(&host)) {
         let why = "the Host header names another machine; use localhost or an IP address in the URL";
         return Err((StatusCode::FORBIDDEN, why));

@@ -1,8 +1,9 @@
-//! The HTTP listener of the webhook, the admin port and the peer exchange.
+//! The HTTP listener of the external-dns webhook, the admin port and the port for peer replicas.
 //!
-//! The first two trust loopback, so the listener refuses cross-site browser requests ([`browser`]). All share the
-//! process's file descriptors with DNS, so connections are limited in number and duration. At the limit, a new
-//! connection evicts an old connection: waiting for a free slot would let idle clients lock out probes.
+//! The webhook and the admin port trust loopback clients, so the listener refuses cross-site browser requests
+//! ([`browser`]). All ports share the process's file descriptors with DNS, so connections are limited in number and
+//! duration. At the limit, a new connection evicts an old one: waiting for a free slot would let idle clients lock out
+//! the kubelet's probes.
 
 pub mod browser;
 #[cfg(test)]
@@ -233,12 +234,14 @@ async fn serve_connection(
 }
 
 fn set_waiting(activity: &watch::Sender<Activity>, is_waiting: bool) {
-    // Waking the connection for no change would have it poll an idle event stream for ever.
+    // Notifies only on a change. Each poll of an event stream calls this function, and a notification causes another
+    // poll, which would be a busy loop.
     let since = is_waiting.then(Instant::now);
     activity.send_if_modified(|activity| std::mem::replace(&mut activity.waiting, since) != since);
 }
 
-/// An event stream has no end, so the time limit applies to each event that the client does not read.
+/// Exempts a response with server-sent events from the connection limit. Such a stream has no end, so the transfer time
+/// limit applies to each event instead.
 fn track_event_stream(response: Response, activity: watch::Sender<Activity>) -> Response {
     if response.headers().get(header::CONTENT_TYPE).is_none_or(|value| value != "text/event-stream") {
         return response;

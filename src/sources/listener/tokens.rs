@@ -1,4 +1,4 @@
-//! Bearer tokens in a file.
+//! Reads bearer tokens from a file, and checks Authorization headers against them.
 
 use std::{fs::File, path::Path};
 
@@ -14,7 +14,8 @@ const MIN_TOKEN: usize = 16;
 pub struct Tokens(Vec<(HeaderValue, String)>);
 
 impl Tokens {
-    /// Reads a file with one token per line. An error is meant to follow the file's name, and never quotes its content.
+    /// Reads a file with one token per line. An error is a phrase such as "has no token", for the caller to put after
+    /// the file's name. It never quotes the file's content.
     pub fn read(path: &Path) -> Result<Self, String> {
         Self::read_lines(path, "", |line| (line, ""))
     }

@@ -17,7 +17,7 @@ use mcdns_model::{
     text::{DecodeError, transcode},
 };
 
-use super::{Reading, Signing, Versions, stamp};
+use super::{Reading, Signing, Versions, file_version};
 use crate::directory::file::{self, MAX_FILE};
 
 /// Checks that [`read`] can open the file. A directory passes, and gets a finding there.
@@ -34,7 +34,7 @@ pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
 #[doc(hidden)]
 pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Reading {
     let file: Arc<str> = path.display().to_string().into();
-    let versions = vec![(path.to_owned(), stamp(path))];
+    let versions = vec![(path.to_owned(), file_version(path))];
     let refused = |finding, versions| Reading::refused(vec![finding], versions);
     let octets = match file::read_argument(path) {
         Ok(octets) => octets,
@@ -115,9 +115,9 @@ impl<'a> Includes<'a> {
         let sibling_of = |file: &Path| file.parent().unwrap_or(Path::new("")).join(name);
         let paths = [sibling_of(Path::new(&**from)), sibling_of(self.main), name.into()];
         let found = paths.iter().find_map(|path| {
-            let stamp = stamp(path);
-            self.versions.push((path.clone(), stamp));
-            stamp.map(|(_, size, _)| (path, size))
+            let version = file_version(path);
+            self.versions.push((path.clone(), version));
+            version.map(|(_, size, _)| (path, size))
         });
         let (path, size) = found.unwrap_or((&paths[0], 0));
         self.octets = self.octets.saturating_add(size);

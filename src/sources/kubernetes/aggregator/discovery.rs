@@ -1,7 +1,8 @@
-//! Start-up and findings of the discovery watches.
+//! Start-up and findings of the discovery watches, which find DNS names in objects such as Services and routes.
 //!
-//! Record statuses cannot replace discovered names. A replica without a state directory therefore waits for the initial
-//! lists in all clusters, except for those that are missing, forbidden, unresponsive, or in the site's report.
+//! A replica without a state directory does not know those names until it has listed the objects, so start-up waits for
+//! the initial lists in all clusters. It does not wait for a kind that is missing or forbidden, for an unresponsive
+//! cluster, or for a cluster whose content the leader has saved in the host's SiteReport objects.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -31,7 +32,8 @@ impl Aggregator {
     /// Ends the listing phase once no initial list is awaited.
     pub(super) fn update_discovery_phase(&mut self) {
         let Some(since) = self.host_ready_at.filter(|_| self.discovery == Phase::Listing) else { return };
-        // The host has responded, so earlier connection failures are irrelevant.
+        // The host has responded by now, so an earlier connection failure does not end the wait for its lists. A 403
+        // does.
         let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
         let for_host = for_host && !self.is_reported(&Scope::Host);
         let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
@@ -56,7 +58,7 @@ fn is_awaited(watched: &WatchState, waited: Duration, definite: &[&str]) -> bool
     (is_listing || waited < LIST_START_TIMEOUT) && !report.error.is_some_and(|error| definite.contains(&error.reason))
 }
 
-/// Whether the imports of a member and their slices have been listed.
+/// Whether a member's ServiceImports and their EndpointSlices have been listed.
 pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
     let is_read = |kind| {
         // A member that is limited to some namespaces has a watch for each.
@@ -81,8 +83,9 @@ pub(super) fn take_disabled(
 
 /// Returns the findings about the discovery watches of one API server.
 ///
-/// Transient errors are reported only while the cluster `is_healthy`, because its outage has a finding of its own.
-/// `grant` says how to add a missing permission, and `subject` gets the names of the resources.
+/// Errors that affect the whole server are reported only while the cluster `is_healthy`, because an outage has a
+/// finding of its own. `grant` is the help text for a missing permission. `subject` builds a finding's subject from
+/// resource names.
 pub(super) fn findings<'a>(
     watches: impl IntoIterator<Item = &'a WatchState>,
     is_healthy: bool,

@@ -1,4 +1,7 @@
-//! The messages to the aggregator, and their senders.
+//! The messages that watches and health probes send to the aggregator, the task that merges them into batches.
+//!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret.
 
 use mcdns_api::StandingChange;
 use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
@@ -14,7 +17,8 @@ use crate::kubernetes::{
 /// Identifies the sender of a message.
 #[derive(Debug, Clone, Default)]
 pub(in crate::kubernetes) struct SenderId {
-    /// `None` for the host; otherwise the member and its epoch.
+    /// `None` for the host. Otherwise the member's name, and a number that distinguishes it from removed members of
+    /// that name.
     pub(super) member: Option<(ClusterName, u64)>,
     /// `None` if the sender is not one of the aggregator's watches, such as a probe.
     pub(super) watch: Option<WatchId>,
@@ -59,9 +63,10 @@ pub(in crate::kubernetes) enum Message {
     Identity(SenderId, String),
     /// The same UID, sent before the watches start, to detect duplicate Argo CD clusters.
     Identified(SenderId, String),
-    /// A probe ended; without an outcome if there is no client.
+    /// A health probe has ended. The outcome is `None` if the member has no client.
     Probed(SenderId, Option<ProbeOutcome>, Timestamp),
-    /// Requests immediate probes of the unready members. The sender is dropped with the batch that has the results.
+    /// Requests immediate probes of the unready members. The enclosed channel closes once the batch with their results
+    /// is dropped.
     RenewHealth(mpsc::Sender<()>),
     /// The requested probes of a member have finished.
     HealthRenewed(SenderId),
@@ -78,9 +83,9 @@ pub(in crate::kubernetes) struct Changes {
     pub(in crate::kubernetes) sightings: Sightings,
     /// The field manager that last wrote the status of each KubeFedCluster.
     pub(in crate::kubernetes) status_writers: Vec<(ClusterName, Option<String>)>,
-    /// Cluster locations from record statuses.
+    /// Cluster locations from the statuses of ServiceDNSRecords and IngressDNSRecords.
     pub(in crate::kubernetes) localities: Vec<(ClusterName, ClusterLocation)>,
-    /// Member objects derived from the initial list of record statuses.
+    /// The members' Services and Ingresses as reconstructed from those statuses during the initial list.
     pub(in crate::kubernetes) status_objects: Vec<StatusObject>,
     /// The deleted objects whose CRD is being deleted, or is gone.
     pub(in crate::kubernetes) without_crd: Vec<ObjectKey>,

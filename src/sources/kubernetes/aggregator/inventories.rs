@@ -1,4 +1,7 @@
-//! Turns the entries of all inventories into members.
+//! Starts, updates and stops member clusters as their inventory entries change.
+//!
+//! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
+//! or an Argo CD cluster Secret.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -10,7 +13,8 @@ use crate::kubernetes::member_spec::MemberSpec;
 impl Aggregator {
     /// Stores or removes an entry.
     pub(super) fn set_entry(&mut self, key: ObjectKey, mut object: Option<Arc<Object>>) {
-        // Until the first probe, a cluster of Argo CD has the health that it had before a restart.
+        // An Argo CD Secret has no health status, so the entry keeps the previously known conditions, which may be from
+        // before a restart. They apply until the first probe.
         if key.kind.inventory() == Some(Inventory::ArgoCd)
             && !self.options.host_only
             && let Some(Object { resource: Resource::Cluster(fact), .. }) = object.as_mut().map(Arc::make_mut)

@@ -1,4 +1,8 @@
-//! Tracks the state of the discovery lists, and the site report that is the fallback for unreadable lists.
+//! Tracks whether each list (the objects of one kind in one cluster) is current, stale or unread, and follows the site
+//! report.
+//!
+//! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
+//! objects. A replica uses it in place of the lists that it cannot read.
 
 use std::sync::Arc;
 
@@ -23,9 +27,10 @@ pub(super) struct ReportWatch {
     pub(super) is_settled: bool,
     /// Why the SiteReport objects do not form a usable report.
     problem: Option<Unusable>,
-    /// Whether a Domain or a workload's DNSEndpoint shows that discovered names exist, even if discovery is off here.
+    /// Whether the host shows that the leader discovers names, through a Domain's condition or a generated DNSEndpoint.
+    /// That can be so even if discovery is off in this replica.
     has_workloads: bool,
-    /// The lists as last sent.
+    /// The list states in the last batch that had any.
     pub(super) sent: Option<Lists>,
 }
 
@@ -34,7 +39,7 @@ impl ReportWatch {
         Self { stats, latest, is_settled: false, problem: None, has_workloads: false, sent: None }
     }
 
-    pub(super) fn note_standings(&mut self, standings: &[StandingChange]) {
+    pub(super) fn detect_workloads(&mut self, standings: &[StandingChange]) {
         let is_of_workload = |one: &StandingChange| {
             let Some(standing) = &one.standing else { return false };
             one.key.kind.is_endpoint() && WorkloadRef::of_endpoint(&one.key.name).is_some()
@@ -67,7 +72,8 @@ impl Aggregator {
         watch.problem = result.as_ref().err().cloned();
         let Ok(Some(mut version)) = result else { return };
         watch.latest = Some(Arc::clone(&version.report));
-        // A linked site may have no Domain whose status shows that policies or drains exist.
+        // A replica without saved state must wait for TrafficPolicies and Drains if any exist. A Domain's status
+        // normally shows that, but a linked site may have no Domain, so the report is checked too.
         if !self.first_sent && !self.has_recovered && has_traffic_objects(&version.report) {
             self.host.await_traffic();
             self.host_ready_at.take_if(|_| !self.host.can_answer());
@@ -94,7 +100,8 @@ impl Aggregator {
         let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
         if let Some(watch) = self.site_report.as_ref().filter(|watch| self.options.host_only && watch.has_workloads) {
             kinds.push(ResourceKind::DiscoveredService);
-            // Only the report would name the members of other inventories.
+            // With neither a report nor a known cluster, there is no member whose list could be marked unread. Members
+            // may still exist, for example in Karmada, so a list of the host is marked instead.
             if watch.latest.is_none() && self.entries.is_empty() {
                 lists
                     .states
@@ -107,7 +114,8 @@ impl Aggregator {
                 let is_responding = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
                 lists.states.extend(states(&member.cluster, scope, is_responding, member.known_before));
             } else {
-                // A member without a route is never read, by any replica.
+                // This replica does not watch the member. Unless the replica is host-only, that means no replica does,
+                // so there is nothing to wait for.
                 let state = if self.options.host_only { ListState::Unread } else { ListState::Current };
                 lists.states.extend(kinds.iter().map(|&kind| (ListId { scope: scope.clone(), kind }, state)));
             }
@@ -128,7 +136,8 @@ impl Aggregator {
         } else if report.missing {
             ("the API server does not have this kind".to_owned(), install)
         } else {
-            // The first leader has yet to write it.
+            // A new installation has no report until its first leader writes one. That is not a problem, except for a
+            // host-only server.
             let problem = watch.problem.as_ref().filter(|problem| {
                 watch.latest.is_some() || self.options.host_only || !matches!(problem, Unusable::Missing(_))
             });

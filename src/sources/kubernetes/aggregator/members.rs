@@ -1,4 +1,5 @@
-//! Removal of members, and progress of the initial lists.
+//! Handles the removal of member clusters, and tracks the progress of the initial lists. A member's *entry* is the
+//! object that registers it, such as a KubeFedCluster.
 //!
 //! ```text
 //!   entry deleted ──► watches stop, objects are retained ──► the inventory report lists the cluster as unwatched
@@ -10,7 +11,8 @@
 //! The engine removes the objects of a cluster together with its entry, and may hold that deletion. The aggregator
 //! therefore reports no deletions for them, and retains them to detect what is missing if the cluster returns.
 //!
-//! A new member that cannot be read before the first batch is seeded from record statuses until it has been listed.
+//! If a member has no saved objects and cannot be read before the first batch, its caches are *seeded* with objects
+//! reconstructed from the statuses of ServiceDNSRecords and IngressDNSRecords.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,12 +47,14 @@ impl Aggregator {
         drop(member);
         let known: BTreeMap<ObjectKey, Arc<Object>> = watches.iter().flat_map(|known| lock(known).drain()).collect();
         self.retained.insert(Arc::clone(name), RetainedObjects { objects: known, since: Instant::now() });
-        // The retained objects include unsent updates. Unsent deletions must still be sent.
+        // The member's pending updates are dropped, because the retained objects include them. Its pending deletions
+        // must still be sent.
         let is_in_member = |key: &ObjectKey| matches!(&key.scope, Scope::Member(cluster) if cluster == name);
         self.pending.observations.retain(|key, object| object.is_none() || !is_in_member(key));
     }
 
-    /// Drops expired retained objects, unless no member remains: the deletion of all clusters is still held.
+    /// Drops retained objects that have expired. If no member remains, all are kept, because the deletion guard may
+    /// still be holding back the deletion of all clusters.
     pub(super) fn expire_retained(&mut self) {
         if !self.members.is_empty() {
             self.retained.retain(|_, retained| retained.since.elapsed() < RETENTION);
@@ -63,12 +67,13 @@ impl Aggregator {
             // One watch covers both the annotations and the status of a Domain.
             let kind = if *kind == StandingKind::DomainStatus { StandingKind::DomainAnnotations } else { *kind };
             let mut watches = self.host.watches.iter().filter(|watched| watched.standing == Some(kind)).peekable();
-            // This group is watched only on request, but may have DNSEndpoints from earlier settings.
+            // The DNSEndpoints of external-dns's API group are watched only if configured. Without a watch they count
+            // as unlisted, because mcdns may have written some under earlier settings.
             kind == StandingKind::ExternalDnsEndpoint && watches.peek().is_none()
                 || watches.any(|watched| !watched.is_known())
         };
-        // A member without a client needs an operator, so it is not awaited. The exception is discovery, whose names
-        // record statuses cannot replace.
+        // A member with unusable connection settings needs an operator, so it does not count as unread. It does count
+        // if discovery is on, because discovered names cannot be reconstructed from record statuses.
         let unread = self.members.iter();
         let unread = unread
             .filter(|(_, member)| (!member.is_read() && member.client_error().is_none()) || member.has_unread_names());
@@ -114,7 +119,8 @@ impl Aggregator {
             let Some(watched) = self.host.watches.get_mut(index) else { return };
             watched.settle();
             if watched.kind == ResourceKind::Cluster && watched.stats.is_synced() {
-                // This includes members whose entries were deleted while mcdns was not running.
+                // Reports the clusters that have retained objects but no entry, including those deleted while mcdns was
+                // not running.
                 let unlisted = self.retained.keys().filter(|name| self.inventories.chosen(name).is_none());
                 self.pending.inventory.unwatched.extend(unlisted.cloned());
             }
@@ -147,8 +153,8 @@ impl Aggregator {
         }
     }
 
-    /// Handles a kind that is not served. Once that is certain, a member uses Endpoints in place of slices, and
-    /// recovered objects of a KubeFed kind are deleted because KubeFed was uninstalled.
+    /// Handles a kind that the API server does not serve, once that is certain. A member without EndpointSlices falls
+    /// back to Endpoints. In the host, the saved objects of the kind are deleted, because its CRD was uninstalled.
     pub(super) fn missing(&mut self, from: &SenderId) {
         if from.member.is_none() {
             self.update_host_readiness(from.index());
@@ -167,8 +173,8 @@ impl Aggregator {
         }
     }
 
-    /// Reports all clusters when the watch of KubeFedClusters recovers, even unchanged ones. That ends local cordons
-    /// that were set while the host was unreachable.
+    /// Reports all clusters, even unchanged ones, when the watch of KubeFedClusters recovers. The engine then drops the
+    /// cordons that an operator set directly on this replica while the host was unreachable.
     pub(super) fn watch_recovered(&mut self, from: &SenderId) {
         let watched = from.index().and_then(|index| self.host.watches.get(index)).filter(|_| from.member.is_none());
         if watched.is_some_and(|watched| watched.kind == ResourceKind::Cluster) {

@@ -1,4 +1,5 @@
-//! Handles members during a host outage, and probes them again when it ends.
+//! Reports the members that cannot be contacted while the host cluster is down, and *renews* their health afterwards:
+//! unready members are probed at once instead of at the next period.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -37,7 +38,8 @@ impl Aggregator {
         }
     }
 
-    /// Reports the members that are known only from the state directory, and so cannot be contacted.
+    /// Reports the members that are known only from the state directory. They cannot be contacted, because their
+    /// credentials are never saved there.
     pub(super) fn report_uncontacted(&mut self, report: &mut Report) {
         if !self.first_sent || self.options.host_only {
             return;

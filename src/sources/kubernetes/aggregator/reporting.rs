@@ -1,4 +1,5 @@
-//! Reports the state of all watches and members, once a second.
+//! Reports the state of all watches and members once a second, and computes each member's *verdict*: the health status
+//! to write to its KubeFedCluster.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -65,7 +66,8 @@ impl Aggregator {
                 member.settings().advice().to_owned()
             };
             findings.extend(discovery::findings(&member.cluster.watches, is_ready, &fix, |_| (&object).into()));
-            // Another writer of the conditions may reach a member that mcdns cannot, so mcdns reports its own failure.
+            // If another controller writes the member's health, the member can be Ready although mcdns cannot reach it.
+            // A failing probe then needs a finding of its own.
             let probe_failure = probe_failure(member).filter(|_| !(owns_health && is_kubefed));
             match member.client_error() {
                 Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(object)),
@@ -73,7 +75,8 @@ impl Aggregator {
                     probe_failure.as_ref().map(|probe_failure| about(Reason::MemberProbeFailing, probe_failure)),
                 ),
             }
-            // This is the only way for records to show that their targets are stale.
+            // Marks the member's Services and Ingresses as unreadable, so that the statuses of DNS records show that
+            // their targets are stale.
             let all = probe_failure
                 .map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
             if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
@@ -82,7 +85,8 @@ impl Aggregator {
             of_member.misconfigured = member.client_error().cloned();
             of_member.health = Some(self.health(member));
             report.members.insert(Arc::clone(name), of_member);
-            // The previous conditions stay until every kind has been tried, and while the member is unreachable.
+            // The set of unreadable kinds is updated only while the member is ready, and once every kind has been
+            // tried.
             if is_ready && member.cluster.is_tried() && member.unreadable.as_ref() != Some(&unreadable) {
                 changed.push((Arc::clone(name), unreadable));
             }
@@ -125,8 +129,8 @@ impl Aggregator {
         }
     }
 
-    /// Withdraws all verdicts once another controller maintains health. This must happen no later than the batch with
-    /// its status, or mcdns would overwrite that status.
+    /// Withdraws all verdicts once another controller writes the status of KubeFedClusters. The withdrawal must not
+    /// come later than the batch that reports that controller's write, or mcdns would overwrite it.
     pub(super) fn withdraw_verdicts(&mut self) {
         if self.mode().0 != HealthMode::Own {
             let with_verdict = std::mem::take(&mut self.with_verdict);
@@ -192,7 +196,7 @@ fn host_finding(watched: &WatchState, report: &KindReport, awaits_traffic: bool)
     Some(finding.with_severity(severity).with_subject(object))
 }
 
-/// The finding about the watch of Secrets, without which they are read one by one.
+/// Returns a finding if Secrets cannot be watched. They are then polled, so new tokens are noticed later.
 fn secrets_finding(report: &KindReport) -> Option<Diagnostic> {
     let error = report.error.as_ref().filter(|error| error.is_kind_specific())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
@@ -221,7 +225,8 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind,
         (error.is_kind_specific() || (is_responding && error.is_persistent()))
             .then_some((watched.kind, (error.finding_reason(), unreadable)))
     });
-    // Without a client, the condition Ready says why.
+    // Invalid connection settings are reported here only while an older client is still in use. Without a client, the
+    // Ready condition reports them.
     let settings = member.misconfigured.as_ref().filter(|_| member.has_client()).map(|why| {
         let message = format!("{why}; until then the connection from before is used");
         let unreadable = Unreadable { reason: "Misconfigured".into(), message: message.into() };

@@ -1,4 +1,7 @@
-//! The connection to the API server of one server site, which may be the local site.
+//! The connection to the Kubernetes API server of one linked site with the role server, which may be the local site.
+//!
+//! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
+//! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
 
 use std::{
     collections::BTreeSet,
@@ -49,9 +52,9 @@ pub(super) struct Connection {
     signals: Arc<Signals>,
     progress: watch::Sender<Progress>,
     opened: Instant,
-    /// This site's own report, as another server has it when it is first reached.
+    /// Receives the remote server's copy of the local site's report, which is read once, at first contact.
     own_copy: Option<oneshot::Receiver<Option<Arc<SiteReport>>>>,
-    /// `None` at an agent.
+    /// The watches of SiteReports and heartbeat Leases. `None` if the local site is an agent.
     watches: Option<(Mirror<SiteReportSpec>, Mirror<Option<Heartbeat>>)>,
     /// The field selector of the watch of the reports.
     selector: String,
@@ -129,7 +132,8 @@ impl Connection {
         this
     }
 
-    /// Follows the selected reports and all heartbeats, unless it does already. `site` is empty for the host.
+    /// Starts to watch the SiteReports that match `selector` and all heartbeat Leases, unless these watches are
+    /// running. `site` is empty for the local host cluster.
     pub(super) fn watch(&mut self, site: &str, selector: String, wake: &Arc<Notify>) {
         if selector != self.selector {
             (self.selector, self.watches) = (selector, None);
@@ -172,7 +176,8 @@ impl Connection {
         self.progress.borrow().misconfigured.clone().or_else(of_watches)
     }
 
-    /// Passes this server's changed reports and heartbeats to the collector, and all those in `added_namespaces`.
+    /// Passes the changed reports and heartbeats at this server to the collector. Those in `added_namespaces` are
+    /// passed even if unchanged.
     pub(super) fn collect(
         &mut self,
         server: &SiteName,
@@ -190,11 +195,13 @@ impl Connection {
         for namespace in renewed.union(added_namespaces) {
             directory.collect_heartbeat(server, namespace, &leases.objects, collector, elapsed);
         }
-        // Every server has a Lease of this replica. Without its renewals, the connections may have died unnoticed.
+        // The local site renews a Lease at every server, so Lease events should keep arriving. If they stop, the
+        // connections may have died unnoticed, and are reopened.
         let now = Instant::now();
         if !renewed.is_empty() {
             self.reconnect_at = now + ISOLATION;
-            // The report watch may still be in a long backoff.
+            // If Lease events have just resumed, reconnects once more, because the report watch may still be in a long
+            // backoff.
             self.session.send_if_modified(|_| take(&mut self.is_quiet));
         } else if now >= self.reconnect_at {
             (self.reconnect_at, self.is_quiet) = (now + HEARTBEAT_PERIOD, true);

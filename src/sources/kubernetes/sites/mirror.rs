@@ -1,4 +1,4 @@
-//! A watch whose objects are kept in a table for its owner to read.
+//! Keeps an in-memory copy of a Kubernetes resource up to date through a watch, like an informer in `client-go`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ pub(super) type Namespaces<T> = BTreeMap<String, BTreeMap<String, T>>;
 /// The objects of a watch. A list becomes visible only once it is complete.
 pub(super) struct Table<T> {
     pub(super) objects: Namespaces<T>,
-    /// The namespaces with changes that the owner has not taken.
+    /// The namespaces whose objects have changed since the reader last cleared this set.
     pub(super) changed: BTreeSet<String>,
     pub(super) is_listed: bool,
     /// How often the kind was reported missing or forbidden.

@@ -1,4 +1,8 @@
-//! Reads the other sites.
+//! Watches the Site objects, which link this installation to others, and reads the reports and heartbeats of those
+//! sites.
+//!
+//! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
+//! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
 //!
 //! ```text
 //!   host ── Sites, Secrets ──► a connection to each server ── SiteReports, Leases ──► Collector ──► SiteEvent
@@ -40,7 +44,8 @@ use connection::Connection;
 use mirror::{Mirror, WatchTarget};
 use objects::{Site, SiteDirectory};
 
-/// The longest wait for the Sites, and then for the servers.
+/// How long start-up waits for the list of Sites, and then again for the first read of all servers. This wait is called
+/// *catching up*.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
 /// The longest wait for the Sites if the host's other kinds are unreadable.
 const UNREAD_HOST_LIMIT: Duration = Duration::from_millis(500);
@@ -60,12 +65,12 @@ pub struct SiteReader {
     wake: Arc<Notify>,
     host: watch::Sender<Session>,
     sites: Mirror<Result<Site, String>>,
-    /// `None` until the Sites are listed.
+    /// The parsed Sites; `None` until they are listed.
     directory: Option<SiteDirectory>,
-    /// The empty directory, used before the first list.
+    /// An empty `SiteDirectory`, used before the Sites are listed.
     unlinked: SiteDirectory,
     memory: LinkMemory,
-    /// Whether the local report has changed `memory` since the directory was built.
+    /// Whether the local site's report has changed the remembered links in `memory` since `directory` was built.
     is_memory_changed: bool,
     /// Whether the host's objects, including the local report, have been read.
     is_host_read: bool,
@@ -75,16 +80,18 @@ pub struct SiteReader {
     events: Vec<SiteEvent>,
     started: Instant,
     next_tick: Instant,
-    /// When the Sites were first listed, while their events wait for the first reports and contacts.
+    /// When the Sites were first listed. While this is set, events are withheld; it is cleared once the servers'
+    /// reports and heartbeats have been tried.
     listed_at: Option<Instant>,
-    /// The runtime has links from the state directory.
+    /// Whether the runtime has loaded links from the state directory.
     has_saved_links: bool,
-    /// Keeps the saved links until the host's other objects are read, because new links would let the site become ready
-    /// and report.
+    /// Whether events are withheld until the host's other objects are read, so that the runtime keeps its saved links.
+    /// Fresh links would let the site become ready and write its report too early.
     awaits_host: bool,
     /// Whether the latest local report shows that this site is linked.
     has_linked_report: bool,
-    /// See [`Collector::server_ahead`].
+    /// A server that may have a newer version of the local site's report than this replica. See
+    /// [`Collector::server_ahead`].
     server_ahead: Option<SiteName>,
     findings: Vec<Diagnostic>,
 }
@@ -94,7 +101,7 @@ pub struct SiteReader {
 pub(crate) struct CatchUp {
     since: Instant,
     sites_limit: Duration,
-    /// The failures of the watch of the Sites before the wait.
+    /// How often the watch of the Sites had failed when the wait began.
     failures: u64,
 }
 
@@ -162,7 +169,8 @@ impl SiteReader {
         self.update();
     }
 
-    /// Starts catching up. Unlisted Sites are requested again, because a starting API server refuses kinds that it has.
+    /// Starts catching up. If the Sites are not listed yet, their watch retries at once, because the API server may
+    /// have refused it only while starting.
     pub(crate) fn begin_catch_up(&mut self, is_host_read: bool) -> CatchUp {
         self.update();
         self.awaits_host &= !is_host_read;
@@ -193,7 +201,7 @@ impl SiteReader {
     }
 
     /// Records a new version of the local report in the host.
-    pub(crate) fn note_own_report(&mut self, report: &SiteReport) {
+    pub(crate) fn set_local_report(&mut self, report: &SiteReport) {
         self.has_linked_report = report.site.is_some();
         self.collector.note_own_report(report);
         if self.memory.note_report(report) {
@@ -250,7 +258,8 @@ impl SiteReader {
     fn update(&mut self) {
         let added = self.update_directory();
         let Some(directory) = &self.directory else { return };
-        // Decided first, because a list may complete at any time.
+        // Checked before the changes are collected. Otherwise a list that completes in between would count as read
+        // without having been collected.
         let is_tried = self
             .listed_at
             .is_some_and(|at| at.elapsed() >= CATCH_UP_LIMIT || self.connections.values().all(Connection::is_tried));
@@ -278,10 +287,11 @@ impl SiteReader {
         drop(table);
         self.events.extend(directory.events_since(before.as_ref()));
         self.collector.set_links(&directory.own, &directory.links());
-        // The report may arrive after the Sites, and show links whose servers have not been tried.
-        let is_wider =
+        // The local report may arrive after the Sites, and add links whose Site objects were deleted. The wait then
+        // starts again, so that those servers are tried too.
+        let has_new_links =
             |before: &SiteDirectory| before.sites.len() < directory.sites.len() || before.own != directory.own;
-        if before.as_ref().is_none_or(|before| !self.is_host_read && is_wider(before)) {
+        if before.as_ref().is_none_or(|before| !self.is_host_read && has_new_links(before)) {
             self.listed_at = Some(Instant::now());
             for (name, site) in &directory.sites {
                 if site.link.is_deleted
@@ -306,7 +316,7 @@ impl SiteReader {
         for (name, site) in directory.sites.iter().filter(|(_, site)| site.link.role == SiteRole::Server) {
             let is_own = *name == directory.own;
             let Some(own) = directory.own_site().filter(|_| is_own || !self.is_host_only) else { continue };
-            // A new link comes with a new token.
+            // A site that is linked again has a new epoch and a new token, so its connection is not reused.
             let is_same = |name: &SiteName| before.epoch_of(name) == directory.epoch_of(name);
             let mut connection = match known.remove(name).filter(|_| is_same(name) && is_same(&directory.own)) {
                 Some(connection) => connection,

@@ -1,4 +1,8 @@
 //! Parses Sites and heartbeat Leases, and maps the namespaces of a server to the sites that write to them.
+//!
+//! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
+//! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
+//! An *order* is an operator's command, stored in an annotation of the local Site.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,7 +46,7 @@ pub(super) struct Site {
 /// The Sites of a host.
 #[derive(Clone, Default)]
 pub(super) struct SiteDirectory {
-    /// Empty while neither the settings nor the Sites name this site.
+    /// The name of the local site; empty while neither the settings nor the Sites provide it.
     pub(super) own: SiteName,
     /// The name in the settings, which may be empty.
     configured: SiteName,
@@ -80,19 +84,20 @@ impl Site {
         Ok(Self { spec, status, link, settings, orders })
     }
 
-    /// Rebuilds a deleted Site.
+    /// Rebuilds a deleted Site object from the copy that its link stores.
     fn of_link(link: Link) -> Option<Self> {
         let site = Self::parse(&serde_json::from_str(link.manifest.as_ref()?).ok()?).ok()?;
         Some(Self { link, ..site })
     }
 }
 
-/// Returns [`Link::manifest`].
+/// Serializes a Site without its status and credentials, for [`Link::manifest`].
 fn manifest(object: &Value, mut spec: SiteSpec) -> String {
     let metadata = &object["metadata"];
     let mut kept = vec!["mcdns.io/context", "mcdns.io/host", site::FIRST_SERVER_ANNOTATION, site::UNLINKED_ANNOTATION];
     if spec.proxy_url.contains('@') {
-        // The password of a proxy must not reach other sites, and a connection must not bypass the proxy.
+        // The proxy URL contains credentials, which must not reach other sites. The API endpoint is removed with it, so
+        // that a rebuilt Site does not bypass the proxy.
         (spec.proxy_url, spec.api_endpoint) = Default::default();
     } else {
         kept.push("mcdns.io/joined-server");
@@ -107,7 +112,7 @@ impl SiteDirectory {
         Self { configured: own.clone(), own, namespace: namespace.to_owned(), ..Self::default() }
     }
 
-    /// Returns the next directory. An invalid or deleted Site keeps its last valid version.
+    /// Builds a new directory from the current Site objects. An invalid or deleted Site keeps its last valid version.
     pub(super) fn with_sites(&self, objects: &Namespaces<Result<Site, String>>, memory: &mut LinkMemory) -> Self {
         let mut next = Self::new(self.configured.clone(), &self.namespace);
         for (name, parsed) in objects.values().flatten() {
@@ -139,9 +144,11 @@ impl SiteDirectory {
         next
     }
 
-    /// Returns the name of this site. A linked site keeps the name in its report, so that a typo ends no link.
+    /// Returns the name of the local site. Once linked, a site keeps the name from its report, so that a typo in
+    /// `site.name` does not break its links.
     fn own_name(&self, memory: &LinkMemory) -> SiteName {
-        // A server has credentials for all servers but itself, and an agent knows no other agent.
+        // The local Site is one without a Secret. At a server, the Sites of agents have none either, so a Site with the
+        // role server is preferred.
         let local = self.sites.iter().filter(|(_, site)| site.settings.secret_ref.name.is_empty());
         let local = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent).map(|(name, _)| name);
         let name = if self.configured.is_empty() {
@@ -248,7 +255,8 @@ impl SiteDirectory {
     /// Returns the namespace and name of a server's report in its own host.
     fn report_location(&self, server: &SiteName) -> Option<(&str, &str)> {
         if *server == self.own {
-            // Only the Lease is read there.
+            // The local site's report is read by another watch, so no name is needed. The namespace still locates its
+            // Lease.
             return Some((&self.namespace, ""));
         }
         self.sites.get(server)?.spec.report_ref.as_ref().map(|location| (&*location.namespace, &*location.name))
@@ -286,7 +294,7 @@ pub(super) fn parse_heartbeat(lease: &Value) -> Option<Heartbeat> {
     let time = |value: &Value| Some(Timestamp(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond()));
     let (annotations, managers) = (&lease["metadata"]["annotations"], lease["metadata"]["managedFields"].as_array());
     let number = |name: &str| annotations[name].as_str()?.parse::<u64>().ok();
-    // A backup tool that restores the Lease is another manager.
+    // Only the write times of mcdns count, so that a Lease restored by a backup tool does not look renewed.
     let own_entries = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_api::FIELD_MANAGER);
     Some(Heartbeat {
         epoch: number(heartbeat::EPOCH)?,

@@ -1,4 +1,4 @@
-//! Reads the other sites once from one host, for commands.
+//! Reads the Sites, SiteReports and heartbeat Leases of linked sites once from one host cluster, for CLI commands.
 
 use std::time::Duration;
 
@@ -27,8 +27,8 @@ use crate::kubernetes::{
     wire,
 };
 
-/// Returns the links, reports and contacts in a host, with findings. Sites that cannot be listed are treated as absent,
-/// unless the local report `own` shows that the site is linked.
+/// Returns events for the links, reports and heartbeats in a host, with findings. A failure to list the Sites is
+/// ignored, unless the local report `own` shows that the site is linked.
 pub async fn read_sites(
     client: &Client,
     namespace: &str,
@@ -64,8 +64,8 @@ pub async fn read_sites(
     (events, findings)
 }
 
-/// Returns the milliseconds by which the local clock is ahead of the API server's, which timestamps the Leases. Even an
-/// error response has a Date header.
+/// Returns the milliseconds by which the local clock is ahead of the API server's, which timestamps the Leases. The
+/// server's time comes from the Date header, which even an error response has.
 async fn clock_lead(client: &Client) -> Option<i64> {
     let request = Request::get("/version").body(Body::empty()).ok()?;
     let response = tokio::time::timeout(LIST_TIMEOUT, client.send(request)).await.ok()?.ok()?;

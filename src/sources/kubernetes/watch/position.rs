@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::PAGE;
 use crate::kubernetes::error::{ApiError, Server};
 
-/// Watches that expire within this time of each other increase the backoff.
+/// If a watch gets 410 Gone twice within this time, its backoff grows.
 const EXPIRED_AGAIN: Duration = Duration::from_mins(2);
 
 /// Delays after failed lists and watches, before jitter.
@@ -44,7 +44,7 @@ pub(super) struct Position {
     pub(super) version_checked: Option<Instant>,
     /// The reason that was last logged.
     pub(super) logged: Option<&'static str>,
-    /// True once the aggregator no longer waits for this watch.
+    /// Whether the `Settled` message has been sent, after which start-up no longer waits for this watch.
     pub(super) settled: bool,
     /// Whether a `Settled` message is due after the next flush.
     pub(super) send_settled: bool,
@@ -92,7 +92,8 @@ impl Position {
             {
                 self.version = None;
             }
-            // Doubled, because jitter removes up to half, and an early retry would be refused again.
+            // The server's Retry-After is doubled, because jitter removes up to half, and an early retry would be
+            // refused again.
             ApiError::Busy(Some(wait)) => return Next::Retry((*wait).min(BACKOFF.max) * 2),
             _ => {}
         }
@@ -136,7 +137,8 @@ impl Position {
         match failure {
             ApiError::Gone => tracing::debug!(cluster, kind, reason, "a watch expired; the kind is listed again"),
             _ => {
-                // The source reports the failures of one cluster as one problem.
+                // Not a warning, because the failures of all watches of a cluster are reported elsewhere as one
+                // problem.
                 tracing::info!(cluster, kind, reason, error, "the watch failed; keeping the last known objects");
             }
         }

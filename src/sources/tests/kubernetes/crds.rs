@@ -1,4 +1,4 @@
-//! Deletions in the host are reported with the state of their CRD.
+//! Tests that each deletion in the host cluster is reported with whether the object's CRD was deleted too.
 
 use std::{sync::Arc, time::Duration};
 

@@ -158,7 +158,7 @@ async fn a_new_replica_seeds_an_unreadable_member_from_record_statuses() {
         }
         assert!(first.progress.unread.contains("us"), "{fault:?}: it is waited for");
         if fault == Fault::Status(401) {
-            // The member's real objects replace the seeded objects once they are listed.
+            // Once the member is listed, its real objects replace those reconstructed from the record statuses.
             us.clear_faults();
             us.put(service("other", "192.0.2.9"));
             observer.until("it was read", |observer| observer.progress.unread.is_empty()).await;
@@ -294,7 +294,7 @@ async fn no_name_is_denied_before_the_required_host_kinds_are_listed() {
             }
             assert!(!observer.progress.host, "{plural}, {fault:?}");
             federation.host.clear_faults();
-            // A missing kind is retried only after a long pause.
+            // Recovery is checked only for 403, because a kind that returned 404 is retried only after a long pause.
             if fault == Fault::Status(403) {
                 observer.until("all is read", |observer| observer.progress.host && observer.progress.whole).await;
             }

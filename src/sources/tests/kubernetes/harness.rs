@@ -119,12 +119,13 @@ impl Federation {
     }
 }
 
-/// Running watches, and the state accumulated from their batches.
+/// Running watches, and the state accumulated from their batches. `standings` has the current state of the fields that
+/// mcdns writes, and `verdicts` the health status to write for each member.
 pub(crate) struct Observer {
     pub(crate) handle: Handle,
     /// The engine that receives the batches.
     pub(crate) engine: Engine,
-    /// The engine's clock. Without one, it does not wait for anything.
+    /// The time passed to the engine. With `None`, the engine applies no delays.
     pub(crate) clock: Option<Timestamp>,
     pub(crate) batches: mpsc::Receiver<Batch>,
     pub(crate) objects: BTreeMap<ObjectKey, Arc<Object>>,

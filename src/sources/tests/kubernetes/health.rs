@@ -1,4 +1,5 @@
-//! Health of members, and who maintains it.
+//! Tests the health probes of members, and whether mcdns or another controller writes their status. A *verdict* is the
+//! status that mcdns would write to a KubeFedCluster.
 
 use std::time::Duration;
 
@@ -215,7 +216,7 @@ async fn a_member_whose_secret_is_gone_stays_ready_while_it_answers() {
         observer.next().await;
     }
     assert_eq!(observer.verdicts[&us()].ready.status, ConditionStatus::True);
-    // Probes still decide its health.
+    // Without its Secret, the member is still probed through the existing client.
     member.set_readyz(Some((500, "no")));
     observer.until("it is lost", |observer| observer.verdicts[&us()].ready.status == ConditionStatus::False).await;
 }

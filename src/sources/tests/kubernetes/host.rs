@@ -1,4 +1,5 @@
-//! Tests the watches of the host: input objects, and the state of the fields that mcdns writes.
+//! Tests the watches of the host cluster: input objects, and the current state of the fields that mcdns writes (their
+//! *standings*).
 
 use mcdns_api::{StandingKey, StandingKind, standing::digest};
 use mcdns_core::{

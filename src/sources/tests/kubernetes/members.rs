@@ -31,7 +31,7 @@ async fn the_first_batch_holds_the_host_and_all_members() {
         member.put(slice("web-1", "web", true));
         member.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1",
             "labels": {"topology.kubernetes.io/region": name, "topology.kubernetes.io/zone": format!("{name}1")}}}));
-        // Not selected, so never requested.
+        // This Service lacks the label that the watch selects.
         let mut other = service("other", "192.0.2.2");
         other["metadata"]["labels"] = json!({});
         member.put(other);
@@ -73,7 +73,7 @@ async fn only_the_changed_object_is_reported_and_only_once() {
     };
     let keys: Vec<&ObjectKey> = batch.observations.iter().map(|observation| &observation.key).collect();
     assert_eq!(keys, [&member_key("us", Kind::Service, "web")]);
-    // A change of fields that are not kept is ignored; the deletion after it shows that it was processed.
+    // mcdns ignores this annotation. The deletion that follows gives the test an event to wait for.
     let mut annotated = service("web", "192.0.2.9");
     annotated["metadata"]["annotations"] = json!({"a": "b"});
     member.put(annotated);
@@ -207,7 +207,7 @@ async fn deleting_a_kubefedcluster_removes_the_member_and_its_objects() {
     assert!(observer.has(&member_key("us", Kind::Service, "web")));
     assert!(observer.handle.member_client(&"eu".into()).is_none());
     assert!(observer.handle.member_client(&"us".into()).is_some());
-    // It returns as a new member.
+    // The cluster returns as a new member.
     federation.host.put(cluster("eu"));
     observer.until("it is back", |observer| observer.has(&member_key("eu", Kind::Service, "web"))).await;
 }

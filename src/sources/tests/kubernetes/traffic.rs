@@ -1,4 +1,5 @@
-//! Tests the watches of policies and drains, and the auxiliary objects derived from watched objects.
+//! Tests the watches of TrafficPolicies and Drains, and *auxiliary objects*: extra data derived from a watched object,
+//! such as a Node's networks.
 
 use mcdns_core::{
     check::Severity,
@@ -153,7 +154,8 @@ async fn nothing_is_served_before_policies_and_drains_are_listed() {
         let federation = active_passive();
         federation.host.fail(plural, Fault::Status(500));
         let mut observer = federation.observe();
-        // Six failures usually take longer than the first batch waits for other kinds.
+        // The backoff for six failures usually outlasts the timeout of the first batch, so a premature batch would have
+        // been sent by then.
         observer.report("several failures", |report| report.host.kinds.iter().any(|kind| kind.errors >= 6)).await;
         assert_eq!(observer.first_batches, 0, "{plural}");
         federation.host.clear_faults();

@@ -1,4 +1,4 @@
-//! Tests that the admission rules of a Domain apply to discovered names.
+//! Tests that a Domain's rules about which namespace may use which DNS name apply to discovered names.
 
 use mcdns_core::{discovery::SourceKind, records::DeletionGuard};
 
@@ -9,7 +9,7 @@ const FOREIGN: &str = "www.example.com";
 const RESERVED: &str = "web.bank.galactic.svc.us.example.com";
 const RULES: &str = "namespaceRules: [{namespace: '*', names: ['*.{namespace}.example.com']}]";
 
-/// An Ingress in the namespace `shop` claims all three names. The deletion guard is off.
+/// Creates an Ingress in the namespace `shop` with the three host names above. The deletion guard is off.
 fn files() -> Files {
     let mut files = Files::new(&[SourceKind::Labels]);
     files.engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() });

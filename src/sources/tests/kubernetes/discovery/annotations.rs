@@ -1,4 +1,4 @@
-//! The source `annotations`.
+//! Tests the discovery source `annotations`, which reads external-dns annotations on Services and Ingresses.
 
 use mcdns_core::{
     discovery::{DiscoveryOptions, SourceKind},
@@ -12,7 +12,7 @@ use super::fixture::{Files, slice};
 const WEB: &str = "members/ohio/web.yaml";
 const HOST: &str = "web.example.com";
 
-/// Expands `new/` and `old/` to the two prefixes.
+/// Expands `new/` and `old/` to the current and the alpha annotation prefix of external-dns.
 pub(super) fn prefixed(annotations: &str) -> String {
     annotations.replace("new/", "external-dns.kubernetes.io/").replace("old/", "external-dns.alpha.kubernetes.io/")
 }

@@ -1,4 +1,5 @@
-//! The source `clusterSet`.
+//! Tests the discovery source `clusterSet`, which serves `clusterset.local` from Multi-Cluster Services (MCS)
+//! ServiceImports.
 
 use mcdns_core::{
     answer::{Negative, Outcome, QueryName},
@@ -53,7 +54,7 @@ fn slice(name: &str, cluster: &str, endpoints: &str) -> String {
     )
 }
 
-/// A slice of Lighthouse with one address.
+/// An EndpointSlice with one address, as Submariner's Lighthouse writes it for an exporting cluster.
 fn exported(cluster: &str, address: &str, is_ready: bool) -> String {
     let endpoint = format!("{{addresses: ['{address}'], conditions: {{ready: {is_ready}}}}}");
     let labels = "labels: {endpointslice.kubernetes.io/managed-by: lighthouse-agent.submariner.io, ";

@@ -1,4 +1,4 @@
-//! Mistakes in the files that discovery reads.
+//! Tests the findings about mistakes in the manifest files from which names are discovered.
 
 use mcdns_core::discovery::SourceKind;
 use rstest::rstest;

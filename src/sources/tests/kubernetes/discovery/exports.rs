@@ -1,4 +1,4 @@
-//! The source `serviceExports`.
+//! Tests the discovery source `serviceExports`, which publishes the Services that have an MCS ServiceExport.
 
 use mcdns_core::discovery::SourceKind;
 

@@ -1,4 +1,5 @@
-//! The fixture of the discovery tests: a federation directory with an engine and a clock.
+//! The fixture of the discovery tests: a directory of manifests for a host and its members, an engine and a simulated
+//! clock.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +21,7 @@ use tempfile::TempDir;
 
 /// The Domain `galactic` with the zone `example.com`, and the members `ohio` (region `us`) and `paris` (region `eu`).
 pub(super) struct Files {
-    folder: TempDir,
+    root: TempDir,
     directory: Directory,
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
@@ -31,7 +32,8 @@ impl Files {
         Self::with_views(sources, &[])
     }
 
-    /// Like [`Self::new`], with views that have all addresses, unless they are called `public` or `private`.
+    /// Like [`Self::new`], with these split-horizon views. A view named `public` or `private` has only such addresses;
+    /// any other has all.
     pub(super) fn with_views(sources: &[SourceKind], names: &[&str]) -> Self {
         let views: Vec<_> = names
             .iter()
@@ -50,17 +52,17 @@ impl Files {
     }
 
     fn open(options: DiscoveryOptions, views: &[View]) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let directory = Directory::new(folder.path(), directory::Options::default()).with_discovery(&options);
+        let root = tempfile::tempdir().expect("a directory");
+        let directory = Directory::new(root.path(), directory::Options::default()).with_discovery(&options);
         let engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
-        let mut files = Self { folder, directory, engine, now: Timestamp(1_800_000_000_000) };
+        let mut files = Self { root, directory, engine, now: Timestamp(1_800_000_000_000) };
         files.put(
             "host/domain.yaml",
             "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, nameServer: 192.0.2.53,
               metadata: {name: galactic, namespace: kube-federation-system}}",
         );
         for (name, region) in [("ohio", "us"), ("paris", "eu")] {
-            fs::create_dir_all(files.folder.path().join("members").join(name)).expect("a folder");
+            fs::create_dir_all(files.root.path().join("members").join(name)).expect("a directory");
             let cluster = format!(
                 "{{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
                   metadata: {{name: {name}, namespace: kube-federation-system}},
@@ -77,7 +79,7 @@ impl Files {
         self.wait(0);
     }
 
-    /// Like [`Self::restart`], with the saved memory of the engine.
+    /// Like [`Self::restart`], but restores what the engine would have saved in the state directory.
     pub(super) fn restart_with_memory(&mut self, views: &[View]) {
         let saved = serde_json::to_string(&self.engine.memory()).expect("JSON");
         self.replace_engine(views);
@@ -85,7 +87,8 @@ impl Files {
         self.wait(0);
     }
 
-    /// Like [`Self::restart`], as if the objects came from API servers. Objects from files never enter the site report.
+    /// Like [`Self::restart`], but removes each object's file position, as if it came from an API server. Only such
+    /// objects are included in SiteReports.
     pub(super) fn restart_without_origins(&mut self) {
         self.replace_engine(&[]);
         let stored = serde_json::to_string(&self.directory.load().expect("readable").observations).expect("JSON");
@@ -98,21 +101,21 @@ impl Files {
 
     fn replace_engine(&mut self, views: &[View]) {
         let options = self.engine.discovery_options().clone();
-        self.directory = Directory::new(self.folder.path(), directory::Options::default()).with_discovery(&options);
+        self.directory = Directory::new(self.root.path(), directory::Options::default()).with_discovery(&options);
         self.engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
     }
 
     /// Writes a file and applies it.
     pub(super) fn put(&mut self, path: &str, text: &str) {
-        let path = self.folder.path().join(path);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+        let path = self.root.path().join(path);
+        fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
         fs::write(path, text).expect("written");
         self.wait(0);
     }
 
     /// Removes a file and applies that.
     pub(super) fn remove(&mut self, path: &str) {
-        fs::remove_file(self.folder.path().join(path)).expect("removed");
+        fs::remove_file(self.root.path().join(path)).expect("removed");
         self.wait(0);
     }
 
@@ -143,7 +146,7 @@ impl Files {
     /// All findings, as text.
     pub(super) fn findings(&self) -> String {
         let all = self.directory.diagnostics().into_iter().chain(self.engine.diagnostics());
-        all.map(|one| one.finding.to_string().replace(&*self.folder.path().to_string_lossy(), ".") + "\n").collect()
+        all.map(|one| one.finding.to_string().replace(&*self.root.path().to_string_lossy(), ".") + "\n").collect()
     }
 }
 

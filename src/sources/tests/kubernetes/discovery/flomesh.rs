@@ -1,4 +1,4 @@
-//! The source `flomesh`.
+//! Tests the discovery source `flomesh`, which reads the multi-cluster objects of Flomesh (FSM and ErieCanal).
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;

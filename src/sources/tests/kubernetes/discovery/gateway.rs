@@ -1,4 +1,4 @@
-//! The source `gatewayRoutes`.
+//! Tests the discovery source `gatewayRoutes`, which publishes the host names of Gateway API routes.
 
 mod controllers;
 
@@ -287,7 +287,8 @@ fn annotations_apply_if_their_source_is_enabled(#[case] more: &str, #[case] expe
     }
 }
 
-/// Versions of interdependent objects. No status is stale, so the order of changes does not matter.
+/// Returns alternative versions of each of several interdependent objects, for the property test. No status is stale,
+/// so the order of changes does not matter.
 fn versions() -> Vec<Vec<String>> {
     let selective = "allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {tier: public}}}}";
     let set = |host: &str| {

@@ -1,5 +1,5 @@
-//! Tests the readiness of proxies between a load balancer and the application, and the grace period for cleared
-//! statuses.
+//! Tests the readiness of *hops*, the proxies between a load balancer and the application. Also tests that an address
+//! stays for a grace period after it disappears from an object's status.
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;

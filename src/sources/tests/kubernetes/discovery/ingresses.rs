@@ -12,7 +12,8 @@ const ORIGIN: &str = "origin.example.com";
 const TO_CANARY: &str = r#"{"type": "forward", "forwardConfig": {"targetGroups": [{"serviceName": "canary"}]}}"#;
 const TO_ARN: &str = r#"{"type": "forward", "targetGroupARN": "arn:aws:group"}"#;
 
-/// Adds an action with the name of the backend, and gives the backend this port.
+/// Returns the Ingress with an AWS Load Balancer Controller action annotation that is named like its backend, and with
+/// this backend port name.
 fn with_action(action: &str, port: &str) -> String {
     annotate(INGRESS, "web", &format!("alb.ingress.kubernetes.io/actions.web: '{action}'"))
         .replace("{name: web}", &format!("{{name: web, port: {{name: {port}}}}}"))
@@ -80,7 +81,7 @@ fn all_backends_count_only_if_no_ingress_has_a_rule_for_the_name() {
 }
 
 #[rstest]
-fn an_http_check_ends_the_note_about_failover(#[values(&[], &["inside", "outside"])] views: &[&str]) {
+fn an_http_check_clears_the_finding_about_failover(#[values(&[], &["inside", "outside"])] views: &[&str]) {
     let mut files = federation(&with_action(TO_ARN, "use-annotation"), views);
     for (protocol, count) in [("TCP", 1), ("HTTP", 0)] {
         put_policy(&mut files, "Ingress", &format!("healthCheck: {{protocol: {protocol}, port: 80}}"));

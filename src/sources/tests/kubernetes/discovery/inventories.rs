@@ -1,4 +1,5 @@
-//! Members from the cluster Secrets of Argo CD, and the choice among inventories.
+//! Tests members that are registered by Argo CD cluster Secrets, and which registration wins if several *inventories*
+//! (KubeFed, Karmada, Argo CD, Flomesh) list a cluster.
 
 use std::sync::Arc;
 
@@ -60,7 +61,7 @@ async fn a_secret_is_a_member_whose_credentials_rotate_without_a_list() {
     assert!(!stored.contains(TOKEN) && !stored.contains("one.example"), "{stored}");
 
     federation.host.put(secret("one", &[name, ("config", r#"{"bearerToken": "next"}"#)]));
-    // A watch checks the server's version before it resumes.
+    // A watch sends a list request with `limit=1` before it resumes, to check the server's resource version.
     let has_resumed = || member.requests("services?limit=1") > 0;
     let is_read = |report: &Report| report.members.get("prod-eu").is_some_and(|one| one.trouble().is_none());
     let report = observer.report("the watches resume", |report| has_resumed() && is_read(report)).await;

@@ -1,4 +1,4 @@
-//! The source `karmada`.
+//! Tests the discovery source `karmada`, which reads Karmada's Clusters, ResourceBindings and resource templates.
 
 use mcdns_core::{
     discovery::{KarmadaMembers, SourceKind},
@@ -22,7 +22,8 @@ fn cluster(name: &str, is_ready: bool, actions: &[&str]) -> Value {
             "remedyActions": actions}})
 }
 
-/// A binding that is placed in the clusters of these statuses, except for those that it is evicted from.
+/// A ResourceBinding with a status for each cluster in `statuses`. It is scheduled to all of them except those in
+/// `evicted`.
 fn binding(kind: &str, name: &str, statuses: &[(&str, Value)], evicted: &[&str]) -> Value {
     let api_version = match kind {
         "Service" => "v1",
@@ -186,7 +187,7 @@ fn pods_that_outlive_an_eviction_do_not_bring_their_cluster_back() {
         assert_eq!(files.addresses(GLOBAL), BOTH, "the Service is read before its slices; {others:?}");
         files.put("members/k1/slice.yaml", &slice("web", true));
 
-        // Karmada removes the task, then the status, and last the pods.
+        // At the end of an eviction, Karmada removes the eviction task, then the cluster's status, and last the Pods.
         let mut ended = replicas("web", [2, 2], &["k1"]);
         ended["spec"]["gracefulEvictionTasks"] = json!([]);
         let moved = |ready| binding("Deployment", "web", &[("k2", json!({"readyReplicas": ready}))], &[]);

@@ -1,4 +1,5 @@
-//! The source `labels`.
+//! Tests the discovery source `labels`, which publishes Services and Ingresses that have the label `mcdns.io/publish`.
+//! A Service has a name at each *level*: global, region and availability zone.
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 

@@ -1,4 +1,4 @@
-//! The sources of discovered names, from their objects to answers.
+//! Tests of the discovery sources, from Kubernetes objects to DNS answers.
 
 mod admission;
 mod annotations;

@@ -1,4 +1,4 @@
-//! Tests targets that are names in the zones that mcdns serves.
+//! Tests routes whose target is a host name in a zone that mcdns itself serves.
 
 use mcdns_core::dns::{OwnerName, display_rdata};
 use proptest::prelude::*;

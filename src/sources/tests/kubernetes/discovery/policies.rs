@@ -213,7 +213,7 @@ fn a_missing_name_has_a_reason() {
     assert_has(&explain(&files, "cart.shop.galactic.svc.example.com"), &["a Service with the label"]);
     assert_has(&explain(&files, "shop/web"), &["Ingress shop/web (a.example.com) defines a.example.com"]);
 
-    // The Domain is replaced, and hosts follow it.
+    // Replaces the Domain with one for `example.org`, which changes which host names are in a zone.
     files.put(
         "host/domain.yaml",
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.org, nameServer: 192.0.2.53,
@@ -245,7 +245,7 @@ fn each_workload_has_one_dnsendpoint_which_is_never_input() {
         let mut records = files.engine.records_in_endpoint(&endpoint);
         records.retain(|key| *key != workload.record(Some("a.example.com")));
         assert_eq!(records, [workload.record(Some(&format!("x{index}.example.com")))]);
-        // The reader checks the name as an API server does.
+        // Loading a manifest with the generated name checks that an API server would accept that name.
         let text = format!(
             "{{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: DNSEndpoint,
               metadata: {{name: {endpoint}, namespace: kube-federation-system}},

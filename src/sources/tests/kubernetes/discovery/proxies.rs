@@ -1,4 +1,5 @@
-//! Services that share an address, and proxies in series.
+//! Tests Services that share an address, and *chains* of proxies: an outer route forwards to a proxy, whose inner route
+//! forwards to the application.
 
 use mcdns_model::{
     ResourceKind, Scope,
@@ -22,7 +23,8 @@ fn balancer(name: &str, port: &str) -> String {
     PROXY.replace("proxy", name).replace("selector: {istio: edge}", &format!("ports: [{{port: {port}}}]"))
 }
 
-/// Turns a route into one that forwards to the proxy. Without creation times, the first name counts as the oldest.
+/// Turns a route into the outer route, which forwards to the Service `proxy`. The objects have no creation times, so
+/// the one whose name sorts first counts as the oldest.
 fn outer(route: &str, name: &str) -> String {
     let route = route.replace("name: web,", &format!("name: {name},")).replace("name: web", "name: proxy");
     format!("\n---{}", route.replace("edge", "front"))

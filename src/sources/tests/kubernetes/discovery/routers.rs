@@ -1,4 +1,4 @@
-//! The sources `istio`, `openshiftRoutes` and `traefik`.
+//! Tests the discovery sources for the routes of Istio, OpenShift and Traefik.
 
 use mcdns_core::discovery::SourceKind;
 use proptest::prelude::*;
@@ -62,8 +62,8 @@ fn state(files: &Files) -> String {
     octets(files) + if is_idle { " idle" } else { "" }
 }
 
-/// Applies and reverts each edit, and checks the octets and a substring of the findings. `dns/` is the prefix of
-/// external-dns.
+/// Applies, checks and reverts each edit. An edit is (old text, new text, expected `state`, expected substring of the
+/// findings). `dns/` in the new text stands for the annotation prefix of external-dns.
 fn check(objects: &str, edits: &[(&str, &str, &str, &str)]) {
     let mut files = files(objects);
     for &(old, new, expected, fragment) in edits {
@@ -296,7 +296,8 @@ fn deleting_a_dependency_of_many_virtual_services_is_held(#[values(1, 2, 3)] los
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
-    /// Service 0 is in the namespace of the Gateway, and so displaces the others. Service 2 is the oldest.
+    /// Three Services can match the Gateway's selector. Service 0 wins because it is in the Gateway's namespace, and
+    /// otherwise Service 2 because it is the oldest.
     #[test]
     fn a_gateway_follows_every_change_of_selectors(edits in prop::collection::vec((0..3_usize, 0..4_usize), 12)) {
         let mut files = files(&ISTIO.replacen("{istio: edge}", "{a: x, b: x}", 1));

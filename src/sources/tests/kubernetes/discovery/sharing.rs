@@ -122,7 +122,8 @@ impl SharedHost {
         self.files.wait(200);
     }
 
-    /// Expects the last octets of the answer, and a part of the findings or else none.
+    /// Asserts the last octets of the answer's addresses, and that the findings contain `finding`. If that is empty,
+    /// there must be no findings.
     #[track_caller]
     fn expect(&self, answer: &str, finding: &str) {
         let findings = self.files.findings();
@@ -271,7 +272,7 @@ fn an_acme_solver_is_not_a_backend(#[values("HTTPRoute", "Ingress")] kind: &'sta
     shared.expect("2", "");
 }
 
-/// The older `docs` is only in `ohio`, and `web` is in these members.
+/// Creates two objects for the host name: the older `shop/docs` only in `ohio`, and `shop/web` in `members`.
 fn with_two_objects(kind: &'static str, members: &[&str]) -> SharedHost {
     let mut shared = SharedHost::new(kind);
     shared.pods("shop/web", [1, 1]);

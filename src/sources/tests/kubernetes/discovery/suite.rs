@@ -49,7 +49,7 @@ macro_rules! run {
 
 run!(every_source: add_change_delete, outage, comes_back_empty, malformed_object, missing_permission, disabled
     => (LABELS, ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
-// Every cluster serves Services, the kind of `LABELS`.
+// `LABELS` is omitted, because it reads Services, which every cluster serves.
 run!(optional_kinds: crd_installed_late, crd_removed
     => (ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
 run!(load_balancers: no_ready_pod, replaced_load_balancer
@@ -273,7 +273,7 @@ impl Clusters {
         observer
     }
 
-    /// Like [`Self::start`], with the name `web`, which the first batch must bring.
+    /// Like [`Self::start`], but first creates the name `web`, and asserts that the first batch contains it.
     async fn start_with_name(&self) -> Observer {
         self.put("web", FIRST);
         let observer = self.start().await;

@@ -1,4 +1,4 @@
-//! The annotation `mcdns.io/view`, from files through the stored form to the names in each view.
+//! Tests the annotation `mcdns.io/view`, which limits an object's names to some split-horizon views.
 
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;

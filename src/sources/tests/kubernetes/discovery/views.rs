@@ -1,4 +1,5 @@
-//! Names in the views `internal` and `public`.
+//! Tests discovered names in the split-horizon views `internal` and `public`. A name is *unsettled* while its addresses
+//! are unknown, for example because a load balancer's host name is not resolved yet.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -42,7 +43,8 @@ fn owner(name: &str) -> OwnerName {
     OwnerName::parse(name).expect("a name")
 }
 
-/// Writes `MEMBER/KIND/NAMESPACE/NAME`, which claims [`HOST`]. Without creation times, the first name wins.
+/// Writes the object at `MEMBER/KIND/NAMESPACE/NAME`, which asks for the name [`HOST`]. The objects have no creation
+/// times, so the one whose name sorts first wins a conflict.
 fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
     let [member, kind, namespace, name] = path.split('/').collect::<Vec<_>>()[..] else { unreachable!("{path}") };
     let items: Vec<Value> = targets.split_whitespace().map(|target| json!({"hostname": target})).collect();
@@ -345,7 +347,8 @@ proptest! {
             });
             (names.collect::<Vec<_>>(), files.findings())
         };
-        // A new engine knows no earlier status, so the grace periods must be over.
+        // A restarted engine does not remember removed addresses, so their grace periods must end before the
+        // comparison.
         files.wait(3600);
         let incremental = all(&files);
         files.restart(&views());

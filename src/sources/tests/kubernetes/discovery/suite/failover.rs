@@ -1,7 +1,9 @@
-//! If every Pod of an application is unready in one of two clusters, each of its names leaves that cluster, or a
-//! finding says that it cannot fail over and why. Unrelated Services change nothing.
+//! Tests failover for every discovery source. If all Pods of an application are unready in one of two clusters, that
+//! cluster's address must leave each of the application's DNS names, or a finding must say why it cannot. Unrelated
+//! Services must not affect the result.
 //!
-//! Every layout of a source is tested in a random environment.
+//! A `Layout` is one way to write the application's Kubernetes objects. Each is tested in a random `Environment`, which
+//! decides the failing cluster, the number of Pods and the unrelated Services.
 
 use mcdns_core::discovery::SourceKind;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
@@ -21,7 +23,7 @@ struct Environment {
     /// The index of the member whose Pods become unready.
     failing: usize,
     pods: usize,
-    /// Whether the proxy has a Service, which a cloud load balancer does not.
+    /// Whether the ingress proxy runs in the cluster behind a Service. A cloud load balancer does not.
     has_proxy: bool,
     /// Whether the Services have `publishNotReadyAddresses`.
     publishes_unready: bool,
@@ -30,7 +32,8 @@ struct Environment {
 
 #[derive(Debug)]
 struct Unrelated {
-    /// On k3s, all load balancers of a cluster have the same addresses, and differ in their ports.
+    /// The address, protocol and port of the Service. The address may be the application's, as on k3s, where all load
+    /// balancers of a cluster differ only in their ports.
     listener: (&'static str, &'static str, u16),
     namespace: &'static str,
     is_ready: [bool; 2],
@@ -98,13 +101,15 @@ fn check(sources: &[SourceKind], layout: &Layout, environment: &Environment) {
         let left = failing.filter(|_| layout.why_kept.is_empty());
         let expected = left.map_or(vec![FIRST, SECOND], |index| vec![MEMBERS[1 - index].1]);
         assert_eq!(*answers, vec![expected; layout.names.len()], "{context}");
-        let notes: Vec<_> = findings.lines().filter_map(|line| line.split_once("cannot fail over")).collect();
+        let explanations: Vec<_> = findings.lines().filter_map(|line| line.split_once("cannot fail over")).collect();
         if layout.why_kept.is_empty() {
-            assert_eq!(notes, [], "{context}");
+            assert_eq!(explanations, [], "{context}");
         } else if let Some(index) = failing {
             for name in &layout.names {
-                // A subject without a host stands for all names of its object.
-                let mut own = notes.iter().filter(|(subject, _)| subject.contains(name) || !subject.contains('('));
+                // A finding is about one host name, as in `Ingress shop/web (www.example.com)`, or, without
+                // parentheses, about all names of the object.
+                let mut own =
+                    explanations.iter().filter(|(subject, _)| subject.contains(name) || !subject.contains('('));
                 assert!(
                     own.any(|(_, why)| why.contains(MEMBERS[index].0) && why.contains(layout.why_kept)),
                     "{name}, {context}"
@@ -123,7 +128,8 @@ fn check(sources: &[SourceKind], layout: &Layout, environment: &Environment) {
     assert_eq!(observe(&mut files), alone, "{layout:#?}\n{environment:?}");
 }
 
-/// Writes the objects for each member's index, with its `ADDRESS`.
+/// Writes a file in each member. `objects` is called with the member's index, and `ADDRESS` in its result is replaced
+/// by the member's address.
 fn put_in_members(files: &mut Files, name: &str, objects: impl Fn(usize) -> Vec<String>) {
     for (index, (member, address)) in MEMBERS.into_iter().enumerate() {
         files
@@ -142,7 +148,8 @@ fn put_pods(files: &mut Files, sources: &[SourceKind], environment: &Environment
             &services.map(|name| binding("apps/v1", "Deployment", name, &statuses)).join("\n---\n"),
         );
     } else {
-        // KubeFed promises to publish a record object whenever the Service publishes an address.
+        // With `publishNotReadyAddresses`, endpoints are always `ready`, and only `serving` shows a failure. KubeFed's
+        // record objects (no sources) follow `ready` by design, so they are tested without that setting.
         let condition = if environment.publishes_unready && !sources.is_empty() { "serving" } else { "ready" };
         put_in_members(files, "pods", |index| {
             services.map(|name| slice("shop", name, pods, failing != Some(index)).replace("ready", condition)).into()
@@ -159,7 +166,7 @@ fn slice(namespace: &str, service: &str, pods: usize, is_ready: bool) -> String 
     .to_string()
 }
 
-/// A Service with its slice.
+/// A Service of type `LoadBalancer` with its EndpointSlice.
 fn load_balancer(namespace: &str, name: &str, address: &str, ports: &Value, is_ready: bool) -> String {
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": namespace},
         "spec": {"type": "LoadBalancer", "selector": {"app": name}, "ports": ports},

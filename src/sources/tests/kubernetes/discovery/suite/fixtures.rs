@@ -1,9 +1,9 @@
-//! The smallest objects that give a name in each source.
+//! For each discovery source, the smallest set of Kubernetes objects that produces a DNS name.
 
 use mcdns_core::discovery::SourceKind;
 use support::api_server::Resource;
 
-/// One source. In its objects, `NAME` and `ADDRESS` are replaced.
+/// The manifests for one source. The tests replace the placeholders `NAME` and `ADDRESS` in them.
 pub(super) struct Fixture {
     pub(super) source: SourceKind,
     /// The DNS suffix after `NAME`.
@@ -124,7 +124,7 @@ pub(super) const TRAEFIK: Fixture = Fixture {
     ..ANNOTATIONS
 };
 
-/// In the older of the two versions, as Karmada installs it.
+/// Uses ServiceExport `v1alpha1` rather than `v1beta1`, because that is the version that Karmada installs.
 pub(super) const SERVICE_EXPORTS: Fixture = Fixture {
     source: SourceKind::ServiceExports,
     resource: resource("multicluster.x-k8s.io/v1alpha1", "ServiceExport", "serviceexports"),

@@ -1,4 +1,5 @@
-//! For each source, the combinations of a way to declare a name and a way to reference a backend.
+//! The inputs of the failover test. A *layout* is a set of manifests that combines one way to declare a DNS name with
+//! one way to reference a backend.
 //!
 //! The Services `web` and `green` have the Pods of the application. `retired` is always ready, but gets no requests.
 
@@ -12,7 +13,7 @@ pub(super) struct Layout {
     pub(super) in_host: Vec<String>,
     pub(super) in_members: Vec<String>,
     pub(super) names: Vec<&'static str>,
-    /// A part of the finding; empty if the names must fail over.
+    /// If the names cannot fail over, a substring of the finding that says why. Empty if they must fail over.
     pub(super) why_kept: &'static str,
 }
 
@@ -85,7 +86,7 @@ const INGRESS_BACKENDS: &[BackendCase] = &[
     ("{resource: {kind: Upstream, name: web}}", "", "a resource"),
     ("{service: {name: web}}", ALLOW_IDLE, ALLOW_IDLE_REASON),
 ];
-/// Ingress backends that can be classified only by reading the member.
+/// Ingress backends whose nature shows only in the member's Services and EndpointSlices, not in the Ingress itself.
 const MEMBER_BACKENDS: &[BackendCase] = &[
     ("{service: {name: outside}}", "", "ExternalName"),
     ("{service: {name: placeholder}}", "", "no backend has an EndpointSlice"),
@@ -180,7 +181,7 @@ pub(super) fn record_objects() -> Vec<Layout> {
     ingresses.chain(services).collect()
 }
 
-/// The ServiceExport is the last object of the fixture.
+/// Layouts of an exported Service. The ServiceExport is taken from the end of `fixture.in_member`.
 pub(super) fn exports(fixture: &Fixture) -> Vec<Layout> {
     let export = fixture.in_member.last().expect("an export").replace("NAME", "web");
     let in_host = fixture.in_host.iter().flat_map(|text| {
@@ -260,7 +261,7 @@ pub(super) fn ingress_routes() -> Vec<Layout> {
     combine(&[route, child], host_cases, &[ROUTE_BACKENDS, &[split]].concat())
 }
 
-/// Only Karmada has the objects.
+/// Layouts whose objects exist only as resource templates in the Karmada API server.
 pub(super) fn karmada_templates() -> Vec<Layout> {
     let unknown = ("{service: {name: rollout}}", "", "Deployment or StatefulSet");
     let ingresses = combine(&[INGRESS], RULE_HOSTS, &[INGRESS_BACKENDS, &[unknown]].concat());
@@ -268,7 +269,7 @@ pub(super) fn karmada_templates() -> Vec<Layout> {
     all.into_iter().flatten().map(|one| Layout { in_members: Vec::new(), ..one }).collect()
 }
 
-/// The copies in the members declare additional names.
+/// Layouts in which the members also have Karmada's copies of an Ingress, whose TLS hosts and annotations add names.
 pub(super) fn karmada_copies() -> Vec<Layout> {
     let ingresses = combine(&[INGRESS], &[TLS_HOSTS, ANNOTATION_HOSTS].concat(), INGRESS_BACKENDS);
     propagate("networking.k8s.io/v1", "Ingress", ingresses)
