@@ -1,4 +1,7 @@
 //! Released API that the program no longer uses, implemented on top of its replacements.
+//!
+//! A *record* is a ServiceDNSRecord, an IngressDNSRecord or a discovered workload. A *hold* is a mass deletion that the
+//! deletion guard keeps from taking effect until an operator releases it.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -26,8 +29,8 @@ use crate::{
     writer,
 };
 
-/// Provides the desired state of the host to the writer. Each call reads the engine, so results are current, but only
-/// consistent within one record.
+/// Provides the writer with the objects that the host cluster should have. Each call reads the engine anew, so two
+/// calls may see different states.
 pub trait Desired: Send + Sync {
     /// The objects to write for a record; `None` if there is no such record.
     fn objects(&self, key: &RecordKey) -> Option<RecordObjects>;
@@ -55,7 +58,8 @@ pub trait Desired: Send + Sync {
     }
 }
 
-/// A source whose first objects wait for the shared holds, so that a new replica never denies a held name.
+/// Wraps a source, and delays its first objects until the other replicas' holds have been read. Otherwise a new replica
+/// would answer NXDOMAIN for names that the others still serve.
 pub struct AfterHolds<S>(DelayedSource<Released<S>>);
 
 /// Lets the program use an implementation of a released trait.
@@ -117,7 +121,8 @@ impl Controller {
 impl Notice {
     /// Like [`Notice::from_diagnostic`].
     pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
-        // The released type has the kind that cannot be read only in its message.
+        // The released `Diagnostic` has no field for the unreadable kind, so take it from the first word of the
+        // message.
         let kind = diagnostic.message.split_whitespace().next().filter(|_| diagnostic.code == FindingCode::Unreadable);
         Self::from_diagnostic(&kind.into_iter().fold(diagnostic.into(), check::Diagnostic::with_watched), lease)
     }
@@ -145,7 +150,7 @@ impl WriterHandle {
 
     /// Reports records whose deletion is held. Every replica has to know them, because any of them may clean up later.
     pub fn hold(&self, records: impl IntoIterator<Item = RecordKey>) {
-        self.note_held(records.into_iter().map(|key| RecordId::from(&key)));
+        self.mark_held(records.into_iter().map(|key| RecordId::from(&key)));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Recreates a configuration object of another site in a host, from that site's report.
+//! Recreates a configuration object, such as a Domain, in a host cluster from the copy in another site's report.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ use crate::{
 /// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the manifest of a copy. It includes the version stamp, so storing it does not count as an edit.
+/// Returns the manifest of a copy. The manifest keeps the copy's version annotation (its `stamp`), so that linked sites
+/// do not mistake the new object for a newer edit.
 pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
     let key = &copy.content.key;
     let Some((api_path, mut object)) = api_path_of(key).zip(body(&copy.content)) else {
@@ -34,7 +35,7 @@ pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
     Ok(object)
 }
 
-/// Gives an object the stamp and the views of a copy.
+/// Copies the annotations for the version and for the split-horizon views to `object`.
 fn annotate(object: &mut Value, copy: &SiteCopy) {
     let annotations = &mut object["metadata"]["annotations"];
     annotations[STAMP_ANNOTATION] = json!(copy.stamp.annotation());
@@ -119,7 +120,8 @@ fn endpoint(EndpointEntry { rrset, routing }: &EndpointEntry) -> Value {
     }))
 }
 
-/// Empty lists stay, because an empty `allowedNamespaces` differs from an absent one.
+/// Removes fields that are null, zero, false or an empty string. Empty lists stay, because an empty `allowedNamespaces`
+/// differs from an absent one.
 fn without_defaults(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.retain(|_, value| ![Value::Null, json!(""), json!(0), json!(false)].contains(value));

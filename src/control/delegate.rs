@@ -1,4 +1,5 @@
-//! Delegates authentication and authorization for the admin API to the host cluster, and writes callers' actions there.
+//! Delegates authentication and authorization for the admin API to the host cluster. Also writes the cordons and Drains
+//! that callers request.
 
 use std::time::Duration;
 
@@ -17,8 +18,8 @@ use crate::{
     orders::OrderStore,
 };
 
-/// Timeout of one review.
-const LIMIT: Duration = Duration::from_secs(4);
+/// Timeout of one TokenReview or SubjectAccessReview.
+const TIMEOUT: Duration = Duration::from_secs(4);
 const TOKEN_REVIEWS: Resource = Resource { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews" };
 const ACCESS_REVIEWS: Resource =
     Resource { group: "authorization.k8s.io", version: "v1", plural: "subjectaccessreviews" };
@@ -29,7 +30,7 @@ const OWN_REVIEWS: Resource = Resource { plural: "selfsubjectaccessreviews", ..A
 pub struct Delegate {
     client: Client,
     namespace: String,
-    /// False for a host-only replica.
+    /// False with the setting `hostOnly`, where the replica only reads.
     pub may_write: bool,
 }
 
@@ -45,9 +46,9 @@ pub enum Permission {
     Drain,
     /// Remove a drain.
     Undrain,
-    /// Release a hold, or apply a plan.
+    /// Release a held mass deletion, or apply a publisher's plan.
     Release,
-    /// Roll the keys in this Secret.
+    /// Roll over the DNSSEC keys in this Secret.
     Rollover(String),
 }
 
@@ -116,7 +117,7 @@ impl Delegate {
         drain::apply(&self.client, &self.namespace, name, spec).await
     }
 
-    /// Lists the Drains, which the replica's watch may not have yet.
+    /// Lists the Drains directly from the API server, because the replica's watch may lag.
     pub async fn drains(&self) -> Result<Vec<StoredDrain>, DrainError> {
         drain::list(&self.client, &self.namespace).await
     }
@@ -126,7 +127,7 @@ impl Delegate {
         drain::delete(&self.client, &self.namespace, name).await.map(drop)
     }
 
-    /// Where orders for linked sites are written.
+    /// Returns the store for *orders*: requests to cordon a cluster, or to end a drain, at a linked site.
     #[doc(hidden)]
     pub fn orders(&self) -> OrderStore {
         OrderStore::new(&self.client, &self.namespace)
@@ -134,7 +135,8 @@ impl Delegate {
 
     /// Fails unless this replica has the RBAC permissions to perform the ordered actions in its own host.
     ///
-    /// Every linked server can write orders, which would otherwise bypass `admin.hostActions: false`.
+    /// The chart value `admin.hostActions: false` withholds these permissions. Writing an order does not need them, so
+    /// without this check a caller could bypass that value.
     #[doc(hidden)]
     pub async fn check_orders(&self, orders: &[Order]) -> Result<(), ApiError> {
         for (is_cordon, verb, Resource { group, plural, .. }) in [(true, "patch", CLUSTERS), (false, "delete", DRAINS)]
@@ -151,11 +153,11 @@ impl Delegate {
         Ok(())
     }
 
-    /// Creates a review, and returns its status.
+    /// Creates a TokenReview or an access review, and returns its status.
     async fn create(&self, resource: Resource, kind: &str, spec: Value) -> Result<Value, ApiError> {
         let review =
             json!({"apiVersion": format!("{}/{}", resource.group, resource.version), "kind": kind, "spec": spec});
-        Ok(Host::new(self.client.clone()).create(ApiPath::object(resource, "", ""), &review, LIMIT).await?["status"]
+        Ok(Host::new(self.client.clone()).create(ApiPath::object(resource, "", ""), &review, TIMEOUT).await?["status"]
             .take())
     }
 }

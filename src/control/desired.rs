@@ -1,4 +1,8 @@
-//! The desired state of the host: a status and a DNSEndpoint for every record.
+//! Computes the objects that the host cluster should have: a status and a DNSEndpoint for every record object
+//! (ServiceDNSRecord or IngressDNSRecord), and a DNSEndpoint for every discovered workload.
+//!
+//! While a member cluster is unread, a DNSEndpoint cannot be computed in full. The existing object is then *amended*:
+//! targets of the known clusters are updated, and all others stay.
 //!
 //! The objects are complete, so a writer only has to apply them. They have no timestamps, so an unchanged result causes
 //! no write. Fields follow KubeFed v0.6.1, with conditions added to the status.
@@ -40,8 +44,8 @@ pub enum HostObject {
     ServiceRecord(ServiceDnsRecord),
 }
 
-/// Provides the desired state of the host to the writer. Each call reads the engine, so results are current, but only
-/// consistent within one record.
+/// Provides the writer with the objects that the host should have. Each call reads the engine anew, so two calls may
+/// see different states.
 pub(crate) trait DesiredState: Send + Sync {
     /// The objects to write for a record; `None` if there is no such record.
     fn objects(&self, key: &RecordId) -> Option<RecordObjects>;
@@ -56,7 +60,8 @@ pub(crate) trait DesiredState: Send + Sync {
     /// The DNSEndpoints with this name in the system namespace, of a discovered workload or another site's record.
     fn discovered(&self, name: &str) -> DiscoveredEndpoints;
 
-    /// Whether the records with this [`RecordId::system_endpoint_name`] have lost a target while a member is unknown.
+    /// Whether a DNSEndpoint must be amended, because its records have lost a target while a member is unread. The name
+    /// is their [`RecordId::system_endpoint_name`].
     fn is_amended(&self, _name: &str) -> bool {
         false
     }
@@ -66,7 +71,7 @@ pub(crate) trait DesiredState: Send + Sync {
         false
     }
 
-    /// Returns [`amended_items`] of an existing DNSEndpoint.
+    /// Returns the entries of an existing DNSEndpoint after amending; see [`amended_items`].
     fn amend(&self, _name: &str, _published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         None
     }
@@ -86,7 +91,7 @@ pub enum DiscoveredEndpoints {
     Wanted {
         /// Its DNSEndpoint in each API group.
         endpoints: Vec<DnsEndpoint>,
-        /// See [`RecordObjects::unsettled`].
+        /// The targets may be incomplete; see [`RecordObjects::unsettled`].
         unsettled: bool,
     },
     /// No source has the workload.
@@ -104,8 +109,8 @@ pub struct RecordObjects {
     pub record: Value,
     /// Its DNSEndpoint in each API group.
     pub endpoints: Vec<DnsEndpoint>,
-    /// True while target host names are unresolved. Existing DNSEndpoints are then left unchanged, because external-dns
-    /// would delete the missing records.
+    /// True while the targets may be incomplete, for example because host names are unresolved. Existing DNSEndpoints
+    /// are then not replaced, because external-dns would delete the missing records.
     pub unsettled: bool,
     /// Conditions that need attention. Each new warning gets an Event.
     pub warnings: Vec<Warning>,
@@ -122,7 +127,7 @@ pub struct Warning {
     pub message: String,
 }
 
-/// Returns the view that DNSEndpoints are written from: the named view, or else the last.
+/// Returns the split-horizon view that DNSEndpoints are written from: the named view, or else the last.
 pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Option<ServedView<'e>> {
     engine.in_view(engine.views().last().map(|last| name.unwrap_or(&last.name)))
 }
@@ -155,7 +160,8 @@ pub(crate) fn objects_of(
         status["pools"] = traffic::wire::pools(&pools);
     }
     let record = with_status(key, &status);
-    // Other servers compute every view from the status, so only the DNSEndpoints are confined to one.
+    // DNSEndpoints have the targets of one view. The status above has all targets, because servers that read only the
+    // host compute every view from it.
     let view = endpoint_view(engine, view)?;
     let endpoints = endpoint_of(&view, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
     let unsettled = view.awaits_resolver(key);
@@ -299,12 +305,12 @@ pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[S
     let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(view.as_ref()?, key)).collect();
     endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
-    // Keys sort ingress records before service records, as their kinds do.
+    // The keys are already sorted by kind: IngressDNSRecords, then ServiceDNSRecords.
     let records = keys.iter().filter_map(|key| record(engine, key));
     List::new(in_groups.map(HostObject::DnsEndpoint).chain(records).collect())
 }
 
-/// In all known groups, DNSEndpoint exists only in v1alpha1.
+/// Returns a copy of `endpoint` for each API group. All known groups have the version v1alpha1.
 fn in_groups<'a>(endpoint: &'a DnsEndpoint, groups: &'a [String]) -> impl Iterator<Item = DnsEndpoint> + 'a {
     groups.iter().map(|group| DnsEndpoint { api_version: format!("{group}/v1alpha1").into(), ..endpoint.clone() })
 }
@@ -320,7 +326,8 @@ pub(crate) fn endpoint_of(view: &ServedView<'_>, key: &RecordId) -> Option<DnsEn
     if object.is_remote() {
         return workload_endpoint(view, &key.system_endpoint_name());
     }
-    // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.
+    // If the deletion guard holds the record's deletion, omit the owner reference. Otherwise Kubernetes would
+    // garbage-collect the DNSEndpoint, and its names would be unpublished.
     record_endpoint(key, (!view.guard().is_record_held(key)).then_some(&**object), rrsets)
 }
 

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Timeout of one request.
-const LIMIT: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// Attempts at a change that conflicts with the leader's writes of the status.
 const ATTEMPTS: u32 = 5;
 
@@ -48,7 +48,7 @@ pub struct DrainError {
 
 /// Returns all Drains of a namespace.
 pub async fn list(host: &Client, namespace: &str) -> Result<Vec<StoredDrain>, DrainError> {
-    let list = Host::new(host.clone()).read(ApiPath::object(DRAINS, namespace, ""), LIMIT).await;
+    let list = Host::new(host.clone()).read(ApiPath::object(DRAINS, namespace, ""), TIMEOUT).await;
     let drains = list.and_then(|list| {
         let items = list["items"].as_array().ok_or(ApiError::Garbage { message: "a list without items".to_owned() })?;
         Ok(items.iter().map(StoredDrain::of).collect())
@@ -71,12 +71,12 @@ pub async fn apply(host: &Client, namespace: &str, name: &str, drain: &Drain) ->
     let attempt = || async move {
         if let Some(mut object) = find(host, api_path).await? {
             object["spec"] = spec.clone();
-            return host.replace(api_path, &object, LIMIT).await;
+            return host.replace(api_path, &object, TIMEOUT).await;
         }
         let api_version = format!("{}/{}", DRAINS.group, DRAINS.version);
         let metadata = json!({"namespace": namespace, "name": name});
         let object = json!({"apiVersion": api_version, "kind": "Drain", "metadata": metadata, "spec": spec});
-        host.create(api_path, &object, LIMIT).await
+        host.create(api_path, &object, TIMEOUT).await
     };
     let object = retry_conflicts(attempt).await.map_err(|error| DrainError::new("write", api_path, error))?;
     Ok(StoredDrain::of(&object))
@@ -88,7 +88,7 @@ pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, 
     let attempt = || async move {
         let Some(object) = find(host, api_path).await? else { return Ok(false) };
         let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
-        match host.delete(api_path, text("uid"), text("resourceVersion"), LIMIT).await {
+        match host.delete(api_path, text("uid"), text("resourceVersion"), TIMEOUT).await {
             Err(ApiError::NotFound) => Ok(false),
             deleted => deleted.map(|_| true),
         }
@@ -97,7 +97,7 @@ pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, 
 }
 
 async fn find(host: &Host, api_path: ApiPath<'_>) -> Result<Option<Value>, ApiError> {
-    match host.read(api_path, LIMIT).await {
+    match host.read(api_path, TIMEOUT).await {
         Ok(object) if object["metadata"].is_object() => Ok(Some(object)),
         Ok(_) => Err(ApiError::Garbage { message: "an object without metadata".to_owned() }),
         Err(ApiError::NotFound) => Ok(None),
@@ -133,7 +133,8 @@ impl StoredDrain {
 
     /// Returns the condition of this type, unless it is about an earlier spec.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
-        // The refusal of a spec has no generation; it is out of date once the spec is valid.
+        // A condition that reports an invalid spec has no `observedGeneration`. Such a condition is current for as long
+        // as the spec is invalid.
         let is_current = |one: &&Condition| {
             one.observed_generation.map_or(self.spec.is_err(), |generation| Some(generation) == self.generation)
         };

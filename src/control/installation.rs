@@ -72,7 +72,7 @@ pub async fn check_pods(
     Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads, &reasons)))
 }
 
-/// Leaves out the Pod of `helm test`, and evicted Pods.
+/// Whether a Pod runs mcdns. False for the Pod of `helm test`, and for evicted Pods.
 fn is_server_or_agent(pod: &Value) -> bool {
     pod["spec"]["restartPolicy"] != "Never" && !["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
 }
@@ -110,7 +110,7 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     check
 }
 
-/// A starting Pod is only a warning until [`START_TIME`] has passed.
+/// Explains why a Pod is not ready. A Pod that is starting is a warning until [`START_TIME`] has passed, then an error.
 fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
     let containers =
         ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]));
@@ -137,7 +137,7 @@ fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
 
 /// Finds the last error in the message of a terminated container, which is the end of its log in text or JSON.
 fn crash_cause(end: &Value) -> String {
-    // The log does not say why a process was killed.
+    // An exit code above 128 means a signal, such as an OOM kill. The log does not explain that, so it is ignored.
     let is_killed = end["exitCode"].as_i64() > Some(128);
     let mut lines = text(&end["message"]).lines().rev().filter(|line| !is_killed && !line.is_empty());
     let error = |line: &str| match serde_json::from_str::<Value>(line) {
@@ -148,8 +148,8 @@ fn crash_cause(end: &Value) -> String {
     logged.unwrap_or_else(|| format!("{} (exit code {})", text(&end["reason"]), end["exitCode"]))
 }
 
-/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot reach it. `kind` is
-/// the type of the condition; an older leader writes only [`HEALTHY_CONDITION`].
+/// Reads the leader's overall health from a Domain condition, for a user who cannot reach the leader's Pod. `kind` is
+/// the type of the condition; an older release writes only [`HEALTHY_CONDITION`].
 pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Option<Check> {
     let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);
     let domains = get(client, "list the Domains", &path).await.ok()?;

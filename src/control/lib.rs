@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   sources: existing objects ────┐           ┌── status of records
-//!   sources: verdicts on members ─┤           ├── DNSEndpoints
+//!   sources: health of members ───┤           ├── DNSEndpoints
 //!   commit: changed records ──────┼─► writer ─┼── status of KubeFedClusters
 //!   commit: published zones ──────┘     ▲     ├── annotation of Domains
 //!   lease: leadership ──────────────────┘     └── Events
@@ -15,7 +15,7 @@
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
 //! * [`holds`] shares held deletions between replicas.
-//! * [`report`] writes what the site has observed, for servers that cannot read it themselves.
+//! * [`report`] writes this site's observations to SiteReport objects, for servers that cannot read its clusters.
 //! * [`delegate`] checks the callers of the admin API and writes their actions; [`replicas`] finds its Pods.
 //! * [`tokens`] renews the credentials for members.
 //!
@@ -29,7 +29,7 @@
 //!   applies what it knows; fields that only the newer one knows are removed (the same manager no longer
 //!   sets them). That is one write per object and leader change, not a loop: the replica that lost the lease does not
 //!   write back, it has stopped writing. Fields of other managers stay.
-//! * A change by [`MANAGER`] is never counted as foreign, so that a version does not stop writing because of another.
+//! * The writer backs off from objects that other field managers keep changing, but never because of [`MANAGER`].
 //! * Digests of what was written are kept in memory only; no version reads another's.
 //! * A field that must survive a rollback belongs to a field manager of its own.
 

@@ -27,8 +27,8 @@ use crate::{
     tokens::Members,
 };
 
-/// The annotation of a KubeFedCluster that enables Events. RBAC is not enough as an opt-in, because many tokens have
-/// all permissions.
+/// The annotation of a KubeFedCluster that enables Events in that member. Permission to create Events does not count as
+/// consent, because many tokens have all permissions.
 pub const EVENTS_ANNOTATION: &str = "mcdns.io/events";
 
 const PERIOD: Duration = Duration::from_secs(5);
@@ -58,7 +58,8 @@ pub struct MemberEvents {
     pub members: Arc<dyn Members>,
     /// Reads the object's UID, without which `kubectl describe` does not show the Event.
     pub get_object: GetObject,
-    /// An agent lacks the Domains and the other clusters, so only its findings about single objects are valid.
+    /// Whether this site is an agent, which only reports its clusters to other sites. An agent knows neither the
+    /// Domains nor the other clusters, so only findings about a single object in a member get Events.
     pub is_agent: bool,
 }
 
@@ -113,7 +114,7 @@ impl MemberEvents {
                 return;
             }
             let result = self.write(&client, &subject, &note).await;
-            // A failure counts too, so that one namespace that refuses Events cannot block the others.
+            // Mark a failed Event as written too. Otherwise it would be retried first each time, and block the others.
             history.written.insert(subject, Instant::now());
             if let Err(error) = result {
                 return tracing::info!(%cluster, error, "an Event was not written to a member");
@@ -156,7 +157,7 @@ pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Res
     }
 }
 
-/// The note of each Event, by member.
+/// Returns the message of each Event to write, by member.
 fn wanted(problems: &ProblemList, state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subject, String>> {
     let mut wanted = BTreeMap::<_, BTreeMap<_, _>>::new();
     for finding in problems.iter().filter(|one| one.severity != Severity::Info && needs_event(one)) {

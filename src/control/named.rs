@@ -1,4 +1,5 @@
-//! One object in the host that replicas read, watch, and change by compare-and-swap.
+//! Reads, watches and conditionally updates one named Kubernetes object, such as a `ConfigMap` that replicas share.
+//! Also reports the errors of background tasks.
 
 use std::{fmt::Debug, time::Duration};
 
@@ -25,7 +26,8 @@ pub struct NamedObject<K> {
 }
 
 impl<K: Resource + Clone + Debug + Serialize + DeserializeOwned> NamedObject<K> {
-    /// Returns the object, and the version to watch from. It lists, because a missing object has no version.
+    /// Returns the object, and the resource version to watch from. Uses a list request, which returns a version even if
+    /// the object does not exist.
     pub async fn read(&self) -> kube::Result<(Option<K>, String)> {
         let list = self.api.list(&ListParams::default().fields(&self.selector())).await?;
         let object = list.items.into_iter().find(|object| object.meta().name.as_ref() == Some(&self.name));

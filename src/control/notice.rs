@@ -9,7 +9,7 @@ use mcdns_runtime::internal::Problem;
 use crate::{Notice, Regarding, host};
 
 impl Notice {
-    /// Returns the Event for a diagnostic. Problems of the host cluster as a whole are reported on `lease`.
+    /// Returns the Event for a diagnostic. Problems that concern no single object are attached to the leader `lease`.
     ///
     /// Returns `None` if the subject is not in the host cluster, or if a condition already reports the problem.
     pub fn from_diagnostic(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
@@ -40,15 +40,15 @@ pub(crate) fn needs_event(problem: &Problem) -> bool {
     match (problem.reason, problem.severity) {
         // Every new load balancer and every new leader goes through these states.
         (Reason::AddressPending | Reason::ZoneNotCompared | Reason::PublishBacklog, _) => false,
-        // The condition Superseded has an Event.
+        // For a record, information needs no Event, and the writer already sends one with the condition `Superseded`.
         (Reason::CopySuperseded, _) | (_, Severity::Info) => !is_of_record(problem),
-        // A lost cluster has one Event, not one for each record that survives it.
+        // Skip a record's warning if another problem (its parent) causes it, so that a cluster outage gives one Event.
         (_, Severity::Warning) => !is_of_record(problem) || problem.parent.is_none(),
         (_, Severity::Error) => true,
     }
 }
 
-/// Returns the reason of an Event: the finding's code, unless that would hide what has happened.
+/// Returns the `reason` of an Event: the finding's code, or a more specific word where the code is too general.
 pub(crate) fn event_reason(diagnostic: &Diagnostic) -> String {
     match diagnostic.reason {
         Reason::FailedOver => "FailedOver".to_owned(),
@@ -62,10 +62,10 @@ pub(crate) fn event_reason(diagnostic: &Diagnostic) -> String {
 fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
     let resource = match key.kind {
         ResourceKind::TrafficPolicy => host::POLICIES,
-        // A paused or blocked drain has the Event of its phase.
+        // The writer already sends an Event when a drain becomes paused or blocked.
         ResourceKind::Drain if code != FindingCode::NoTargets => host::DRAINS,
         ResourceKind::Domain => host::DOMAINS,
-        // An unready cluster has the Event of its condition.
+        // The writer already sends an Event when a cluster's Ready condition changes.
         ResourceKind::Cluster if code != FindingCode::ClusterUnready => host::CLUSTERS,
         ResourceKind::ServiceRecord => host::SERVICE_RECORDS,
         ResourceKind::IngressRecord => host::INGRESS_RECORDS,

@@ -1,5 +1,7 @@
-//! Orders are cordons and undrains for objects at linked sites. This module stores them, and executes those for this
-//! host.
+//! Stores and executes *orders*: requests to cordon or uncordon a cluster, or to end a drain, at a linked site.
+//!
+//! An order is stored as an annotation of the requesting site's own Site object, and reaches the other sites in its
+//! report. The leader of the site that has the KubeFedCluster or the Drain then changes that object.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -27,7 +29,7 @@ use crate::{
 
 const SITES: Resource = Resource { plural: mcdns_api::site::PLURAL, ..DRAINS };
 /// Timeout of one request.
-const LIMIT: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause before tasks that are still due are repeated.
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -41,13 +43,13 @@ pub struct OrderStore {
 /// Whether a host is a linked site.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Linkage {
-    /// The caller may not list its Sites.
+    /// The caller may not list the Site objects.
     Unknown,
-    /// It has no Site.
+    /// The host has no Site object for itself.
     Unlinked,
-    /// It is an agent.
+    /// The host is an agent site, which only reports its clusters.
     Agent,
-    /// It is the server of this name.
+    /// The host is the server site with this name.
     Server(String),
 }
 
@@ -72,9 +74,10 @@ impl OrderStore {
         Self { host: Host::new(client.clone()), namespace: namespace.to_owned() }
     }
 
-    /// Finds the host's own Site. That of a server is the only one without credentials.
+    /// Determines the host's role from its Sites. The Sites of other servers have a `secretRef`, so a server's Site
+    /// without one is the host's own. If only agents lack one, the host is an agent.
     pub async fn linkage(&self) -> Result<Linkage, OrderError> {
-        let list = match self.host.read(ApiPath::object(SITES, &self.namespace, ""), LIMIT).await {
+        let list = match self.host.read(ApiPath::object(SITES, &self.namespace, ""), TIMEOUT).await {
             Ok(list) => list,
             Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Value::Null,
             // A 403 that does not come from RBAC, such as a proxy's, is classified as `Invalid`.
@@ -103,10 +106,10 @@ impl OrderStore {
     pub async fn delete_drain(&self, name: &str, uid: &str) -> Result<(), OrderError> {
         let api_path = ApiPath::object(DRAINS, &self.namespace, name);
         let attempt = || async move {
-            let object = self.host.read(api_path, LIMIT).await?;
+            let object = self.host.read(api_path, TIMEOUT).await?;
             if object["metadata"]["uid"] == uid {
                 let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
-                self.host.delete(api_path, uid, version, LIMIT).await?;
+                self.host.delete(api_path, uid, version, TIMEOUT).await?;
             }
             Ok(())
         };
@@ -118,7 +121,7 @@ impl OrderStore {
 
     async fn annotate(&self, resource: Resource, name: &str, annotations: impl Serialize) -> Result<(), OrderError> {
         let patch = json!({"metadata": {"annotations": annotations}});
-        let patched = self.host.merge(ApiPath::object(resource, &self.namespace, name), &patch, LIMIT).await;
+        let patched = self.host.merge(ApiPath::object(resource, &self.namespace, name), &patch, TIMEOUT).await;
         let action = format!("patch {}.{}/{}", resource.plural, resource.group, OneLine(name));
         patched.map(drop).map_err(|error| OrderError { action, error })
     }

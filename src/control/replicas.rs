@@ -16,7 +16,7 @@ const SELECTOR: &str = "app.kubernetes.io/part-of=mcdns";
 /// The name of the container port.
 const PORT: &str = "admin";
 /// Timeout of each request to the API server.
-const LIMIT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const BUFFER: usize = 64 << 10;
 const PROXY_HELP: &str =
     "\n  help: networkPolicy.adminFrom must admit the API server, and admin.authenticate must not be `all`";
@@ -72,7 +72,7 @@ pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<R
     if pods.is_empty() {
         return Err(ReplicaError::NotFound);
     }
-    // Any replica will do for a caller who may not read the Lease.
+    // The Lease only decides the order, so ignore a failure to read it.
     let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{lease}");
     let lease = get(client, "read the Lease", &path).await.unwrap_or_default();
     let leader = lease["spec"]["holderIdentity"].as_str().and_then(|holder| Some(holder.rsplit_once('_')?.0));
@@ -141,7 +141,7 @@ impl Replica {
     pub async fn proxy(&self) -> Result<Option<(Client, String)>, ReplicaError> {
         let Self { client, namespace, name, port } = self;
         let action = format!("reach Pod {} through the API server", OneLine(name));
-        // An admin port with a certificate forbids plain requests.
+        // If the admin port uses TLS, it answers plain HTTP with 403, so try both schemes.
         for scheme in ["http", "https"] {
             let path = format!("/api/v1/namespaces/{namespace}/pods/{scheme}:{name}:{port}/proxy");
             match get(client, &action, &format!("{path}/api/v1/publishers")).await {
@@ -155,7 +155,7 @@ impl Replica {
         Ok(None)
     }
 
-    /// Opens one connection to the admin port. It arrives there from loopback.
+    /// Opens a connection to the admin port by port forwarding. The replica sees a loopback client.
     pub async fn connect(&self) -> Result<DuplexStream, ReplicaError> {
         let action = format!("forward a port of Pod {}", OneLine(&self.name));
         let pods = Api::<Pod>::namespaced(self.client.clone(), &self.namespace);
@@ -189,10 +189,10 @@ pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 async fn request<T>(action: String, request: impl Future<Output = kube::Result<T>>) -> Result<T, ReplicaError> {
-    let failure = match timeout(LIMIT, request).await {
+    let failure = match timeout(TIMEOUT, request).await {
         Ok(Ok(result)) => return Ok(result),
         Ok(Err(error)) => Failure(error),
-        Err(_) => Failure(kube::Error::Service(format!("no answer within {LIMIT:?}").into())),
+        Err(_) => Failure(kube::Error::Service(format!("no answer within {TIMEOUT:?}").into())),
     };
     let is_forbidden = match &failure.0 {
         kube::Error::Api(status) => status.code == 403,

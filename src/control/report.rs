@@ -1,4 +1,9 @@
-//! Writes the site's report while this replica leads.
+//! Writes this site's *report* to SiteReport objects in the system namespace of the host cluster, while this replica is
+//! the leader.
+//!
+//! The report has the site's clusters and exports, for servers that cannot read those clusters. A linked site adds
+//! *statements*, such as its configuration objects. Each change creates a *version* of the report with a higher
+//! sequence number. The `sites` module copies each version to the other sites.
 
 pub(crate) mod store;
 
@@ -36,7 +41,7 @@ use store::{Store, WriteError};
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
 /// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The pause after a conflict, and before a report that others have damaged is written again.
+/// The pause after a write conflict, and before a deleted or damaged report is written again.
 const CONFLICT_PAUSE: Duration = Duration::from_millis(500);
 /// The pause after any other failure.
 const RETRY: Duration = Duration::from_secs(5);
@@ -52,7 +57,7 @@ pub struct ReportWriter {
     _task: JoinSet<()>,
 }
 
-/// Passes changes to the report writer, and new report versions to the deliveries to other sites.
+/// The channel between the subscriber, the task that writes to the host, and the tasks that copy to other sites.
 #[derive(Debug, Clone, Default)]
 pub struct ReportChanges(Arc<Shared>);
 
@@ -60,11 +65,11 @@ pub struct ReportChanges(Arc<Shared>);
 struct Shared {
     pending: Mutex<Pending>,
     wake: Notify,
-    /// The highest sequence number that another server may have.
+    /// The highest sequence number that a copy at another site may have. New versions must exceed it.
     copied: AtomicU64,
-    /// The latest version, while this replica leads a linked site.
+    /// The version to copy to other sites; `None` unless this replica is the leader of a linked site.
     version: watch::Sender<Option<Arc<Encoded>>>,
-    /// The sequence number of the latest such version in the host.
+    /// The sequence number of the last `version` that was completely written to the host.
     written: watch::Sender<Option<u64>>,
 }
 
@@ -113,7 +118,7 @@ impl ReportWriter {
 
 impl Subscriber for ReportWriter {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        // An installation without discovery and links has no report.
+        // Start writing only if discovery is enabled, the site is linked, or a report already exists.
         if !*self.is_needed.borrow() {
             let roster = &state.sites().roster;
             if !state.has_read_links()
@@ -125,7 +130,7 @@ impl Subscriber for ReportWriter {
         }
         let is_read_back = std::mem::replace(&mut self.sequence, state.report_sequence()) != self.sequence;
         let has_changes = is_read_back || !commit.updates.is_empty() || !commit.statements.is_empty() || commit.sites;
-        // Followers collect no changes, because a new leader starts with all entries.
+        // Followers need not track changes, because a new leader rebuilds the entire report.
         if !state.role().leads || !has_changes {
             return;
         }
@@ -146,7 +151,8 @@ impl ReportChanges {
         self.0.wake.notify_one();
     }
 
-    /// Notes that another server has a version with this number that is not from this term.
+    /// Restarts the writer with sequence numbers above `sequence`. Called when another site has a conflicting copy with
+    /// that number, for example from a previous leader.
     pub(crate) fn continue_above(&self, sequence: u64) {
         self.0.copied.fetch_max(sequence, Ordering::Relaxed);
         self.note_unusable();
@@ -183,7 +189,8 @@ impl Writer {
             }
             self.changes.0.written.send_replace(None);
             let is_conflict = matches!(error, WriteError::Changed);
-            // The watch reports a missing CRD, a forbidden list, and the loss of the host.
+            // Report only errors that are specific to writing. The watch of the SiteReports already reports a missing
+            // CRD, a forbidden list and an unreachable host.
             let is_own_problem = matches!(
                 error,
                 WriteError::TooLarge(_)
@@ -198,14 +205,16 @@ impl Writer {
 
     /// Reads the report in the host, and then writes a version whenever one is due.
     async fn write_versions(&mut self) -> Result<Infallible, WriteError> {
-        // Commits are noted only once the runtime knows of the term.
-        let term = |state: &State| {
+        // `commit` collects changes only once the runtime knows that this replica leads. Until then, fail and retry.
+        let read_if_leading = |state: &State| {
             is_reporting(state).then(|| (state.report_sequence(), state.sites().roster.is_linked(), last_read(state)))
         };
-        let (seen, is_linked, report) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
+        let (seen, is_linked, report) =
+            self.runtime.view(read_if_leading).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
-        // An older report shows that the host was restored. Report that now, before the next version overwrites it.
+        // If the stored report is older than one read before, the host was restored from a backup, which also rolled
+        // back its cordons. Notify the runtime before the next version overwrites the evidence.
         let found = is_linked.then(|| Encoded::read(&objects, &self.name).ok()).flatten();
         if let Some(older) = found.filter(|found| found.sequence() < seen)
             && let Some(header) = older.header()
@@ -233,7 +242,7 @@ impl Writer {
             planner.share(&report);
             drop(report);
             let writes = planner.plan(now(), started.elapsed())?;
-            // The other servers do not wait for the host.
+            // Hand the version to the other sites first, so that a slow host does not delay them.
             if let Some(objects) = objects.as_mut().filter(|_| !writes.is_empty()) {
                 objects.extend(writes.iter().cloned());
                 let version = Encoded::read(objects, &self.name).ok();
@@ -269,12 +278,12 @@ fn is_reporting(state: &State) -> bool {
     state.role().leads && state.may_report()
 }
 
-/// Returns the last version of the own report that this replica has read, or an empty one.
+/// Returns this site's report as this replica last read it, or an empty report.
 fn last_read(state: &State) -> Arc<SiteReport> {
     state.sites().roster.own_report().cloned().unwrap_or_default()
 }
 
-/// Gives the planner the entries that have changed, or all of them.
+/// Passes the changed entries, or `all` entries, to the planner, which computes the objects to write.
 fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
     let engine = state.engine();
     let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));

@@ -1,4 +1,4 @@
-//! Renews the tokens for members after a tenth of their lifetime.
+//! Renews the `ServiceAccount` tokens with which mcdns reads member clusters, after a tenth of their lifetime.
 //!
 //! The leader uses the current token to request a new token from the member, and stores it in the Secret. The watch of
 //! the Secret then builds a new client. While the host is unavailable, replicas request their own tokens
@@ -14,8 +14,8 @@
 //!   by a person in the meantime is kept.
 //! * A token that does not expire later than the one it replaces is not used.
 //! * The old token stays valid until it expires, so nothing breaks while the new one spreads.
-//! * An expired token is replaced by any replica that can: after an outage of the host the holder may have been
-//!   started during it, and have no token that the member still accepts.
+//! * Followers replace an expired token too. A leader that started during an outage of the host may have no valid
+//!   token, while an older replica has renewed its own in memory.
 //! * Tokens are never logged and never part of an error.
 
 use std::{
@@ -51,7 +51,7 @@ const FOLLOWER_INTERVAL: Duration = Duration::from_hours(1);
 /// Members that are handled concurrently.
 const CONCURRENCY: usize = 4;
 /// Timeout of one request.
-const LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A Secret of the host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -65,9 +65,9 @@ pub struct SecretRef {
 /// The result of checking a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {
-    /// It was not made by `mcdns join`.
+    /// The Secret was not created by `mcdns join`, and is left alone.
     NotOurs,
-    /// It is not due yet; it will be renewed at this time.
+    /// The token will be renewed at this time.
     NotDue(Timestamp),
     /// The Secret has a new token, which expires at this time.
     Renewed(Timestamp),
@@ -133,7 +133,7 @@ pub async fn renew(
     let host = Host::new(host.clone());
     let api_path = ApiPath::object(SECRETS, &secret.namespace, &secret.name);
     let failed = |source| TokenError::Host { name: secret.name.clone(), source };
-    let object = host.read(api_path, LIMIT).await.map_err(failed)?;
+    let object = host.read(api_path, TIMEOUT).await.map_err(failed)?;
     let token = MemberToken::of_secret(&object)
         .map_err(|annotation| TokenError::Annotation { name: secret.name.clone(), annotation })?;
     let Some(token) = token else { return Ok(Renewal::NotOurs) };
@@ -142,12 +142,12 @@ pub async fn renew(
         return Ok(Renewal::NotDue(due));
     }
     let account = ApiPath::object(SERVICE_ACCOUNTS, &token.account_namespace, &token.account_name).sub("token");
-    let response = Host::new(member.clone()).create(account, &token.request(), LIMIT).await;
+    let response = Host::new(member.clone()).create(account, &token.request(), TIMEOUT).await;
     let response = response.map_err(|source| TokenError::Member { expires: token.expires, source })?;
     let next = token.next(&response).map_err(TokenError::Unusable)?;
     let mut patch = json!({"metadata": {"resourceVersion": object["metadata"]["resourceVersion"]}});
     next.put_into(&mut patch);
-    host.merge(api_path, &patch, LIMIT).await.map_err(failed)?;
+    host.merge(api_path, &patch, TIMEOUT).await.map_err(failed)?;
     Ok(Renewal::Renewed(timestamp(next.expires)))
 }
 
@@ -218,7 +218,7 @@ async fn check_member(
     holds_lease: bool,
 ) -> (ClusterName, SecretRef, Result<Renewal, TokenError>) {
     let Some(member) = members.client(&cluster) else {
-        // A condition of the cluster already gives the reason.
+        // Skip a member without a working client. A condition of its KubeFedCluster already reports the problem.
         return (cluster, secret, Ok(Renewal::NotOurs));
     };
     let outcome = renew(host, &member, &secret, holds_lease, now()).await;

@@ -51,7 +51,7 @@ pub struct UnjoinRequest {
     pub host: String,
     /// System namespace, in host and member.
     pub namespace: String,
-    /// URL of the API server that the member's client leads to, if it is known.
+    /// URL of the API server in the member's kubeconfig context, if it is known.
     pub server: Option<String>,
     /// How long to wait without progress for the member's targets to leave all record statuses.
     pub timeout: Duration,
@@ -298,7 +298,7 @@ async fn clean_member(
     let in_namespace = |kind| namespaced(member, rbac, kind, &created.account_namespace);
     let accounts = namespaced(member, "v1", "ServiceAccount", &created.account_namespace);
     let mut left = Vec::new();
-    // Bindings first, so that nothing is granted from the first step on.
+    // Delete the bindings first, so that the permissions are revoked even if a later step fails.
     for (kind, objects, name) in [
         ("ClusterRoleBinding", cluster_scoped("ClusterRoleBinding"), &created.role),
         ("RoleBinding", in_namespace("RoleBinding"), &created.role),
@@ -366,7 +366,7 @@ async fn find_other_object(member: &Client, namespace: &str) -> Result<Option<St
             }
             let objects: Api<DynamicObject> = Api::namespaced_with(member.clone(), namespace, &resource);
             let list = match objects.list_metadata(&ListParams::default().limit(PAGE)).await {
-                // Aggregated APIs list objects that they do not store, or may be unavailable.
+                // Skip aggregated APIs that advertise a resource but cannot list it, or are unavailable.
                 Err(kube::Error::Api(status)) if matches!(status.code, 404 | 405 | 503) => continue,
                 other => other?,
             };

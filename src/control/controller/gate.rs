@@ -1,14 +1,15 @@
-//! Delays writes until this replica has read enough of the host and its members.
+//! The write gate, which delays writes until this replica's initial sync of the host and member clusters is done.
 //!
 //! ```text
 //!   Shut ──► host listed: Listed ─┬─► every member read, or known from before ──► Open
 //!                                 └─► the timeout expires ────────────────────────┘
 //!
-//!   Listed: status of KubeFedClusters and Domains
-//!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
+//!   Shut:   nothing is written
+//!   Listed: the statuses of KubeFedClusters and Domains are written
+//!   Open:   also record statuses and DNSEndpoints; once all kinds are listed, also zones at providers
 //! ```
 //!
-//! It opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It goes back to
+//! The gate opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It returns to
 //! Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
 //!
 //! Until the gate opens, this replica leaves the leader lease to replicas that may have read more. If the host denies
@@ -34,8 +35,8 @@ use crate::Stage;
 /// The maximum wait for members after the host is listed: the default lease duration.
 const MAX_MEMBER_WAIT: Duration = Duration::from_secs(15);
 
-/// Holds back writes to the host and to other systems.
-pub(super) struct Gate {
+/// Tracks the initial sync, and decides from it what may be written to the host and to providers.
+pub(super) struct WriteGate {
     /// How long to wait for members once the host has been listed.
     timeout: Duration,
     /// When the host was listed.
@@ -48,8 +49,9 @@ pub(super) struct Gate {
     stage: watch::Sender<Stage>,
 }
 
-impl Gate {
-    /// A gate that is shut. After `grace`, any replica would withdraw the targets of a member that cannot be reached.
+impl WriteGate {
+    /// Creates a closed gate. The wait for members is at most `grace`, the time after which an unreachable member's
+    /// targets are withdrawn anyway.
     pub(super) fn new(grace: Duration) -> Self {
         let stage = watch::channel(Stage::Shut).0;
         Self {
@@ -63,7 +65,7 @@ impl Gate {
         }
     }
 
-    /// Notes how much has been read.
+    /// Records the progress of the initial sync.
     pub(super) fn update(&mut self, progress: Progress, now: Instant) {
         self.unread = progress.unread;
         self.all_kinds_listed |= progress.whole;
@@ -78,7 +80,7 @@ impl Gate {
         self.awaits_probes = awaits;
     }
 
-    /// Notes whether names are missing because the host is being restored.
+    /// Records whether names are missing because the host is being restored.
     pub(super) fn await_restore(&mut self, awaits: bool) {
         self.awaits_restore = awaits;
         if awaits && self.is_open() {
@@ -86,9 +88,9 @@ impl Gate {
         }
     }
 
-    /// Notes that the host cannot be listed until an operator adds a CRD or a permission.
+    /// Records that the host cannot be listed until an operator adds a CRD or a permission.
     pub(super) fn refused(&self) {
-        if self.is_shut() {
+        if self.blocks_all_writes() {
             self.stage.send_replace(Stage::Listed);
         }
     }
@@ -99,7 +101,7 @@ impl Gate {
     }
 
     /// True while nothing at all may be written.
-    pub(super) fn is_shut(&self) -> bool {
+    pub(super) fn blocks_all_writes(&self) -> bool {
         *self.stage.borrow() == Stage::Shut
     }
 
@@ -134,7 +136,7 @@ impl Gate {
         self.stage.subscribe()
     }
 
-    /// How long until it opens at the latest; `None` once it is open, or while the host has not been listed.
+    /// The longest time until the gate opens; `None` if it is open, or waits for anything other than members.
     pub(super) fn until_next(&self, now: Instant) -> Option<Duration> {
         let listed = self.listed.filter(|_| !self.is_open() && !self.awaits_restore && !self.awaits_probes)?;
         let timeout = if self.unread.is_empty() { Duration::ZERO } else { self.timeout };
@@ -156,8 +158,8 @@ mod tests {
     }
 
     #[test]
-    fn the_gate_stays_shut_until_the_host_is_listed() {
-        let (mut gate, start) = (Gate::new(GRACE), Instant::now());
+    fn the_gate_stays_closed_until_the_host_is_listed() {
+        let (mut gate, start) = (WriteGate::new(GRACE), Instant::now());
         gate.update(progress(false, &[]), start);
         let later = start + MAX_MEMBER_WAIT * 100;
         assert_eq!((gate.try_open(later), gate.until_next(later), *gate.stage().borrow()), (false, None, Stage::Shut));
@@ -167,7 +169,7 @@ mod tests {
 
     #[test]
     fn zones_wait_for_all_kinds_but_records_do_not() {
-        let (mut gate, start) = (Gate::new(GRACE), Instant::now());
+        let (mut gate, start) = (WriteGate::new(GRACE), Instant::now());
         gate.update(Progress { whole: false, ..progress(true, &[]) }, start);
         assert!(gate.try_open(start) && !gate.is_open_for_zones());
         gate.update(progress(true, &[]), start);
@@ -177,12 +179,12 @@ mod tests {
     #[test]
     fn the_gate_waits_for_members_until_the_timeout() {
         let start = Instant::now();
-        let mut read = Gate::new(GRACE);
+        let mut read = WriteGate::new(GRACE);
         read.update(progress(true, &["us"]), start);
         assert_eq!((read.try_open(start), read.until_next(start)), (false, Some(MAX_MEMBER_WAIT)));
         read.update(progress(true, &[]), start + MAX_MEMBER_WAIT / 2);
         assert!(read.try_open(start + MAX_MEMBER_WAIT / 2));
-        let mut unreachable = Gate::new(GRACE);
+        let mut unreachable = WriteGate::new(GRACE);
         unreachable.update(progress(true, &["us"]), start);
         unreachable.update(progress(true, &["us"]), start + MAX_MEMBER_WAIT / 2);
         assert!(!unreachable.try_open(start + MAX_MEMBER_WAIT / 2));

@@ -1,4 +1,5 @@
-//! Adapts the leader lease for publishers: they may write while this replica holds it and the gate is open.
+//! Implements the publishers' `Leadership`: they may write while this replica holds the leader Lease and has finished
+//! its initial sync.
 
 use futures::future::BoxFuture;
 use tokio::sync::watch;
@@ -21,7 +22,7 @@ impl mcdns_publish::Leadership for Lease {
                 if remaining.is_some() == holds {
                     return;
                 }
-                // A term expires unless it is renewed.
+                // Leadership expires without a notification if the Lease is not renewed, so also wake at that time.
                 let end = async {
                     match remaining {
                         Some(remaining) => tokio::time::sleep(remaining).await,

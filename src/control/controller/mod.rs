@@ -1,4 +1,8 @@
 //! The subscriber that keeps the host cluster up to date while this replica is the leader.
+//!
+//! The controller starts the leader election and the writer, and after each commit queues the objects that may have
+//! changed. The *write gate* (`gate.rs`) blocks these writes until the initial sync is done, and is then *open*. A
+//! *term* is one uninterrupted period as the leader. A *hold* is a mass deletion that the deletion guard has held back.
 
 mod gate;
 mod leadership;
@@ -33,7 +37,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use gate::Gate;
+use gate::WriteGate;
 use records::DesiredRecords;
 
 use crate::{
@@ -47,7 +51,7 @@ use crate::{
 /// Events from the watches that concern the writer rather than the engine.
 #[derive(Debug)]
 pub enum HostEvent {
-    /// Changes of the objects that mcdns writes, probe results, and the progress of the initial sync.
+    /// Changes of the objects that mcdns writes, the health of member clusters, and the progress of the initial sync.
     Batch(Vec<StandingChange>, Vec<(ClusterName, Option<Verdict>)>, Progress),
     /// The state of the watches has changed.
     Health {
@@ -65,7 +69,7 @@ pub struct Progress {
     pub host: bool,
     /// Every kind of the host has been listed.
     pub whole: bool,
-    /// Written kinds whose existing objects have all been reported.
+    /// The kinds that mcdns writes and whose initial list is complete.
     pub complete: Vec<StandingKind>,
     /// New members that have not been read yet.
     pub unread: BTreeSet<ClusterName>,
@@ -75,15 +79,16 @@ pub struct Progress {
 pub struct Controller {
     runtime: RuntimeHandle,
     events: mpsc::UnboundedReceiver<HostEvent>,
-    gate: Gate,
+    gate: WriteGate,
     leadership: watch::Receiver<Leadership>,
-    /// `None` with `hostOnly`.
+    /// `None` with the setting `hostOnly`, where the replica only reads.
     writing: Option<WriteTasks>,
     host_lost: bool,
-    /// An agent writes only the health and the tokens of its members.
+    /// Whether this site is an agent, which reports its clusters to other sites. The controller then writes only the
+    /// health and the tokens of its members.
     is_agent: bool,
     renew_health: Option<renewal::RenewHealth>,
-    /// The input of the task that shares holds.
+    /// Passes this replica's state to the task that shares holds with the other replicas.
     replica: watch::Sender<holds::Replica>,
     /// The role and the write problems last reported to the runtime.
     reported: (Role, Vec<String>),
@@ -94,14 +99,14 @@ struct WriteTasks {
     lease: LeaseHandle,
     writer: WriterHandle,
     tokens: JoinHandle<()>,
-    stamps: stamps::StampWriter,
+    version_annotations: stamps::StampWriter,
     desired: Arc<DesiredRecords>,
     /// The Lease, which gets the Events that concern no particular object.
     lease_object: Regarding,
     term: Option<u64>,
-    /// Whether the list of problems was built with the gate open.
-    knows_records: bool,
-    /// Whether [`Action::AddTargets`] was forbidden at the last commit.
+    /// Whether the runtime has recomputed its problems since the initial sync, so that those of records are reliable.
+    record_problems_ready: bool,
+    /// Whether, at the last commit, the policies of linked sites were unknown, which forbids [`Action::AddTargets`].
     lacked_configuration: bool,
     complete: Vec<StandingKind>,
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
@@ -112,10 +117,11 @@ struct WriteTasks {
 }
 
 impl Controller {
-    /// A controller that writes nothing. Each of `events` must arrive before the commit that it belongs to.
+    /// Creates a controller, which writes nothing until `start_writing` is called. The source must send each of
+    /// `events` before it passes the same change to the runtime.
     pub fn new(settings: &Settings, runtime: RuntimeHandle, events: mpsc::UnboundedReceiver<HostEvent>) -> Self {
         let (gate, leadership) =
-            (Gate::new(settings.grace.value), watch::channel(Leadership::Follower { holder: None }).1);
+            (WriteGate::new(settings.grace.value), watch::channel(Leadership::Follower { holder: None }).1);
         Self {
             runtime,
             events,
@@ -177,22 +183,22 @@ impl Controller {
             lease: kubernetes.lease_name.value.clone(),
             endpoint_groups: groups.clone(),
             writes_per_second: settings.writes_per_second.value,
-            // Other replicas trust a written condition for three periods.
+            // Other replicas trust a member's Ready condition for three probe periods, so refresh it after two.
             probe_refresh: kubernetes.period.value * 2,
             ..defaults
         };
         let writer = writer::start(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
         let reports = writer.report();
-        let may_stamp = Arc::new(leadership::Lease(leadership.clone(), self.gate.stage()));
+        let may_write = Arc::new(leadership::Lease(leadership.clone(), self.gate.stage()));
         self.writing = Some(WriteTasks {
-            stamps: stamps::StampWriter::start(client.clone(), self.runtime.clone(), may_stamp),
+            version_annotations: stamps::StampWriter::start(client.clone(), self.runtime.clone(), may_write),
             lease,
             writer,
             tokens: tokio::spawn(tokens::keep_renewed(client.clone(), members, leadership.clone(), recorder)),
             desired,
             lease_object: Regarding::lease(namespace, &kubernetes.lease_name.value),
             term: None,
-            knows_records: false,
+            record_problems_ready: false,
             lacked_configuration: false,
             complete: Vec::new(),
             domains: BTreeMap::new(),
@@ -204,8 +210,8 @@ impl Controller {
         (reports, KeptEndpoints::new(client, leadership, namespace))
     }
 
-    /// Shares holds with the other replicas. Returns the source that watches the host, with its first objects delayed
-    /// until their holds are known.
+    /// Starts to share holds with the other replicas. Returns `source` wrapped so that its first objects wait until the
+    /// shared holds have been read.
     pub fn with_shared_holds<S: Source>(
         &self,
         client: kube::Client,
@@ -224,7 +230,7 @@ impl Controller {
         holds::share(client, settings, self.runtime.clone(), self.replica.subscribe(), source)
     }
 
-    /// The Lease, for publishers.
+    /// Returns a handle with which publishers check whether this replica may write.
     pub fn leadership(&self) -> Arc<dyn mcdns_publish::Leadership> {
         Arc::new(leadership::Lease(self.leadership.clone(), self.gate.stage()))
     }
@@ -258,7 +264,7 @@ impl Controller {
 
     /// One line for each reason why something is not written.
     fn problems(&self) -> Vec<String> {
-        let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.is_shut() && !self.host_lost) else {
+        let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.blocks_all_writes() && !self.host_lost) else {
             return Vec::new();
         };
         match &*self.leadership.borrow() {
@@ -292,8 +298,8 @@ impl Subscriber for Controller {
         let holds_changed = self.replica.borrow().revision != replica.revision;
         self.replica.send_if_modified(|before| std::mem::replace(before, replica) != *before);
         if let Some(writing) = self.writing.as_mut().filter(|_| !self.is_agent) {
-            // This cannot wait: after a release, the writer only deletes the DNSEndpoints of records that it knows were
-            // held.
+            // Pass on held records even during the initial sync. When a hold is released, the writer deletes only the
+            // DNSEndpoints of records that it knows were held.
             if holds_changed || commit.initial {
                 writing.update_held(state);
             }
@@ -358,12 +364,13 @@ impl Subscriber for Controller {
 }
 
 impl WriteTasks {
-    /// Reports new problems as Events while this replica leads, and all problems at the start of a `term`. Records
-    /// appear to lack targets until the members are read, so their Events wait for the first review after the gate
-    /// opens.
+    /// Writes Events while this replica leads: for all problems at the start of a `term`, and later for new problems.
+    ///
+    /// During the initial sync, records only appear to lack targets. Their Events therefore wait until the runtime has
+    /// next recomputed its problems, which `commit.review` signals.
     fn send_events(&mut self, commit: &Commit, state: &State, term: Option<u64>, is_open: bool) {
-        let knows_records = is_open && (self.knows_records || commit.review);
-        let knew_records = std::mem::replace(&mut self.knows_records, knows_records);
+        let record_problems_ready = is_open && (self.record_problems_ready || commit.review);
+        let were_ready = std::mem::replace(&mut self.record_problems_ready, record_problems_ready);
         let is_same_term = std::mem::replace(&mut self.term, term) == term;
         if term.is_none() {
             return;
@@ -373,9 +380,9 @@ impl WriteTasks {
             let problems: Vec<_> = if only_new { commit.new_problems.iter().collect() } else { all.iter().collect() };
             problems.into_iter().filter(move |one| is_of_record(one) == of_records)
         };
-        let of_records = knows_records.then(|| select(true, is_same_term && knew_records));
+        let of_records = record_problems_ready.then(|| select(true, is_same_term && were_ready));
         let sources = [SourceId::ENGINE, SourceId::PUBLISHERS, self.desired.source];
-        // A finding with a position is about a file, not about an object in the host.
+        // A finding with a `place` (a file position) concerns no object in the host, so it gets no Event.
         select(false, is_same_term)
             .chain(of_records.into_iter().flatten())
             .filter(|one| sources.contains(&one.source) && one.place.is_none() && needs_event(one))
@@ -398,14 +405,15 @@ impl WriteTasks {
             let refused = findings.iter().filter_map(TrafficObject::refused_by).collect();
             touched.extend(std::mem::replace(&mut self.refused, refused).symmetric_difference(&self.refused).cloned());
         }
-        // The writer checks all of them at the start of a term, if the gate is open by then.
+        // A new leader's writer queues all policies and drains itself, but finds none during the initial sync.
         if opened {
             self.writer.touch_traffic(traffic::objects(engine, findings));
         }
         if !writes {
             return;
         }
-        // A discovered record may have won or lost its name, which only its policy's status can show.
+        // A discovered workload has no status of its own. If it wins or loses a name conflict, the status of its
+        // TrafficPolicy shows that, so queue the policy too.
         let discovered =
             commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.workload().is_some());
         let policies =
@@ -420,7 +428,8 @@ impl WriteTasks {
         notices.for_each(|notice| self.writer.tell(notice));
     }
 
-    /// Queues the stamps and the statuses of the objects whose copies at linked sites have changed.
+    /// Handles configuration objects that linked sites share. If a site's copy has changed, or the local copy is
+    /// superseded by another, queues the local object's version annotation and status.
     fn update_copies(&self, commit: &Commit, state: &State, opened: bool) {
         let changed = commit.statements.iter().filter_map(|key| match key {
             StatementKey::Config(config::Key::Object(key)) => Some(key),
@@ -431,7 +440,7 @@ impl WriteTasks {
         if keys.is_empty() {
             return;
         }
-        self.stamps.wake();
+        self.version_annotations.wake();
         self.writer.queue_records(keys.iter().copied().filter_map(RecordId::of), Urgency::Status);
         self.writer.touch_traffic(keys.into_iter().filter_map(TrafficObject::of).map(|one| (one, Urgency::Status)));
     }
@@ -451,7 +460,7 @@ impl WriteTasks {
     fn update_held(&mut self, state: &State) {
         let held = state.engine().guard().held_record_ids();
         if held != self.held {
-            self.writer.note_held(held.difference(&self.held).cloned());
+            self.writer.mark_held(held.difference(&self.held).cloned());
             self.held = held;
         }
     }

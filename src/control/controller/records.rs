@@ -1,4 +1,4 @@
-//! Computes the desired state of the host from the runtime, for the writer.
+//! Computes the statuses and DNSEndpoints that the host cluster should have, from the runtime's state, for the writer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +35,8 @@ pub(super) struct DesiredRecords {
     pub(super) runtime: RuntimeHandle,
     /// The source that watches the host.
     pub(super) source: SourceId,
-    /// The API groups that DNSEndpoints are written in. If none is created, all groups that may still have some.
+    /// The API groups that DNSEndpoints are written in. If `creates_endpoints` is false, all known groups, so that
+    /// existing DNSEndpoints are still updated.
     pub(super) groups: Arc<[String]>,
     pub(super) creates_endpoints: bool,
     /// The split-horizon view that DNSEndpoints are written from.
@@ -44,7 +45,7 @@ pub(super) struct DesiredRecords {
 }
 
 impl DesiredRecords {
-    /// The conditions of all Domains, including those of their zones at publishers.
+    /// The conditions of all Domains, including whether each publisher has published their zones.
     pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
         let mut domains = domain_conditions(state.engine());
         domains
@@ -97,7 +98,7 @@ impl DesiredRecords {
     fn render(&self, key: &RecordId, state: &State) -> Option<RecordObjects> {
         let engine = state.engine();
         if engine.facts().record_object(key).is_some_and(|record| record.origin.is_some()) {
-            // A record from a file has nothing to write to.
+            // A record that was read from a file has no object in the host, and so no status.
             return None;
         }
         let published = self.runtime.publishing().map(|publishing| publishing.record_conditions(engine, key));
@@ -107,7 +108,8 @@ impl DesiredRecords {
         let objects = superseded::mark_record(objects, state, key)
             .map(|one| RecordObjects { unsettled: one.unsettled || !state.may(Action::AddTargets), ..one });
         if engine.guard().is_record_settling(key) {
-            // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
+            // The record was just deleted, and the deletion guard has not decided whether to hold that. Until it has,
+            // do not recreate DNSEndpoints that Kubernetes is garbage-collecting.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
         }
         match state.diagnostics_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
@@ -116,10 +118,10 @@ impl DesiredRecords {
         }
     }
 
-    /// Reads the runtime's state. Returns `None` while the gate is not open, so that the host stays unchanged.
+    /// Reads the runtime's state. Returns `None` until the initial sync is complete, so that the host stays unchanged.
     fn read_state<T: Send + 'static>(&self, read: impl FnOnce(&Self, &State) -> T + Send + 'static) -> Option<T> {
         let this = self.is_complete().then(|| self.clone())?;
-        // The gate may close before the closure runs.
+        // The closure runs later, on the runtime's thread. Check again, because a restore of the host suspends writes.
         self.runtime.blocking_view(move |state| this.is_complete().then(|| read(&this, state)))?
     }
 
@@ -210,7 +212,8 @@ impl DesiredState for DesiredRecords {
     }
 }
 
-/// The verdict as a condition. It names only the checks, so that changing counts cause no writes.
+/// Summarizes the checks of `mcdns status` in one condition. The message has only the names of the failing checks,
+/// because their details change often, and each change would cause a write.
 fn healthy_condition(kind: &str, checks: &[(String, Verdict)]) -> Option<Condition> {
     let verdict = checks.iter().map(|(_, verdict)| *verdict).max()?;
     let failing: Vec<_> = checks.iter().filter(|(_, one)| *one != Verdict::Ok).map(|(name, _)| name.as_str()).collect();
@@ -221,7 +224,8 @@ fn healthy_condition(kind: &str, checks: &[(String, Verdict)]) -> Option<Conditi
     Some(published_condition((kind.to_owned(), PublishedCondition { status, reason: verdict.reason(), message })))
 }
 
-/// Whether a DNSEndpoint in the system namespace is that of a record object that the host now has.
+/// A record that only another site has gets its DNSEndpoint in the system namespace. Returns whether `endpoint` is such
+/// a DNSEndpoint, and is obsolete because this host now has the record too.
 fn has_local_copy(state: &State, endpoint: &str) -> bool {
     let record = RecordId::of_system_endpoint(endpoint);
     record.is_some_and(|record| state.engine().facts().record_object(&record).is_some_and(|object| !object.is_remote()))

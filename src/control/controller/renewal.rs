@@ -12,11 +12,12 @@ use tokio::{sync::watch, time::timeout};
 use crate::Leadership;
 
 /// The longest delay of writes.
-const LIMIT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) type RenewHealth = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// Forwards changes of the `lease`. After it was unreadable, the next change is delayed until `renew` completes.
+/// Forwards changes of the leader `lease`. When the Lease becomes readable again after an outage, first waits for
+/// `renew`, which probes the unready members.
 pub(super) fn delay_after_outages(
     mut lease: watch::Receiver<Leadership>,
     renew: RenewHealth,
@@ -29,10 +30,10 @@ pub(super) fn delay_after_outages(
             let next = lease.borrow_and_update().clone();
             let is_read = !matches!(next, Leadership::Unknown(_));
             if is_read && std::mem::take(&mut was_lost) {
-                if timeout(LIMIT, renew()).await.is_err() {
+                if timeout(TIMEOUT, renew()).await.is_err() {
                     tracing::warn!("unready members could not be probed in time; using their last verdicts");
                 }
-                // Wait for the runtime's current step, which passes the new verdicts to the writer.
+                // Wait for the runtime's current step, which passes the probe results to the writer.
                 runtime.view(|_| ()).await;
                 lease.mark_changed();
                 continue;

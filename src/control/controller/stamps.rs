@@ -1,4 +1,5 @@
-//! Writes the version stamps of a linked site to its configuration objects.
+//! Writes a *stamp*, an annotation with the version of the spec, on each configuration object of a linked site. If
+//! several sites have a copy of an object, they compare the stamps to find the newest.
 //!
 //! DNS answers never wait for a stamp. A stamp contains the hash of its spec, so it is ignored if the spec was edited
 //! before the stamp was written.
@@ -51,7 +52,7 @@ impl StampWriter {
         Self { wake, _task: task }
     }
 
-    /// Notes that stamps may be due.
+    /// Makes the task look for objects whose stamp is missing or outdated.
     pub(super) fn wake(&self) {
         self.wake.notify_one();
     }
@@ -77,7 +78,7 @@ impl Writer {
         }
     }
 
-    /// Writes the stamps that are still due, and describes the first refusal that needs an operator.
+    /// Writes the stamps of those `keys` that still need one. Returns the first error that an operator has to fix.
     async fn write_all(&self, keys: &[ObjectKey]) -> Option<String> {
         let (mut refusal, mut forbidden) = (None, BTreeSet::new());
         for key in keys {
@@ -91,7 +92,7 @@ impl Writer {
             let Some((uid, stamp)) = due.await? else { continue };
             match self.write(key, &uid, &stamp).await {
                 Ok(()) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Terminating) => {}
-                // The watches report an outage of the host.
+                // The host is unavailable, or this replica no longer leads. Both are reported elsewhere.
                 Err(error) if error.is_server_wide() || matches!(error, ApiError::NotHolder) => break,
                 Err(error) => {
                     forbidden.extend(error.blocked_namespace().map(|_| (key.kind, &key.namespace)));

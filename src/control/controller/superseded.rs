@@ -1,4 +1,5 @@
-//! Reports that an object is superseded by its copy at another site, and when that copy is deleted.
+//! Conditions and Events for configuration objects of which several linked sites have different copies. Only one copy
+//! is effective, and the others are *superseded*.
 //!
 //! The status and DNSEndpoints of a superseded object describe the effective copy, because replicas, host-only servers
 //! and external-dns act on them.
@@ -33,7 +34,7 @@ pub(super) fn condition<'a>(state: &'a State, key: &ObjectKey) -> Option<(&'a Ar
     Some((object, desired::condition(&condition, object)))
 }
 
-/// Adds the condition to the objects of a record, if it is superseded.
+/// If the record is superseded, adds the condition to its desired status, and a warning for an Event.
 pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record: &RecordId) -> Option<RecordObjects> {
     let Some((_, condition)) = record.object_key().and_then(|key| condition(state, &key)) else { return objects };
     let mut objects = objects?;
@@ -43,7 +44,8 @@ pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record:
     Some(objects)
 }
 
-/// Returns the Event for the finding of a fallback. It is about the `lease` if the host has no copy of the object.
+/// Returns the Event for a `copy-fallback` finding: the effective copy was deleted, and another now applies. If the
+/// host has no copy to attach the Event to, the caller passes the leader `lease` instead.
 pub(super) fn fallback_notice(finding: &Diagnostic, lease: Option<&Regarding>) -> Option<Notice> {
     let key = finding.key()?;
     let (resource, kind) = (api_path_of(key)?.resource, key.kind.as_str());

@@ -1,5 +1,7 @@
 //! Decides which Events to write, like the `EventCorrelator` of client-go: repeated ones are counted instead of
 //! written, and the rest wait in a queue.
+//!
+//! A `Notice` is a request for an Event. Notices with the same `Topic` (object, reason and detail) are repeats.
 
 use std::{
     borrow::Cow,
@@ -35,7 +37,7 @@ struct Series {
     notice: Notice,
     /// The name of the Event, once it has been written.
     event: Option<String>,
-    /// Number of times it was reported.
+    /// The number of notices with this topic.
     count: u64,
     /// Not to be written again before this time.
     quiet_until: Option<Instant>,
@@ -93,7 +95,7 @@ impl EventCorrelator {
             return false;
         }
         if known.notice.note != notice.note {
-            // The note of an Event cannot be changed, so another note is another Event.
+            // Kubernetes does not allow changing an Event's message (`note`), so a new message needs a new Event.
             (known.event, known.count) = (None, 1);
         }
         (known.notice, known.is_pending) = (notice, true);
@@ -122,7 +124,7 @@ impl EventCorrelator {
         }
     }
 
-    /// Drops a pending Event because another replica now leads. In a later term, the same notice counts as new.
+    /// Drops a pending Event because another replica now leads. If this replica leads again, the notice counts as new.
     pub(super) fn discard(&mut self, queued: &PendingEvent) {
         let topic = topic(&queued.notice);
         // If the notice was repeated meanwhile, it is queued again and needs its entry.

@@ -37,7 +37,7 @@ const WINDOW: Duration = Duration::from_mins(10);
 /// Time between two Events, whatever they are about: 5 a second.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout of one request.
-const LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Delays between attempts to write an Event. Retries end when the delay exceeds [`MAX_RETRY_DELAY`].
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::MAX };
 /// Longest wait: an Event is dropped after waits of 1, 2, 4, 8 and 16 s.
@@ -103,8 +103,8 @@ pub struct Notice {
     pub regarding: Regarding,
     /// One word in CamelCase. Notices with the same object and reason are repeats.
     pub reason: String,
-    /// Distinguishes notices with the same object and reason, such as two missing permissions; mostly empty. From a
-    /// bounded set.
+    /// Distinguishes notices with the same object and reason, such as two missing permissions. Usually empty. The
+    /// number of different values must be bounded, because each is remembered.
     pub about: Cow<'static, str>,
     /// The message, with the next step. Cut after 1,024 bytes.
     pub note: String,
@@ -196,8 +196,9 @@ impl EventWriter {
         }
     }
 
-    /// Retries server errors, and waits while the leader is unknown, because no other replica can report this replica's
-    /// writes. Returns the name of the Event, or `None` if another replica leads.
+    /// Writes an Event, and retries while the API server fails or the leader is unknown. The Event may concern a write
+    /// by this replica, which no other replica could report. Returns the name of the Event, or `None` if this replica
+    /// does not lead.
     async fn write_with_retries(&self, queued: &PendingEvent) -> Option<Result<String, ApiError>> {
         let mut wait = BACKOFF.first;
         loop {
@@ -206,7 +207,7 @@ impl EventWriter {
                 (leadership.may_write(), matches!(*leadership, Leadership::Follower { .. }))
             };
             match remaining {
-                Some(remaining) => match self.write(queued, remaining.min(LIMIT)).await {
+                Some(remaining) => match self.write(queued, remaining.min(TIMEOUT)).await {
                     Err(error) if error.is_server_wide() && wait <= MAX_RETRY_DELAY => {}
                     outcome => return Some(outcome),
                 },
@@ -225,7 +226,7 @@ impl EventWriter {
             let series = json!({"series": {"count": queued.count, "lastObservedTime": now_micros()}});
             match self.host.merge(ApiPath::object(EVENTS, namespace, name), &series, limit).await {
                 Ok(_) => return Ok(name.clone()),
-                // Events live for an hour.
+                // Kubernetes deletes Events after an hour, so create a new one.
                 Err(ApiError::NotFound) => {}
                 Err(error) => return Err(error),
             }

@@ -1,4 +1,9 @@
-//! Shares held deletions, their release and the holders of contested names between replicas, through one `ConfigMap`.
+//! Shares two kinds of state between replicas, through one `ConfigMap`.
+//!
+//! A *hold* is a mass deletion that the deletion guard keeps from taking effect until an operator *releases* it. A
+//! checksum identifies each hold. A *holder* is the current owner of a DNS name that several objects request.
+//!
+//! Each replica repeats this *exchange*:
 //!
 //! ```text
 //!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
@@ -34,7 +39,7 @@ use crate::named::Problem;
 
 /// Timeout of one exchange.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the first objects of the host wait for the holds.
+/// At startup, how long the host's objects are delayed until the `ConfigMap` has been read.
 const FIRST_READ: Duration = Duration::from_secs(5);
 /// Shortest time between two exchanges.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -44,10 +49,10 @@ const RETRY: Duration = Duration::from_secs(5);
 /// The state of this replica, as far as sharing depends on it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Replica {
-    /// Changes with the holds of the engine.
+    /// A counter that changes whenever the engine's holds change.
     pub(crate) revision: u64,
     pub(crate) holders: NameHolders,
-    /// It has read the whole federation, and is allowed to write.
+    /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,
 }
@@ -61,7 +66,8 @@ pub async fn read(client: kube::Client, namespace: &str, settings: &Settings) ->
     Ok(Store::new(client, namespace, settings).read().await?.holds)
 }
 
-/// A source whose first objects wait for the shared holds, so that a new replica never denies a held name.
+/// Wraps a source, and delays its first objects until the shared holds have been read. Otherwise a new replica would
+/// answer NXDOMAIN for names that the others still serve.
 pub(crate) struct DelayedSource<S> {
     source: S,
     /// Becomes true after the first read; `None` once the first objects have passed.
@@ -127,12 +133,13 @@ struct Sharing {
     runtime: RuntimeHandle,
     replica: watch::Receiver<Replica>,
     has_read: watch::Sender<bool>,
-    /// Checksums that this replica does not add as a follower: the leader has seen them, or they date from its start.
+    /// Checksums of the holds that this replica must not add as a follower: those that have been in the `ConfigMap`
+    /// before, and those that the replica had at startup.
     known: BTreeSet<String>,
     has_synced: bool,
     /// The holders of this replica at its last exchange.
     offered: NameHolders,
-    /// The last version that was read had holders, so the engine must learn that they are gone.
+    /// Whether the `ConfigMap` had holders when it was last read. If so, even an empty one is passed to the engine.
     had_holders: bool,
 }
 
@@ -178,7 +185,7 @@ impl Sharing {
             .then(|| format!("holds are not shared with other replicas: ConfigMap {}: {error}", self.store.object.name))
     }
 
-    /// Returns the version that was read.
+    /// Passes the `ConfigMap` to the engine, and updates it if needed. Returns the resource version that was read.
     async fn exchange(&mut self, replica: Replica) -> Result<String, StoreError> {
         let stored = self.store.read().await?;
         self.known.extend(stored.holds.checksums().map(str::to_owned));
@@ -195,8 +202,8 @@ impl Sharing {
             return Ok(stored.version);
         };
         let checksums: Vec<String> = own.checksums().map(str::to_owned).collect();
-        // Objects that are missing at startup may have been deleted gradually, so a follower does not share those
-        // holds.
+        // Objects that were deleted one by one while this replica was down look like a mass deletion at startup. A
+        // follower therefore does not share the holds that it starts with.
         if !std::mem::replace(&mut self.has_synced, true) {
             self.known.extend(checksums.iter().cloned());
         }
@@ -210,7 +217,7 @@ impl Sharing {
         if wanted != stored.holds {
             let result = self.store.write(&stored, &wanted).await;
             if matches!(result, Err(StoreError::TooLarge)) {
-                // Releases must still reach the replicas that saw the deletion themselves.
+                // The new holds do not fit. Still write the releases, for replicas that have the same holds in memory.
                 let releases = stored.holds.clone().merged(wanted, |_| false);
                 if releases != stored.holds {
                     self.store.write(&stored, &releases).await?;

@@ -1,4 +1,5 @@
-//! The `ConfigMap` with the holds of all replicas.
+//! Reads and writes the `ConfigMap` in which replicas share their *holds*: the mass deletions that the deletion guard
+//! has held back, with the deleted objects.
 
 use std::io;
 
@@ -16,7 +17,7 @@ use crate::named::NamedObject;
 const DATA_KEY: &str = "holds.v1.json.gz";
 /// Key of the human-readable summary.
 const SUMMARY_KEY: &str = "summary";
-/// A `ConfigMap` holds 1 MiB; the rest is for the summary.
+/// The size limit of the compressed holds. A `ConfigMap` can have 1 MiB, which leaves room for the summary.
 const MAX_COMPRESSED: usize = 960 << 10;
 const MAX_UNCOMPRESSED: usize = 32 << 20;
 const MAX_SUMMARY_LINES: usize = 100;
@@ -76,7 +77,7 @@ impl Store {
         Ok(Stored { object, version, holds })
     }
 
-    /// Replaces exactly the version that was read.
+    /// Writes the holds. Fails with a conflict if the `ConfigMap` has changed since `before` was read.
     pub(super) async fn write(&self, before: &Stored, holds: &SharedHolds) -> Result<(), StoreError> {
         let mut object = before.object.clone().unwrap_or_default();
         object.binary_data.get_or_insert_default().insert(DATA_KEY.to_owned(), ByteString(encode(holds)?));
@@ -104,7 +105,7 @@ mod tests {
 
     use super::*;
 
-    /// A hold of records with UIDs that do not compress.
+    /// Returns a hold of `count` deleted records. Their UIDs look random, so that the compressed size is realistic.
     fn held(count: u32) -> SharedHolds {
         let record = |index: u32| {
             let hosts = vec![format!("web-{index}.example.com")];

@@ -240,7 +240,7 @@ fn missing_rule(message: &str, target: &RequestTarget<'_>) -> Option<ApiError> {
 fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(start)?;
     let (inner, _) = rest.split_once(end)?;
-    // Long text is not an RBAC term, and must not end up in messages.
+    // The result is quoted in error messages, so accept only text that can be an RBAC verb, resource or name.
     (inner.len() <= 128 && !inner.contains(' ')).then_some(inner)
 }
 

@@ -1,4 +1,5 @@
-//! A minimal API server client. Each request has a timeout, and returns JSON or a classified error.
+//! A minimal Kubernetes API client, mostly used for the host cluster. Each request has a timeout, and returns JSON or a
+//! classified error.
 //!
 //! `kube::Api` hides details that the writer needs: `Retry-After`, whether a 404 means the object or its kind, and
 //! which permission is missing. Nothing is retried here, and the given client should not retry either

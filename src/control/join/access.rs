@@ -1,4 +1,4 @@
-//! What a member grants, and how mcdns authenticates to it.
+//! The RBAC permissions that `mcdns join` sets up in a member cluster, and the credential with which mcdns uses them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::{
     objects::{self, READ, READ_VERBS},
 };
 
-/// Annotation of the KubeFedCluster: the sources whose rights the member grants, separated by commas.
+/// Annotation of the KubeFedCluster: the discovery sources whose resources mcdns may read, separated by commas.
 pub(super) const SOURCES_ANNOTATION: &str = "mcdns.io/sources";
 /// The Kubernetes group that gets the rights in a member with IAM authentication.
 pub const IAM_GROUP: &str = "mcdns";
@@ -18,15 +18,15 @@ pub const IAM_GROUP: &str = "mcdns";
 /// Keys of the Secret of a member with IAM authentication.
 pub(super) const EKS_KEYS: [&str; 3] = ["eks-cluster", "eks-region", "eks-role-arn"];
 
-/// The rights and the credential of a member. The default is enough for record objects.
+/// The permissions and the credential for a member. The default suffices if no discovery source is enabled.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Access {
-    /// The names of the sources that `resources` is for.
+    /// The names of the discovery sources that need `resources`.
     pub sources: Vec<String>,
     /// Resources that are read in addition to [`READ`], by API group.
     pub resources: BTreeMap<&'static str, BTreeSet<&'static str>>,
-    /// Whether the Namespace `kube-system` may be read.
+    /// Whether mcdns may read the Namespace `kube-system`, whose UID identifies the cluster.
     pub identity: bool,
     /// `None` keeps the member's current kind of credential; a new member gets an expiring token.
     pub credential: Option<Credential>,
@@ -48,7 +48,7 @@ pub enum Credential {
     Iam {
         /// The name of the cluster in EKS.
         cluster: String,
-        /// Its region, if the name of its API server does not have it.
+        /// The AWS region, if the host name of the API server does not contain it.
         region: Option<String>,
         /// A role to assume.
         role: Option<String>,
@@ -56,7 +56,7 @@ pub enum Credential {
 }
 
 impl Credential {
-    /// Reads the Secret that an earlier join left in the host.
+    /// Determines the kind of credential from the Secret that an earlier join created in the host.
     pub(super) fn of_secret(secret: &DynamicObject) -> Self {
         let [cluster, region, role] = EKS_KEYS.map(|key| {
             let bytes = data_encoding::BASE64.decode(secret.data["data"][key].as_str()?.as_bytes()).ok()?;

@@ -1,4 +1,5 @@
-//! Applies the objects of a join to the member and the host.
+//! Carries out `mcdns join`: creates the RBAC objects in the member cluster, obtains a token, and creates the Secret
+//! and the KubeFedCluster in the host cluster.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ use super::{
     access::EKS_KEYS,
     duplicates,
     objects::{
-        self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join, is_of_another_host,
-        namespaced,
+        self, CA_CERT_KEY, CONNECTION_FIELDS, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join,
+        is_of_another_host, namespaced,
     },
     token, verify,
 };
@@ -64,7 +65,8 @@ pub async fn join_with_access(
     }
     let in_member = access.member_objects(request);
     let found = check_existing(clients, request, &in_member, &host, options).await?;
-    // An existing member must be able to get a new token, even if it is a duplicate.
+    // Refuse to register one cluster under two names. Skip this check for an existing member, so that a repeated join
+    // can always renew its token.
     if found.is_none() && options.existing != Existing::TakeOver {
         duplicates::refuse_duplicate(clients, request, &host).await?;
     }
@@ -103,7 +105,7 @@ pub async fn join_with_access(
         apply_in_member(&clients.member, deferred, &host, progress).await?;
     }
     let (excess, (unanswered, missing)) = if access.is_iam() {
-        // Only mcdns has the AWS identity, so nothing can be verified here.
+        // With IAM, access cannot be verified: this command does not have the AWS identity of the mcdns Pods.
         token::delete_account(&clients.member, request, &host).await?;
         (None, (None, Vec::new()))
     } else {
@@ -142,7 +144,7 @@ async fn apply_in_member(
     Ok(())
 }
 
-/// Fails unless the host can have members.
+/// Fails unless the host has the KubeFedCluster CRD and the system namespace.
 async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), ControlError> {
     require_crd(&clients.host).await?;
     let namespaces = Api::<DynamicObject>::all_with(clients.host.clone(), &objects::resource("v1", "Namespace"));
@@ -153,8 +155,8 @@ async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), Co
 
 /// Reuses the object names of an earlier join, and returns the member's kind of credential.
 ///
-/// The names contain the host's name in the first operator's kubeconfig. Different names would create a second
-/// `ServiceAccount`, which unjoin would leave behind.
+/// The `ServiceAccount` is named `MEMBER-HOST`, and `HOST` defaults to a kubeconfig context name, which can differ
+/// between operators. A repeated join with another name would create a second account, which unjoin would leave behind.
 async fn with_known_names(
     clients: &Clients,
     request: &JoinRequest,
@@ -174,7 +176,8 @@ async fn with_known_names(
     Ok((JoinRequest { host: host.to_owned(), secret_name, ..request.clone() }, Some(Credential::of_secret(&secret))))
 }
 
-/// Finds the binding with which kubefedctl has granted all permissions to the same `ServiceAccount`.
+/// If `kubefedctl join` has used the same `ServiceAccount`, a `ClusterRoleBinding` grants it all permissions. Returns
+/// the name of that binding, if it exists.
 async fn kubefedctl_binding(clients: &Clients, request: &JoinRequest) -> Result<Option<String>, ControlError> {
     let name = format!("kubefed-controller-manager:{}", request.service_account());
     let resource = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRoleBinding");
@@ -265,7 +268,7 @@ pub(crate) fn api(client: &kube::Client, object: &Planned) -> Api<DynamicObject>
     }
 }
 
-/// An existing namespace is left unchanged: its labels belong to somebody else.
+/// Creates the namespace. An existing namespace is left unchanged, so that it is not labelled as created by mcdns.
 async fn create_namespace(client: &kube::Client, object: &Planned) -> Result<(), ControlError> {
     let namespaces = api(client, object);
     let api_error = || ControlError::api(format!("create {object}"), Place::Member);
@@ -286,8 +289,8 @@ async fn apply(client: &kube::Client, place: Place, object: &Planned) -> Result<
     applied.map_err(ControlError::api(format!("apply {object}"), place))
 }
 
-/// Updates a KubeFedCluster. A repeated join keeps an edited `apiEndpoint`; a takeover replaces all connection
-/// settings.
+/// Updates an existing KubeFedCluster. A repeated join keeps an `apiEndpoint` that an operator has edited.
+/// `Existing::TakeOver` replaces all connection settings.
 async fn update_cluster(
     client: &kube::Client,
     wanted: Planned,
@@ -310,7 +313,7 @@ async fn update_cluster(
     // An apply leaves the fields that another manager wrote, and an old caBundle would keep the member unreachable.
     let is_stale = |field: &str| !applied.data["spec"][field].is_null() && wanted.value()["spec"][field].is_null();
     let stale: BTreeMap<&str, Value> =
-        CONNECTION.iter().filter(|field| is_stale(field)).map(|field| (*field, Value::Null)).collect();
+        CONNECTION_FIELDS.iter().filter(|field| is_stale(field)).map(|field| (*field, Value::Null)).collect();
     if stale.is_empty() {
         return Ok(());
     }
@@ -325,7 +328,7 @@ async fn remove_stale_keys(
     applied: &DynamicObject,
 ) -> Result<(), ControlError> {
     let is_stale = |key: &&str| !applied.data["data"][*key].is_null() && wanted.value()["stringData"][*key].is_null();
-    let keys = [AUTHORITY, "token"].into_iter().chain(EKS_KEYS);
+    let keys = [CA_CERT_KEY, "token"].into_iter().chain(EKS_KEYS);
     let stale: BTreeMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
     if stale.is_empty() {
         return Ok(());

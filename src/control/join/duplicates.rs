@@ -13,7 +13,7 @@ use super::{
 };
 use crate::cordon;
 
-/// Fails if a KubeFedCluster leads to the cluster of a new member. `host` is the identity of the host.
+/// Fails if an existing KubeFedCluster refers to the joining cluster. `host` is the UID of the host's `kube-system`.
 pub(super) async fn refuse_duplicate(clients: &Clients, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
     let clusters = list(cordon::clusters(&clients.host, &request.namespace), &ListParams::default()).await;
     let clusters = clusters.map_err(ControlError::api("list the KubeFedClusters", Place::Host))?;
@@ -21,7 +21,7 @@ pub(super) async fn refuse_duplicate(clients: &Clients, request: &JoinRequest, h
         return Ok(());
     }
     let is_host = objects::identity(&clients.member, Place::Member).await? == host;
-    // The roles of an earlier join identify the cluster at any of its addresses.
+    // A cluster can have several URLs, so also look in it for a `ClusterRole` that an earlier join created.
     let kind = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
     let managed = ListParams::default().labels("app.kubernetes.io/managed-by=mcdns");
     let roles = list(Api::all_with(clients.member.clone(), &kind), &managed).await;

@@ -63,7 +63,7 @@ pub enum EndpointError {
         /// The URL in the kubeconfig.
         server: String,
     },
-    /// The file of the authority cannot be read.
+    /// The CA file cannot be read.
     #[error("the certificate authority {} cannot be read", path.display())]
     AuthorityFile {
         /// The file.
@@ -71,7 +71,7 @@ pub enum EndpointError {
         /// The cause.
         source: io::Error,
     },
-    /// The inline authority is not valid.
+    /// The inline CA certificate is not valid.
     #[error("certificate-authority-data of cluster `{cluster}` is not base64-encoded PEM")]
     AuthorityData {
         /// The cluster.
@@ -114,7 +114,7 @@ impl MemberEndpoint {
         let mut warnings = Vec::new();
         let insecure = cluster.insecure_skip_tls_verify == Some(true);
         let authority = match (&cluster.certificate_authority_data, &cluster.certificate_authority) {
-            // Like kubectl, ignore the authority if this flag is set.
+            // Like kubectl, ignore the CA with `insecure-skip-tls-verify`.
             _ if insecure => None,
             (Some(data), _) if !data.is_empty() => {
                 let octets = BASE64_MIME_PERMISSIVE.decode(data.as_bytes()).ok();
@@ -156,7 +156,7 @@ impl MemberEndpoint {
         Ok((Self { url, authority, insecure, proxy }, warnings))
     }
 
-    /// `spec.caBundle`: the authority in base64.
+    /// `spec.caBundle`: the CA certificates in base64.
     pub(crate) fn ca_bundle(&self) -> Option<String> {
         self.authority.as_ref().map(|pem| BASE64.encode(pem.as_bytes()))
     }

@@ -1,4 +1,5 @@
-//! Finds out from the host which sources its members must grant rights for.
+//! Reads from the host cluster which discovery sources (such as Gateway API) are enabled, so that `mcdns join` can
+//! grant read access to their resources in a member.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::cordon;
 /// Selects the objects of the chart, and of the Kustomize base.
 const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
 
-/// Returns the options in the settings of each installation that uses this system namespace.
+/// Returns the discovery settings of each mcdns installation that uses this system namespace.
 ///
 /// The settings are in a `ConfigMap` in that namespace, or in the namespace of a `ServiceAccount` that the chart has
 /// bound there. Other namespaces are not searched, so that their users cannot choose the rights of members.
@@ -61,7 +62,7 @@ pub async fn granted_sources(host: &Client, request: &JoinRequest) -> Result<Vec
     Ok(sources.flat_map(|sources| sources.split(',')).map(str::to_owned).collect())
 }
 
-/// Lists the objects of installations. An operator who may not list them can still join a member.
+/// Lists the objects with the label of mcdns. A 403 counts as an empty list, so that it does not prevent the join.
 async fn list(objects: &Api<DynamicObject>, what: &str) -> Result<Vec<DynamicObject>, ControlError> {
     match objects.list(&ListParams::default().labels(INSTALLED)).await {
         Ok(list) => Ok(list.items),

@@ -67,7 +67,7 @@ pub struct JoinRequest {
     pub endpoint: MemberEndpoint,
 }
 
-/// A client for each of the two clusters, as the operator.
+/// Clients for the two clusters, with the operator's credentials.
 #[derive(Clone)]
 pub struct Clients {
     /// The host.
@@ -116,7 +116,7 @@ pub struct Joined {
     pub missing: Vec<String>,
     /// A `ClusterRoleBinding` of kubefedctl in the member, by which the new token may do everything.
     pub excess: Option<String>,
-    /// True if it is cordoned, as after an interrupted unjoin, so that no answer has its addresses.
+    /// True if the member is cordoned, as after an interrupted unjoin, so that no answer has its addresses.
     pub is_cordoned: bool,
 }
 
@@ -175,7 +175,7 @@ pub enum ControlError {
         /// The cause.
         reason: String,
     },
-    /// Targets of the cluster are still in statuses.
+    /// Unjoin timed out while record statuses still list targets in the cluster.
     #[error(
         "{records} targets of {cluster}, including {first}\n  help: the cluster stays cordoned and excluded \
          from DNS answers; check that an mcdns replica holds the Lease and writes statuses, or continue with \
@@ -184,7 +184,7 @@ pub enum ControlError {
     NotDrained {
         /// The start of the message, such as `2 records still have`.
         records: String,
-        /// One of them.
+        /// One of these records.
         first: String,
         /// The cluster.
         cluster: String,

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// Longest name of an object (Kubernetes: DNS-1123 subdomain).
 const MAX_NAME: usize = 253;
-/// Longest label of it.
+/// Longest label in such a name.
 const MAX_LABEL: usize = 63;
 /// Longest name of a member, such that `NAME-mcdns` and `mcdns:NAME-…` are valid names too.
 const MAX_MEMBER_NAME: usize = 200;

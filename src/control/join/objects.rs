@@ -1,4 +1,4 @@
-//! The objects that join creates, as values: first in the member, then in the host.
+//! Builds the manifests that `mcdns join` applies, first in the member cluster and then in the host cluster.
 //!
 //! | where | object | purpose |
 //! |---|---|---|
@@ -7,7 +7,7 @@
 //! | member | `ClusterRole` and `ClusterRoleBinding` `mcdns:CLUSTER-HOST` | reading, and nothing else ([`READ`]) |
 //! | member | Role and `RoleBinding` `mcdns:CLUSTER-HOST` | lets it request a new token before the old one expires |
 //! | member | Secret `mcdns-token.CLUSTER-HOST` | on request: holds a token that does not expire |
-//! | host | Secret | the token, and the authority of the member |
+//! | host | Secret | the token, and the member's CA certificate |
 //! | host | KubeFedCluster | the member itself; last, since mcdns starts to observe it then |
 
 use std::fmt;
@@ -34,20 +34,20 @@ pub const HEALTH_PATHS: &[&str] = &["/readyz", "/healthz"];
 /// Annotations of the Secret, for the renewal of the token.
 pub use mcdns_api::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
 
-/// Annotation of created objects: the member of the host that they belong to.
+/// Annotation of created objects: the name of the member that they were created for.
 pub const MEMBER_ANNOTATION: &str = "mcdns.io/member";
-/// Annotation of the objects in the member: the [`identity`] of their host. Names are not enough, because two hosts may
-/// have the same context name and the same name for a member.
+/// Annotation of the objects in the member: the cluster ID ([`identity`]) of the host that uses them. Object names
+/// cannot show this, because two hosts may have the same context name and the same name for a member.
 pub(super) const HOST_ANNOTATION: &str = "mcdns.io/host";
 /// Annotation of the KubeFedCluster: the server URL at the time of the join. It identifies the cluster after
 /// `spec.apiEndpoint` has been changed to an address that mcdns can reach.
 pub const JOINED_SERVER_ANNOTATION: &str = "mcdns.io/joined-server";
 
 /// The connection fields in a KubeFedCluster's `spec`.
-pub(super) const CONNECTION: &[&str] = &["apiEndpoint", "caBundle", "disabledTLSValidations", "proxyURL"];
+pub(super) const CONNECTION_FIELDS: &[&str] = &["apiEndpoint", "caBundle", "disabledTLSValidations", "proxyURL"];
 
 /// Key of the member's CA certificate in the Secret.
-pub(super) const AUTHORITY: &str = "ca.crt";
+pub(super) const CA_CERT_KEY: &str = "ca.crt";
 
 /// Label with the tool that manages an object.
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
@@ -140,7 +140,7 @@ pub fn host_objects(request: &JoinRequest, token: &Token) -> Vec<Planned> {
     let mut data = json!({"token": token.secret});
     let mut spec = json!({"apiEndpoint": request.endpoint.url, "secretRef": {"name": secret_name}});
     if let (Some(authority), Some(bundle)) = (&request.endpoint.authority, request.endpoint.ca_bundle()) {
-        data[AUTHORITY] = authority.as_str().into();
+        data[CA_CERT_KEY] = authority.as_str().into();
         spec["caBundle"] = bundle.into();
     }
     if request.endpoint.insecure {
@@ -233,7 +233,7 @@ impl Planned {
 
     /// Copies the connection fields of the existing KubeFedCluster.
     pub(super) fn with_connection_of(mut self, existing: &DynamicObject) -> Self {
-        let is_connection = |field: &String| CONNECTION.contains(&field.as_str());
+        let is_connection = |field: &String| CONNECTION_FIELDS.contains(&field.as_str());
         if let Some(spec) = self.0["spec"].as_object_mut() {
             spec.retain(|field, _| !is_connection(field));
             let existing = existing.data["spec"].as_object().into_iter().flatten();

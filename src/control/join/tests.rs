@@ -27,7 +27,7 @@ fn new_cluster(identity: &str) -> ApiServer {
     server
 }
 
-/// Adds the system namespace and the CRDs, except one that unjoin must not require.
+/// Adds the system namespace and the CRDs. IngressDNSRecord is left out, to check that unjoin works without it.
 fn install(server: ApiServer) -> ApiServer {
     for resource in host_resources().into_iter().filter(|resource| resource.kind != "IngressDNSRecord") {
         server.add_resource(resource);
@@ -183,7 +183,7 @@ async fn an_edited_endpoint_survives_a_rejoin_but_not_a_takeover() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     let joined = stored_cluster(&host).expect("it has joined");
-    // As the warning about an API server at 127.0.0.1 recommends.
+    // The operator edits the endpoint, as join recommends for an API server at 127.0.0.1.
     let mut changed = joined.clone();
     changed["spec"]["apiEndpoint"] = json!("https://172.18.0.3:6443");
     changed["spec"]["caBundle"] = json!("UEVN");
@@ -192,7 +192,8 @@ async fn an_edited_endpoint_survives_a_rejoin_but_not_a_takeover() {
     assert_eq!(stored_cluster(&host), Some(changed.clone()));
     join_with(&host, &member, Existing::TakeOver).await.expect("it is taken over");
     assert_eq!(stored_cluster(&host), Some(joined.clone()));
-    // Without a renewal in between, join does not own `caBundle`, so an apply alone would leave it.
+    // Take over directly after the edit. Join is then not the field manager of `caBundle`, so server-side apply alone
+    // would not remove it.
     host.put_at(CLUSTER, changed);
     join_with(&host, &member, Existing::TakeOver).await.expect("it is taken over again");
     assert_eq!(stored_cluster(&host), Some(joined));
@@ -272,7 +273,7 @@ async fn a_kubefedctl_binding_of_the_same_account_is_reported() {
     member.put_at(&path, json!({}));
     let joined = join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     assert_eq!(joined.excess.as_deref(), Some(binding));
-    // A member of kubefedctl needs no second join.
+    // Without the label of mcdns, the KubeFedCluster looks like one from kubefedctl, which needs no second join.
     let mut cluster = stored_cluster(&host).expect("it has joined");
     cluster["metadata"]["labels"] = json!({});
     host.put_at(CLUSTER, cluster);
@@ -349,7 +350,7 @@ async fn a_context_that_leads_to_another_cluster_changes_nothing() {
     let error = unjoin_with(&host, Some(&new_member()), false).await.expect_err("another cluster").to_string();
     assert!(error.contains("joined from https://c1.example") && error.contains("--cluster-context"), "{error}");
     assert_eq!(take_writes(&host), Vec::<String>::new());
-    // The same cluster may have several addresses.
+    // A different URL is accepted if the cluster has the objects that join created.
     unjoin_with(&host, Some(&member), false).await.expect("it leaves");
     assert!(stored_cluster(&host).is_none());
 }

@@ -1,4 +1,4 @@
-//! Obtains the token for a member, and revokes earlier ones.
+//! Obtains a `ServiceAccount` token from a member cluster for `mcdns join`, and revokes earlier tokens.
 
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ pub(super) async fn delete_secret(member: &Client, request: &JoinRequest) -> Res
     let secret = objects::token_secret(request);
     let secrets = api(member, &secret);
     let found = match secrets.get_opt(secret.name()).await {
-        // An operator who may not read Secrets has not joined with one.
+        // Assume that there is no such Secret: joining with one would have needed permission to read it.
         Err(kube::Error::Api(status)) if status.code == 403 => None,
         other => other.map_err(ControlError::api(format!("read {secret}"), Place::Member))?,
     };

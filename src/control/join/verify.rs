@@ -1,4 +1,4 @@
-//! Checks that the new token works.
+//! The last step of `mcdns join`: checks that the member cluster accepts the new token, with all its permissions.
 
 use std::time::Duration;
 

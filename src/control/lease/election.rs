@@ -1,4 +1,6 @@
 //! One round of leader election: read the Lease, check its expiry by the local clock, then acquire, renew or wait.
+//!
+//! A *term* is one uninterrupted period as the leader. Each renewal extends it.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -76,7 +78,7 @@ impl Election {
         }
     }
 
-    /// `retry` plus up to a fifth, so that replicas that started together drift apart.
+    /// The time until the next round: `retry` plus up to 20% of jitter, so that replicas do not act in lockstep.
     fn pause(&self) -> Duration {
         let share = self.jitter.hash_one(self.rounds) % 200;
         self.options.retry.mul_f64(1.0 + f64::from(u32::try_from(share).unwrap_or(0)) / 1000.0)
@@ -92,7 +94,7 @@ impl Election {
                 Err(error) => return Err(error),
             },
         };
-        // Use the current time, not the start of the request, because the Lease may have been renewed in between.
+        // Expiry counts from the response, not from the request, because the holder may have renewed in between.
         self.observe(&lease, Instant::now());
         let holder = text(&lease["spec"]["holderIdentity"]);
         let is_holder = holder == self.options.identity;
@@ -192,7 +194,7 @@ impl Election {
         let Some(seen) = self.seen.take().filter(|_| self.term.is_some()) else { return };
         let mut outcome = self.clear_holder(seen.lease).await;
         if matches!(outcome, Err(ApiError::Conflict { .. })) {
-            // A renewal that the release interrupted may have been carried out.
+            // Shutdown may have cancelled a renewal that the server still applied. Retry with the current version.
             outcome = match self.host.read(self.api_path(), RELEASE_LIMIT / 3).await {
                 Ok(lease) => self.clear_holder(lease).await,
                 Err(error) => Err(error),
@@ -227,7 +229,7 @@ impl Election {
     }
 }
 
-/// The fields whose change renews the lease. Labels and annotations do not.
+/// The fields that change when the Lease is renewed or acquired. Other edits do not postpone its expiry.
 fn record(lease: &Value) -> [&Value; 4] {
     let spec = &lease["spec"];
     [&spec["holderIdentity"], &spec["renewTime"], &spec["acquireTime"], &spec["leaseTransitions"]]

@@ -1,5 +1,7 @@
 //! Leader election with a Lease (`coordination.k8s.io/v1`). Only the leader writes.
 //!
+//! A *term* is one uninterrupted period as the leader. The *record* is the holder and the timestamps in the Lease.
+//!
 //! ```text
 //!                 record unchanged for its duration, or given up
 //!        ┌──────────────────────────────────────────────────────┐
@@ -55,12 +57,12 @@ const RELEASE_LIMIT: Duration = Duration::from_secs(3);
 /// How far this replica's initial sync has progressed, which decides what it can write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// It can write nothing, and does not acquire the lease.
+    /// The host is not listed yet. The replica writes nothing, and does not acquire the lease.
     Shut,
-    /// The host is listed, so it can write what does not depend on members. It acquires the lease only after that was
-    /// free for a full duration.
+    /// The host is listed, so the replica can write objects that do not depend on members. It acquires the lease only
+    /// if no other replica has done so for a full lease duration.
     Listed,
-    /// It can write everything.
+    /// The initial sync is complete, and the replica can write everything.
     Open,
 }
 
@@ -107,8 +109,8 @@ pub enum Leadership {
         since: Timestamp,
         /// Number of times the lease has changed hands (`leaseTransitions`).
         transitions: i64,
-        /// Number of the term in this process. It changes after every lapse, however short, so whatever is done once
-        /// per term is done again when it changes.
+        /// Counts the terms of this process. Even a brief expiry starts a new term, so callers can detect that they may
+        /// have missed another leader's writes.
         epoch: u64,
         /// When the term ends unless it is renewed.
         term: Term,
@@ -239,7 +241,7 @@ async fn compete(
             _ = &mut released => break,
         }
     }
-    // `announce` would log a loss.
+    // Bypass `announce`, which would warn that the lease was lost.
     publish.send_replace(Leadership::Unknown("the lease was released".to_owned()));
     election.release().await;
 }

@@ -1,11 +1,15 @@
-//! Applies the plan of a link, and checks the result.
+//! Carries out the steps of `mcdns link` in the sites' host clusters, and checks that their reports arrive.
+//!
+//! Each site sends its report to every other *server* site. An *agent* site only sends, and receives no reports.
 
 use jiff::Timestamp;
 
 use super::{Host, Installation, LinkError, Plan, Site, Step, tokens::SiteToken};
 
-/// Carries out a plan, and returns when the first token expires. `hosts` and `sites` have the order in which the plan
-/// got its installations. Without `non_expiring`, tokens expire unless a server has issued a non-expiring one.
+/// Carries out a plan. Returns the earliest expiry time of the sites' tokens.
+///
+/// `hosts` and `sites` must be in the order that was used for planning. If `non_expiring` is `None`, tokens are
+/// non-expiring only if an earlier link has already issued such a token.
 pub async fn apply(
     hosts: &[Host],
     sites: &[Installation],
@@ -17,7 +21,8 @@ pub async fn apply(
         holder: (&hosts[holder], &sites[holder].name),
         server: (&hosts[server], &sites[server].name),
     };
-    // A namespace proves who wrote a report, so nobody else may have created it.
+    // A server identifies a report's author by the namespace that the report is in. So before any write, check that no
+    // unrelated namespace or other cluster-scoped object has a name that the link needs.
     for (index, step) in &plan.steps {
         match step {
             Step::Apply(object) if object.namespace().is_none() => hosts[*index].check_available(object).await?,
@@ -30,7 +35,7 @@ pub async fn apply(
     for (host, site) in hosts.iter().zip(sites) {
         host.restore(&site.sites).await?;
         if !site.is_server() {
-            note_unlinks(host, site, plan).await?;
+            record_unlinks(host, site, plan).await?;
         }
     }
     let mut expiries = Vec::new();
@@ -55,7 +60,7 @@ pub async fn apply(
 
 /// Records in an agent's host which servers the plan removes. Agents read no reports, so they cannot find out
 /// otherwise.
-async fn note_unlinks(host: &Host, agent: &Installation, plan: &Plan) -> Result<(), LinkError> {
+async fn record_unlinks(host: &Host, agent: &Installation, plan: &Plan) -> Result<(), LinkError> {
     for (name, site) in agent.sites.iter().filter(|(name, _)| !plan.sites.contains_key(*name)) {
         if let Some(own) = host.sites().await?.get(&agent.name) {
             host.note_unlink(own, name, site.spec.epoch).await?;

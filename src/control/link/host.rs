@@ -1,4 +1,4 @@
-//! Reads and writes the objects of a link in one host cluster.
+//! The Kubernetes requests of `mcdns link` and `mcdns unlink` in one site's host cluster.
 
 use kube::{
     Api, Client, ResourceExt,
@@ -24,7 +24,7 @@ use crate::{
 
 /// The field manager of everything that a link writes.
 const MANAGER: &str = "mcdns-link";
-/// Annotation of the `ConfigMap` with the settings: the name of a site whose settings have none.
+/// Annotation of the settings `ConfigMap`: the site name to use if the settings have no `site.name`.
 const NAME_ANNOTATION: &str = "mcdns.io/site-name";
 
 /// The host cluster of a site, as the operator reaches it.
@@ -39,7 +39,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Reads the UID of `kube-system`.
+    /// Reads the UID of `kube-system`, which identifies the cluster.
     pub async fn identity(&self) -> Result<String, LinkError> {
         identity(&self.client, Place::Host).await.map_err(|error| self.in_context(error))
     }
@@ -71,7 +71,8 @@ impl Host {
         list.items.into_iter().map(parse).collect()
     }
 
-    /// Reads the installation, which must be a server if it is to be reached at an endpoint, and otherwise an agent.
+    /// Reads the mcdns installation in this cluster. Pass the API `endpoint` for a server site, and `None` for an agent
+    /// site. Fails if the installed `site.role` does not match.
     pub async fn installation(&self, endpoint: Option<MemberEndpoint>) -> Result<Installation, LinkError> {
         let Self { context, client, namespace } = self;
         let sites = self.sites().await?;
@@ -102,7 +103,7 @@ impl Host {
         Ok(self.settings().await?.0)
     }
 
-    /// Reads the name of the installation's report.
+    /// Reads the name of the installation's SiteReport, which is also the name of its leader Lease.
     pub async fn report_name(&self) -> Result<String, LinkError> {
         Ok(self.settings().await?.1.lease)
     }
@@ -110,7 +111,8 @@ impl Host {
     /// Recreates those Sites that were deleted.
     pub async fn restore(&self, sites: &SiteObjects) -> Result<(), LinkError> {
         for (name, site) in sites.iter().filter(|(_, site)| site.is_deleted) {
-            // Under the link's own manager, its next apply would remove the record of unlinks.
+            // Use a separate field manager. Otherwise the next server-side apply of `mcdns link` would remove the
+            // restored annotation that lists unlinked sites.
             let (object, params) =
                 (Objects { system: &self.namespace, name }.site(site), PatchParams::apply("mcdns-restore"));
             let applied = self.site_api().patch(name, &params, &Patch::Apply(object.value())).await;
@@ -149,12 +151,13 @@ impl Host {
         Ok(found.remove(0))
     }
 
-    /// Sets `spec.coordinatorTerm` of a Site.
+    /// Sets `spec.coordinatorTerm` of a Site. The server with the highest value coordinates the linked sites.
     pub async fn set_coordinator(&self, name: &str, term: u64) -> Result<(), LinkError> {
         self.patch_site(name, json!({"spec": {"coordinatorTerm": term}})).await
     }
 
-    /// Notes on this host's own Site that a link ends.
+    /// Records that the site `name` is unlinked, in an annotation of this host's `own` Site. `epoch` is the number that
+    /// identifies the ended link.
     pub async fn note_unlink(&self, own: &Site, name: &str, epoch: u64) -> Result<(), LinkError> {
         let annotations = json!({(site::UNLINKED_ANNOTATION): own.unlinked_with(name, epoch)});
         self.patch_site(&own.metadata.name, json!({"metadata": {"annotations": annotations}})).await
@@ -205,17 +208,18 @@ impl Host {
         let (objects, params) = (api(&self.client, object), PatchParams::apply(MANAGER).force());
         let failed = || self.failed(format!("apply {object}"));
         let applied = objects.patch(object.name(), &params, &Patch::Apply(object.value())).await.map_err(failed())?;
-        // If the CRD is less than 30 s old, the quota controller starts to count only at its next resync, up to five
-        // minutes later. Without a count, the API server refuses every report.
+        // The API server refuses SiteReports until the quota has a usage count. If the CRD is less than 30 s old, the
+        // quota controller may take five minutes to add that count, so initialize it here.
         if object.kind() == "ResourceQuota" && applied.data["status"]["used"][REPORT_COUNT].is_null() {
             let patch = Patch::Merge(json!({"status": {"used": {(REPORT_COUNT): "0"}}}));
             match objects.patch_status(object.name(), &PatchParams::default(), &patch).await {
-                // The link works without this permission, only later.
+                // Without this permission, reports only have to wait for the quota controller.
                 Err(kube::Error::Api(status)) if status.code == 403 => {}
                 other => drop(other.map_err(failed())?),
             }
         }
-        // An apply leaves the fields of other managers, such as `namespaces` from kubectl or an old proxy.
+        // Server-side apply keeps fields that other managers set, for example with kubectl. Remove those from a Site's
+        // spec.
         let fields = applied.data["spec"].as_object().filter(|_| object.kind() == site::KIND).into_iter().flatten();
         for (field, _) in fields.filter(|(field, _)| object.value()["spec"].get(field).is_none()) {
             let patch = Patch::Merge(json!({"spec": {field: null}}));

@@ -1,12 +1,16 @@
 //! Links and unlinks sites with the operator's credentials. This module is not part of the stable API.
 //!
+//! A *server* site receives the reports of all other sites. An *agent* site only sends its own. Site objects in each
+//! host cluster describe the linked sites.
+//!
 //! [`Host`] reads the installation in each cluster, [`plan()`] turns the installations into steps without any I/O, and
 //! [`apply()`] carries the steps out.
 //!
-//! * A site is linked once it has its own Site. That object is written last, so repeating an interrupted command
-//!   completes it. Deleting a Site ends no link; the annotation of [`Host::note_unlink`] does.
-//! * The rights that only a linked site needs come with the link, so an unlinked installation does not have them.
-//! * What an agent may report is never taken from the agent once the servers know it.
+//! * A site is linked once its host has a Site with its own name. That object is written last, so repeating an
+//!   interrupted command completes it.
+//! * Deleting a Site does not unlink the site. That needs the annotation that [`Host::note_unlink`] writes.
+//! * The link, not the chart, grants the RBAC permissions that only linked sites need.
+//! * The clusters and namespaces that a linked agent may report are read from the servers, so it cannot extend them.
 
 mod apply;
 mod host;
@@ -62,12 +66,12 @@ impl Site {
         self.spec.role == Role::Server
     }
 
-    /// Whether the site is the first server.
+    /// Whether the site is marked as the first server, whose name server is called `ns1`.
     pub fn is_first(&self) -> bool {
         self.metadata.annotations.get(FIRST_SERVER_ANNOTATION).is_some_and(|value| value == "true")
     }
 
-    /// Whether a report of the current link has been accepted.
+    /// Whether this host has accepted a report from the site since it was last linked.
     pub fn has_reported(&self) -> bool {
         self.status.epoch == self.spec.epoch && self.status.first_report_time.is_some()
     }

@@ -1,4 +1,7 @@
-//! The objects of a link, as values. docs/reference/permissions.md lists the rights in them.
+//! Builds the manifests that `mcdns link` applies. docs/reference/permissions.md lists the permissions in them.
+//!
+//! In the host cluster of every other server site, a site gets an *inbox*: a namespace to which it writes its
+//! SiteReports and its heartbeat Lease.
 
 use data_encoding::BASE64;
 use mcdns_api::{
@@ -12,7 +15,7 @@ use crate::join::{Planned, Token};
 
 /// The name of the ServiceAccount, its Role and the quota in an inbox.
 pub(super) const ACCOUNT: &str = "mcdns-site";
-/// The resource of that quota that limits the size of a report.
+/// The key in that quota that limits the number of SiteReport objects.
 pub(super) const REPORT_COUNT: &str = "count/sitereports.mcdns.io";
 /// Annotation of created objects: `namespace/name` of the Site that they belong to.
 pub(super) const OWNER_ANNOTATION: &str = "mcdns.io/site";
@@ -62,17 +65,17 @@ impl Objects<'_> {
         secret
     }
 
-    /// The site's identity at another server.
+    /// The ServiceAccount in the site's inbox, as which the site authenticates there.
     pub(super) fn account(self) -> Planned {
         self.object("v1", "ServiceAccount", Some(&inbox(self.name)), ACCOUNT, json!({}))
     }
 
-    /// The site's namespace and rights at another server, whose Pods run as `pods`.
+    /// The site's inbox at another server, with its quota and RBAC objects. `pods` is that server's ServiceAccount.
     pub(super) fn inbox(self, role: Role, pods: &Account) -> Vec<Planned> {
         let namespace = inbox(self.name);
         let (account, here) = ((namespace.clone(), ACCOUNT.to_owned()), Some(namespace.as_str()));
         let shards = if role == Role::Server { SERVER_SHARDS } else { AGENT_SHARDS };
-        // A report has an index, and two objects for each shard.
+        // A report is split into shards. It needs one index object, and two objects per shard that are written in turn.
         let quota = json!({"spec": {"hard": {
             (REPORT_COUNT): (2 * shards + 1).to_string(), "count/leases.coordination.k8s.io": "1",
         }}});
@@ -105,18 +108,19 @@ impl Objects<'_> {
         if role == Role::Server {
             rules.extend([
                 renew_heartbeat(),
-                // The leader removes the orders that it has reported. To carry them out, it needs `admin.hostActions`.
+                // Cordon and undrain requests for other sites are annotations of this Site, which the leader removes
+                // once they are in its report. Executing such requests needs the chart's `admin.hostActions`.
                 only(self.name, rule("mcdns.io", &["sites"], &["patch"])),
                 rule("mcdns.io", &["drains"], &["patch"]),
             ]);
-            // Configuration objects carry their version in an annotation.
-            let stamps = [
+            // The leader writes a version annotation on each configuration object that sites share.
+            let annotate = [
                 rule("multiclusterdns.kubefed.io", &["servicednsrecords", "ingressdnsrecords"], &["patch"]),
                 rule("externaldns.k8s.io", &["dnsendpoints"], &["patch"]),
                 rule("mcdns.io", &["trafficpolicies"], &["patch"]),
                 rule("types.kubefed.io", &["federatedservices", "federatedingresses"], &["patch"]),
             ];
-            all.extend(self.grant(None, &name, pods, &[&read_reports()[..], &stamps[..]].concat()));
+            all.extend(self.grant(None, &name, pods, &[&read_reports()[..], &annotate[..]].concat()));
         }
         all.extend(self.grant(Some(self.system), &name, pods, &rules));
         all

@@ -1,4 +1,8 @@
-//! Decides what a link writes, and in which order.
+//! Plans `mcdns link` without any I/O: which objects to write in each site's host cluster, and in which order.
+//!
+//! A *server* site receives the reports of all other sites, and an *agent* site only sends its own. A site gets an
+//! *epoch* when it is linked: a number above that of every earlier link. The server with the highest `coordinatorTerm`
+//! is the coordinator.
 
 use mcdns_api::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
 
@@ -19,7 +23,7 @@ pub struct Installation {
     pub(super) identity: String,
     /// How other sites reach the host; `None` for an agent.
     pub(super) endpoint: Option<MemberEndpoint>,
-    /// `site.join`.
+    /// The setting `site.join`: the server was installed to join existing sites.
     pub(super) joins: bool,
     /// The name of the leader's Lease.
     pub(super) lease: String,
@@ -52,14 +56,14 @@ impl Installation {
     }
 }
 
-/// The flags of a link. Limits of agents that are not set stay as they are.
+/// The flags of `mcdns link`. If `clusters` or `namespaces` is `None`, a linked agent keeps its current list.
 #[derive(Debug, Clone, Default)]
 pub struct LinkOptions {
     /// The clusters that the named agents may report.
     pub clusters: Option<Vec<String>>,
     /// The namespaces that the named agents may report.
     pub namespaces: Option<Vec<String>>,
-    /// Whether the limit of namespaces is removed.
+    /// Whether the named agents may report all namespaces again.
     pub all_namespaces: bool,
     /// Whether a new cluster may replace the linked site with the same name.
     pub replace: bool,
@@ -79,11 +83,11 @@ pub enum Step {
 /// What a link does.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Plan {
-    /// All sites afterwards, without their connections.
+    /// The Sites after the link, without the fields for connecting to their API servers.
     pub sites: SiteObjects,
     /// The steps, each with the index of its installation.
     pub steps: Vec<(usize, Step)>,
-    /// Agents that were not named, and therefore get no token for a new server.
+    /// Linked agents that the command line omits, and that therefore get no token for a new server.
     pub skipped_agents: Vec<String>,
 }
 
@@ -96,7 +100,7 @@ pub fn plan(system: &str, all: &[Installation], options: &LinkOptions, now: u64)
     let mut steps = Vec::new();
     for (index, host) in all.iter().enumerate() {
         let outdated = host.sites.keys().filter(|name| !sites.contains_key(*name));
-        // In reverse, so that the Site still marks the other objects after an interruption.
+        // Delete the Site last, so that a repeated command still finds the other objects after an interruption.
         let objects = outdated.flat_map(|name| removal(system, name).into_iter().rev());
         steps.extend(objects.map(|object| (index, Step::Delete(object))));
     }
@@ -105,7 +109,7 @@ pub fn plan(system: &str, all: &[Installation], options: &LinkOptions, now: u64)
         steps.extend(objects.rights(role, &site.pods).into_iter().map(|object| (index, Step::Apply(object))));
         for (at, server) in servers().filter(|(at, _)| *at != index) {
             if server.sites.get(&site.name).is_some_and(|old| is_replaced(old, site)) {
-                // This revokes the tokens of the old cluster.
+                // The site's cluster was rebuilt. Deleting its ServiceAccount revokes the old cluster's tokens.
                 steps.push((at, Step::Delete(objects.account())));
             }
             steps.extend(objects.inbox(role, &server.pods).into_iter().map(|object| (at, Step::Apply(object))));
@@ -136,7 +140,8 @@ pub fn plan(system: &str, all: &[Installation], options: &LinkOptions, now: u64)
     Ok(Plan { skipped_agents: sites.keys().filter(is_skipped).cloned().collect(), sites, steps })
 }
 
-/// Merges the Sites at the servers. The newest epoch wins, then the highest term, then the first server.
+/// Merges the Site objects of all servers. If copies differ, the highest epoch wins, then the highest
+/// `coordinatorTerm`, then the server that comes first in `all`.
 fn known_sites(all: &[Installation]) -> SiteObjects {
     let rank = |site: &Site| (site.spec.epoch, site.spec.coordinator_term);
     let mut known = SiteObjects::new();
@@ -180,7 +185,8 @@ fn check(all: &[Installation], known: &SiteObjects, options: &LinkOptions) -> Re
             }
             _ => {}
         }
-        // An agent's list of servers is only replaced if the command names a linked server that the agent knows.
+        // The command must name all linked servers. If an agent knows none of the named linked servers, check against
+        // its own Sites, so that it is not moved to unrelated servers by mistake.
         let has_known_server =
             all.iter().any(|server| server.is_server() && server.knows(server) && site.knows(server));
         let linked = if site.is_server() || has_known_server { known } else { &site.sites };
@@ -207,13 +213,15 @@ fn wanted_sites(
     options: &LinkOptions,
     now: u64,
 ) -> Result<SiteObjects, LinkError> {
-    // Publishing leases rely on epochs that rise across all sites.
+    // A new epoch must exceed all earlier epochs, including those of unlinked sites. The publishing lease, which
+    // selects the site that writes to a provider, relies on that order.
     let earlier = all.iter().filter(|site| site.is_server()).flat_map(|server| server.sites.values());
     let earlier = earlier.flat_map(|site| site.unlinked().map(|(_, epoch)| epoch).chain([site.spec.epoch]));
     let mut next_epoch = earlier.map(|epoch| epoch.saturating_add(1)).fold(now, u64::max);
     let has_coordinator = known.values().any(|site| site.spec.coordinator_term > 0);
     let servers = || all.iter().filter(|site| site.is_server());
-    // Existing name server names stay, so only the first link chooses by the order of the contexts.
+    // The first server's name server is called `ns1`, which must not change. So keep an earlier choice, else take the
+    // server without `site.join`. Only an initial link falls back to the order on the command line.
     let first = servers()
         .find(|site| known.get(&site.name).is_some_and(Site::is_first))
         .or_else(|| servers().find(|site| !site.joins))
@@ -223,7 +231,8 @@ fn wanted_sites(
     for site in sites.values_mut() {
         site.metadata.annotations.retain(|key, _| key == IDENTITY_ANNOTATION || key == CONTEXT_ANNOTATION);
     }
-    // A joining server waits for the sites with lower epochs, which must include the one that it joins.
+    // A new server waits for the sites with lower epochs. Assign the first server's epoch first, so that all others
+    // wait for it.
     let mut ordered: Vec<_> = all.iter().collect();
     ordered.sort_by_key(|site| (!site.is_server(), !is_first(site)));
     for installation in ordered {

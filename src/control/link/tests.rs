@@ -1,4 +1,6 @@
-//! Plans of links, applied to maps of Sites.
+//! Tests the planning of `mcdns link`, with a map of Site objects in place of each host cluster.
+//!
+//! Server sites receive reports, and agent sites only send them. A site's epoch is a number that identifies its link.
 
 use serde_json::json;
 
@@ -136,7 +138,7 @@ fn a_site_that_missed_its_unlink_gets_a_new_epoch_and_brings_back_no_other_site(
     });
 }
 
-fn note_unlink(server: &mut Installation, name: &str) {
+fn record_unlink(server: &mut Installation, name: &str) {
     let epoch = server.sites[name].spec.epoch;
     let own = server.sites.get_mut(&server.name).unwrap();
     let text = own.unlinked_with(name, epoch);
@@ -145,15 +147,15 @@ fn note_unlink(server: &mut Installation, name: &str) {
 
 #[test]
 fn a_server_that_missed_an_unlink_does_not_bring_the_site_back() {
-    for (is_noted, is_deleted) in [(true, true), (true, false), (false, true)] {
+    for (is_recorded, is_deleted) in [(true, true), (true, false), (false, true)] {
         let mut all = linked();
         all.pop();
-        if is_noted {
-            note_unlink(&mut all[1], "factory");
+        if is_recorded {
+            record_unlink(&mut all[1], "factory");
         }
         all[1].sites.retain(|name, _| !is_deleted || name != "factory");
         link(&mut all, &LinkOptions::default());
-        assert!(all.iter().all(|host| host.sites.contains_key("factory") != (is_noted && is_deleted)));
+        assert!(all.iter().all(|host| host.sites.contains_key("factory") != (is_recorded && is_deleted)));
     }
 }
 
@@ -161,7 +163,7 @@ fn a_server_that_missed_an_unlink_does_not_bring_the_site_back() {
 fn the_epoch_of_an_unlinked_site_is_not_used_again() {
     let mut all = linked();
     for server in &mut all[..2] {
-        note_unlink(server, "factory");
+        record_unlink(server, "factory");
         server.sites.remove("factory");
     }
     all[2] = agent("depot");

@@ -1,4 +1,4 @@
-//! Gives each site a valid token for each other server.
+//! Issues the ServiceAccount tokens with which a linked site writes its report to the API servers of other sites.
 
 use std::time::Duration;
 
@@ -23,19 +23,21 @@ use crate::join::{ControlError, Planned, Token, objects::resource, request_token
 /// How long a token controller may take to fill a Secret.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The token of one site for one server. Each is given by its host and its name.
+/// The token with which the site `holder` authenticates to the site `server`. Both fields are a host cluster and a site
+/// name.
 pub(super) struct SiteToken<'a> {
     pub(super) holder: (&'a Host, &'a str),
     pub(super) server: (&'a Host, &'a str),
 }
 
 impl SiteToken<'_> {
-    /// Whether the server has issued a non-expiring token. The holder's Secret is not trusted: an agent can edit it.
+    /// Whether the server has issued a non-expiring token. This is read from the server, because the holder could edit
+    /// its own Secret to obtain such a token.
     pub(super) async fn is_non_expiring(&self) -> Result<bool, LinkError> {
         self.server.0.has(&Objects { system: &self.server.0.namespace, name: self.holder.1 }.token_source()).await
     }
 
-    /// Stores a new token, unless the stored one is valid and of this kind. Returns when the token expires.
+    /// Stores a new token, unless the stored token is valid and matches `non_expiring`. Returns the expiry time.
     pub(super) async fn ensure(&self, non_expiring: bool) -> Result<String, LinkError> {
         let ((host, name), (server, _)) = (self.holder, self.server);
         let (objects, stored) = (Objects { system: &host.namespace, name }, self.stored().await?);
@@ -69,7 +71,7 @@ fn expiry(secret: &DynamicObject) -> Option<&str> {
 }
 
 async fn non_expiring_token(server: &Host, source: &Planned) -> Result<Token, LinkError> {
-    // An existing Secret may have the token of a deleted ServiceAccount.
+    // Recreate the Secret, because an existing one may have the token of a deleted ServiceAccount.
     server.check_available(source).await?;
     server.delete(source).await?;
     server.apply(source).await?;
@@ -91,7 +93,7 @@ async fn accepts(server: &Host, account: &Planned, secret: Option<&DynamicObject
     review.metadata.name = None;
     let reviews = Api::<DynamicObject>::all_with(server.client.clone(), &kind);
     let review = reviews.create(&PostParams::default(), &review).await.map_err(server.failed("review a token"))?;
-    // API servers cache authentications, so the token of a deleted account can still pass.
+    // Also compare the UID: API servers cache authentications, so the token of a deleted account can still pass.
     let (status, uid) = (&review.data["status"], server.get(account).await?.and_then(|found| found.metadata.uid));
     Ok(status["authenticated"] == true && status["user"]["uid"].as_str() == uid.as_deref())
 }

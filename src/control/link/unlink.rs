@@ -1,4 +1,7 @@
-//! Decides which objects an unlink deletes, and remembers which links have ended.
+//! Lists the objects that `mcdns unlink` deletes, and handles the Site annotation that lists unlinked sites.
+//!
+//! Each entry is `name=epoch`. The *epoch* is a number that identifies one link: a site that is linked again gets a
+//! higher one.
 
 use mcdns_api::site::{Role, UNLINKED_ANNOTATION, unlinked};
 
@@ -9,7 +12,7 @@ use super::{
 use crate::join::{Planned, Token};
 
 /// The most entries in [`UNLINKED_ANNOTATION`].
-const REMEMBERED: usize = 200;
+const MAX_UNLINKED: usize = 200;
 
 impl Site {
     /// The names and epochs of the links that were ended at this server.
@@ -17,17 +20,18 @@ impl Site {
         unlinked(self.metadata.annotations.get(UNLINKED_ANNOTATION).map_or("", String::as_str))
     }
 
-    /// Returns the annotation with one more link.
+    /// Returns the value of the annotation with this entry added.
     pub(super) fn unlinked_with(&self, name: &str, epoch: u64) -> String {
         let entries = [(name, epoch)].into_iter().chain(self.unlinked().filter(|(other, _)| *other != name));
-        entries.take(REMEMBERED).map(|(name, epoch)| format!("{name}={epoch}")).collect::<Vec<_>>().join(",")
+        entries.take(MAX_UNLINKED).map(|(name, epoch)| format!("{name}={epoch}")).collect::<Vec<_>>().join(",")
     }
 }
 
-/// Whether the server with these Sites has ended a link.
+/// Whether the host cluster that has `sites` has unlinked the site `name` with this epoch.
 ///
-/// This needs both the annotation and the absence of the Site: a restore can also remove a Site, and an interrupted
-/// command can leave only the annotation. An annotation on the unlinked Site itself is sufficient.
+/// The annotation must list the site, and its Site object must be gone. Neither is enough alone: a restore from a
+/// backup can remove a Site, and an interrupted command can leave only the annotation. As an exception, a Site that
+/// lists itself counts as unlinked.
 pub fn has_unlinked(sites: &SiteObjects, name: &str, epoch: u64) -> bool {
     sites.get(name).is_none_or(|site| site.spec.epoch != epoch || site.unlinked().any(|one| one == (name, epoch)))
         && sites.values().flat_map(Site::unlinked).any(|(other, last)| other == name && epoch <= last)
@@ -35,7 +39,8 @@ pub fn has_unlinked(sites: &SiteObjects, name: &str, epoch: u64) -> bool {
 
 /// Returns all objects that any host may have for a site, in the order of their deletion. The Site comes first.
 ///
-/// The contents of the inbox are listed too, so that the token is revoked before the namespace has terminated.
+/// The objects in the site's namespace (its inbox) are listed individually, so that its token is revoked without
+/// waiting for the namespace to terminate.
 pub fn removal(system: &str, name: &str) -> Vec<Planned> {
     let (objects, pods) = (Objects { system, name }, Account::default());
     let mut all = vec![objects.site(&Site::default()), objects.secret("", &Token::placeholder())];

@@ -1,4 +1,4 @@
-//! The objects of one report in one API server.
+//! Lists and writes the SiteReport objects that make up one site's report, in one namespace of one API server.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -47,7 +47,7 @@ pub(crate) struct Store {
     name: String,
     /// Timeout of one request.
     limit: Duration,
-    /// The resource version of each object. Every write names it, so a deposed leader overwrites nothing.
+    /// The resource version of each object. Updates are conditional on it, so a former leader overwrites nothing.
     versions: BTreeMap<String, Option<String>>,
 }
 
@@ -98,7 +98,7 @@ impl Store {
         let mut object = json!({"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name}, "spec": spec});
         let api_path = ApiPath::object(REPORTS, &self.namespace, name);
         let written = if let Some(version) = version {
-            // One empty entry clears the managed fields, which are half of the metadata in every response and event.
+            // `managedFields: [{}]` clears that field, which halves the metadata in every response and watch event.
             object["metadata"] = json!({"name": name, "resourceVersion": version, "managedFields": [{}]});
             self.host.replace(api_path, &object, self.limit).await
         } else {

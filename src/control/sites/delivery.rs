@@ -1,4 +1,5 @@
-//! Keeps the report, the heartbeat and the token current at one server.
+//! A *delivery* maintains this site's objects in the Kubernetes API of one linked site, called the *server* here. It
+//! copies the SiteReports, renews a heartbeat Lease, and renews the token for these requests.
 //!
 //! Each site writes to its own namespace at the server, `mcdns-site-NAME`. No other site may write there, so the
 //! namespace identifies the author. Each server has its own delivery, so an unreachable server delays no other. The
@@ -38,15 +39,16 @@ use crate::{
 /// The time limits of a request for the report, and for the Lease.
 const REPORT_LIMIT: Duration = Duration::from_secs(10);
 const LEASE_LIMIT: Duration = Duration::from_secs(5);
-/// The number of shards that are written at once, so that a distant server does not cost a round trip for each.
+/// The number of SiteReport objects that are written at once, to save round trips to a distant server.
 const CONCURRENT_WRITES: usize = 4;
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(2);
 /// The pause after the first failure, which may only mean that the Secret or a new permission is not in use yet.
 const FIRST_RETRY: Duration = Duration::from_millis(250);
-/// The longest delay of a report while the runtime takes over the later entries of a copy.
+/// If the server's copy has newer entries than this site's report, how long to wait for the runtime to merge them
+/// before the copy is overwritten.
 const ADOPTION_LIMIT: Duration = Duration::from_secs(5);
-/// The time between checks of the token: a tenth of the shortest lifetime.
+/// The time between checks of the token: a tenth of the shortest lifetime that Kubernetes allows.
 const TOKEN_PERIOD: Duration = Duration::from_mins(1);
 
 /// What the deliveries to all servers share.
@@ -65,7 +67,7 @@ pub(super) struct Delivery {
     pub(super) site: SiteName,
     pub(super) server: Server,
     pub(super) epoch: u64,
-    /// The sequence number of the report there, while this replica keeps it current.
+    /// The sequence number of the report at the server; `None` unless this replica is keeping that report current.
     pub(super) sequence: watch::Sender<Option<u64>>,
     /// The last error of each [`Job`].
     pub(super) errors: watch::Sender<[Option<String>; 3]>,
@@ -123,7 +125,7 @@ impl Delivery {
         }
     }
 
-    /// Copies the versions of the report while this replica leads.
+    /// Copies each new version of this site's report to the server while this replica leads.
     pub(super) async fn send_reports(&self) {
         let mut store = Store::new(self.server.client.clone(), &self.server.namespace, COPY_NAME, REPORT_LIMIT);
         let mut failures = 0;
@@ -159,7 +161,8 @@ impl Delivery {
                     return Err(WriteError::Changed);
                 }
             };
-            // After a restore, this copy may have the only current entries of an unreachable member.
+            // If this site was restored from a backup, the server's copy may have newer data about a member cluster
+            // that is now unreachable. Pass that data to the runtime before overwriting the copy.
             if adopt_until.is_some_and(|end| Instant::now() < end)
                 && let Some(report) = version.merged_with_copy(&objects)
             {
@@ -169,7 +172,7 @@ impl Delivery {
                 continue;
             }
             adopt_until = None;
-            // The last write commits the version, so it waits for the others.
+            // The last write makes the new version visible to readers, so it is sent after all others have succeeded.
             let (shards, last) = writes.split_at(writes.len().saturating_sub(1));
             for batch in shards.chunks(CONCURRENT_WRITES).chain(last.chunks(1)) {
                 if !self.context.leadership.holds() {
@@ -180,7 +183,8 @@ impl Delivery {
             objects.extend(writes);
             self.sequence.send_replace(Some(version.sequence()));
             self.set_error(Job::Report, None);
-            // The server may have been restored or rebuilt.
+            // Until the next version, check periodically that the copy is intact: the server may be restored or
+            // rebuilt.
             while Instant::now() >= verify_at || timeout_at(verify_at, versions.changed()).await.is_err() {
                 store.verify().await?;
                 verify_at = Instant::now() + HEARTBEAT_PERIOD;
@@ -188,13 +192,13 @@ impl Delivery {
         }
     }
 
-    /// Renews the token like that of a member.
+    /// Periodically renews the token for the server, which is stored in the host's Secret named `secret`.
     pub(super) async fn renew_token(&self, secret: String) {
         let Context { host, namespace, leadership, .. } = &self.context;
         let (secret, mut sequence) =
             (SecretRef { namespace: namespace.clone(), name: secret }, self.sequence.subscribe());
         loop {
-            // After an outage, the token may be about to expire.
+            // Also check as soon as the server is reachable again, because the token may be about to expire by then.
             let was_reached = sequence.borrow().is_some();
             let _ = timeout(TOKEN_PERIOD, sequence.wait_for(|now| !was_reached && now.is_some())).await;
             let result = tokens::renew(host, &self.server.client, &secret, leadership.holds(), now()).await;

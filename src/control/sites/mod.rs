@@ -1,4 +1,5 @@
-//! Writes to the other sites: the report and the heartbeat at each server. Also writes the statuses of the Sites.
+//! Runs one *delivery* for each linked server site: a task that writes this site's SiteReports and heartbeat Lease to
+//! that site's Kubernetes API. Also writes the statuses of the Site objects in this site's host cluster.
 
 mod delivery;
 mod status;
@@ -24,9 +25,9 @@ const TICK: Duration = Duration::from_secs(1);
 /// Another server site.
 #[derive(Clone)]
 pub struct Server {
-    /// A client that follows renewals of the token. It has no time limit.
+    /// A client of that site's API server, which always uses the current token. Callers must add their own timeouts.
     pub client: Client,
-    /// This site's namespace there.
+    /// The namespace in that cluster to which this site writes.
     pub namespace: String,
 }
 
@@ -44,7 +45,8 @@ pub struct SiteObjects {
     pub clients: BTreeMap<SiteName, Client>,
 }
 
-/// A server's name, this site's epoch and namespace there, and its Secret unless it is the host.
+/// Identifies a delivery, which restarts if any part changes: the server's name, this site's `spec.epoch`, the
+/// namespace to write to, and the Secret with the token (`None` for this site's own host).
 type Destination = (SiteName, u64, String, Option<String>);
 type Deliveries = BTreeMap<Destination, (Arc<Delivery>, JoinSet<()>)>;
 
@@ -57,7 +59,7 @@ impl SiteObjects {
     }
 }
 
-/// Writes for as long as `objects` has a sender. It does nothing while the site is not linked.
+/// Runs the deliveries and status updates until the sender of `objects` is dropped. Idle while the site is not linked.
 pub async fn keep_linked(
     host: Client,
     namespace: String,
@@ -102,7 +104,7 @@ fn reconcile(mut running: Deliveries, objects: &SiteObjects, context: &Context) 
     let Some((own, _)) = objects.sites.get(&objects.own) else { return Deliveries::new() };
     let mut servers = objects.servers();
     if own.role == Role::Server {
-        // The other servers read this Lease while their own API server is down.
+        // Also send heartbeats to this site's own host. Other sites read them there if their API server is down.
         let host = Server { client: context.host.clone(), namespace: context.namespace.clone() };
         servers.insert(objects.own.clone(), host);
     }

@@ -1,4 +1,5 @@
-//! Writes the statuses of the Sites.
+//! Writes the status of each Site object in the host cluster: whether that linked site's report arrives here (`Ready`),
+//! and whether this site's report arrives there (`Delivered`).
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,7 +24,7 @@ use crate::{
 };
 
 const SITES: Resource = Resource { plural: PLURAL, ..POLICIES };
-const LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after each write.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -52,9 +53,9 @@ pub(super) async fn write(
             continue;
         }
         let mut patch = json!({"status": status});
-        // Only a null removes the time of an earlier epoch.
+        // A site that was linked again must lose its old `firstReportTime`, and a merge patch needs a null for that.
         patch["status"]["firstReportTime"] = json!(status.first_report_time);
-        match host.merge(ApiPath::object(SITES, &context.namespace, name).sub("status"), &patch, LIMIT).await {
+        match host.merge(ApiPath::object(SITES, &context.namespace, name).sub("status"), &patch, TIMEOUT).await {
             Ok(_) | Err(ApiError::NotFound) => sleep(PAUSE).await,
             Err(error) if error.is_server_wide() => return None,
             Err(error) => return Some(format!("site {name}: its status cannot be written: {}", error_chain(&error))),

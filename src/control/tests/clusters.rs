@@ -1,4 +1,4 @@
-//! Statuses of KubeFedClusters, annotations of Domains, tokens, and Events.
+//! Tests the writing of KubeFedCluster statuses, Domain annotations and conditions, member tokens and Events.
 
 use std::{sync::Arc, time::Duration};
 
@@ -81,7 +81,7 @@ async fn a_cluster_gets_kubefed_conditions_and_keeps_a_manual_region() {
              "lastProbeTime": "1970-01-01T01:23:20Z", "lastTransitionTime": "1970-01-01T00:16:40Z"},
         ])
     );
-    // Node labels take precedence.
+    // A region from node labels replaces the one that the operator has set.
     let labelled = Verdict { region: Some("eu".into()), availability_zones: vec!["eu1".into()], ..verdict(true, 5010) };
     fixture.writer.verdicts(vec![("c1".into(), Some(labelled))]);
     fixture.server.until("the new region", |server| server.get(CLUSTER).expect("it")["status"]["region"] == "eu").await;
@@ -285,7 +285,7 @@ fn condition(kind: &str, status: &str, reason: &str) -> Condition {
     }
 }
 
-/// `Ready=True (Served)` and so on.
+/// Returns an object's conditions in the form `Ready=True (Served)`.
 fn conditions(fixture: &Fixture, path: &str) -> Vec<String> {
     let status = fixture.server.get(path).expect("it")["status"].clone();
     let conditions = status["conditions"].as_array().into_iter().flatten();

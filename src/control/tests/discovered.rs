@@ -1,4 +1,5 @@
-//! The DNSEndpoints of discovered workloads.
+//! Tests the DNSEndpoints that the writer keeps in the system namespace: those of discovered workloads, and of records
+//! that only another site has. `unsettled` means that the desired targets may be incomplete.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,7 @@
 //! The shared fixture: a writer, an in-process API server, and a watcher that connects them.
+//!
+//! In the writer's API, a `Standing` summarizes an existing object. `stands` passes watch events to the writer, and
+//! `stands_complete` marks the initial list as complete.
 
 use std::{
     collections::BTreeMap,
@@ -43,7 +46,7 @@ pub(crate) fn api_server() -> ApiServer {
 #[derive(Default)]
 pub(crate) struct FakeDesired {
     records: Mutex<BTreeMap<RecordKey, RecordObjects>>,
-    /// By the name of the DNSEndpoint; any other is gone.
+    /// The desired DNSEndpoints of discovered workloads, by name. A missing entry means that the workload is gone.
     pub(crate) discovered: Mutex<BTreeMap<String, DiscoveredEndpoints>>,
     /// The initial sync is incomplete.
     is_starting: AtomicBool,
@@ -105,7 +108,7 @@ pub(crate) fn leader() -> Leadership {
     leader_in_term(1)
 }
 
-/// Leadership with this epoch.
+/// The state of a replica that has become the leader for the `epoch`-th time.
 pub(crate) fn leader_in_term(epoch: u64) -> Leadership {
     let term = Term::starting(Instant::now(), Duration::from_hours(1000));
     Leadership::Holder { since: Timestamp(0), transitions: 1, epoch, term }
@@ -144,14 +147,14 @@ impl Fixture {
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// Sets a desired target while host names are unresolved.
-    pub(crate) fn want_unsettled(&self, name: &str, target: &str) {
+    /// Sets a desired target, and marks the targets as incomplete, as if host names were unresolved.
+    pub(crate) fn want_incomplete(&self, name: &str, target: &str) {
         let objects = RecordObjects { unsettled: true, ..objects(name, target, false) };
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// The record is gone from the host and held: its DNSEndpoint must outlive it.
+    /// Simulates a record whose deletion the deletion guard holds. Its DNSEndpoint stays, without an owner reference.
     pub(crate) fn want_held(&self, name: &str, target: &str) {
         let mut objects = objects(name, target, false);
         objects.endpoints[0].metadata.owner_references.clear();

@@ -1,4 +1,6 @@
 //! Leader election against an in-process API server, in simulated time.
+//!
+//! A *term* is one uninterrupted period as the leader, and the *epoch* counts a replica's terms.
 
 use std::time::Duration;
 
@@ -59,7 +61,7 @@ async fn of_two_processes_with_one_host_name_the_second_follows() {
     until_holder(&first).await;
     let holder = spec(&server)["holderIdentity"].as_str().expect("a name").to_owned();
     assert!(holder.starts_with("mcdns-0_"), "{holder}");
-    // The first is cut off, and does not know that it was replaced.
+    // A replacement Pod with the same name starts while the first is still running.
     let second = compete(&server, &lease::unique("mcdns-0"));
     until_follower(&second, &holder).await;
     tokio::time::sleep(Duration::from_mins(5)).await;

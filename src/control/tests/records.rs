@@ -1,4 +1,7 @@
-//! Writing, restoring and deleting the statuses and DNSEndpoints of records, without redundant requests.
+//! Tests how the writer writes, restores and deletes the statuses and DNSEndpoints of ServiceDNSRecords.
+//!
+//! A *hold* is a mass deletion that the deletion guard delays until an operator releases it. A *term* is one period as
+//! the leader, numbered by its *epoch*. `stands_complete` signals that the watches have listed all objects.
 
 use std::{sync::Arc, time::Duration};
 
@@ -295,7 +298,7 @@ async fn a_held_dnsendpoint_is_deleted_on_release_and_kept_if_the_hold_is_unknow
     held(&fixture);
     fixture.server.until("it has no owner any more", has_no_owner).await;
 
-    // Another process, which began after the record was gone.
+    // A second replica starts after the deletion, and so does not know of the hold.
     let next = Fixture::on(fixture.server.clone(), WriterOptions::new("fed"), Arc::default(), leader());
     next.wanted.is_starting(true);
     next.writer.stands_complete(&ALL);
@@ -505,7 +508,7 @@ async fn a_dnsendpoint_is_unchanged_while_host_names_are_unresolved() {
     fixture.want("web", "192.0.2.1", false);
     fixture.until_written("web", "192.0.2.1").await;
     let written = fixture.server.writes_to("dnsendpoints").len();
-    fixture.want_unsettled("web", "192.0.2.2");
+    fixture.want_incomplete("web", "192.0.2.2");
     fixture.idle(Duration::from_hours(1)).await;
     assert_eq!(fixture.server.writes_to("dnsendpoints").len(), written);
     let record = fixture.server.get(&record_path("web")).expect("it exists");

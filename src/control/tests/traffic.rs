@@ -1,4 +1,7 @@
 //! The statuses of TrafficPolicies and Drains, written from a real engine. The tests simulate the watch, so it can lag.
+//!
+//! A policy's *verdicts* are the health check results in its status. A drain's *schedule* is the phase and times in its
+//! status.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard},
@@ -64,7 +67,7 @@ impl Desired for Leader {
     }
 }
 
-/// Record `shop/web` in clusters `c1` and `c2`, and a writer that leads.
+/// A host cluster with the record `shop/web` in the clusters `c1` and `c2`, and the leader's writer.
 struct Host {
     server: ApiServer,
     leader: Arc<Leader>,
@@ -77,7 +80,8 @@ impl Host {
         Self::with_views(&[])
     }
 
-    /// Each view is named after its only address.
+    /// Creates a host with one split-horizon view for each address. The view serves only that address, and has it as
+    /// its name.
     fn with_views(addresses: &[&str]) -> Self {
         let view = |text: &&str| View {
             name: (*text).into(),
@@ -125,7 +129,7 @@ impl Host {
         self.leader.0.lock().expect("no panic")
     }
 
-    /// Passes a change to the engine, and what the engine reports to the writer.
+    /// Applies a change to the engine, and queues the affected objects in the writer.
     fn observe(&self, key: ObjectKey, object: Option<Object>) {
         let mut state = self.state();
         let now = Some(state.now);

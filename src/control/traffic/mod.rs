@@ -1,7 +1,9 @@
 //! The statuses of TrafficPolicies and Drains, rendered from the engine, and the Events about failovers.
 //!
-//! These statuses carry the leader's verdicts and the schedule of a drain to every replica. The leader itself acts on
-//! them only once its watch has returned them. They also carry the last valid spec, for servers that have not read it.
+//! Through these statuses, all replicas get the leader's *verdicts* (health check results and failover state) and each
+//! drain's *schedule* (phase and times). Even the leader acts on a status only once it is *published*: written, and
+//! read back through the watch. `status.lastValid` keeps the last valid spec, for replicas that start after an invalid
+//! edit.
 
 mod spec;
 pub(crate) mod wire;
@@ -45,7 +47,7 @@ pub struct TrafficStatus {
     refusal: Option<Condition>,
 }
 
-/// The status of the last valid version.
+/// The status computed from the object's last valid spec.
 #[derive(Debug, Clone)]
 struct Report {
     object: Arc<Object>,
@@ -53,9 +55,9 @@ struct Report {
     fields: Value,
     spec: Value,
     conditions: Vec<Condition>,
-    /// Whether the watch has returned these fields.
+    /// Whether `fields` equals the status that the watch last reported.
     is_published: bool,
-    /// For a Drain, the schedule that the fields continue.
+    /// For a Drain, the stored schedule from which `fields` was computed.
     schedule: Option<DrainStatus>,
 }
 
@@ -65,9 +67,9 @@ impl TrafficObject {
         Self::Drain(NamespacedName::new(&engine.facts().options().system_namespace, name))
     }
 
-    /// Returns the object of the host whose spec a finding refuses.
+    /// If the finding reports an invalid TrafficPolicy or Drain in the host, returns that object.
     pub(crate) fn refused_by(finding: &Diagnostic) -> Option<Self> {
-        // A finding with a position is about a file.
+        // A finding with a `place` (a file position) concerns a file, not an object in the host.
         Self::of(finding.refused_key().filter(|_| finding.place.is_none())?)
     }
 
@@ -109,8 +111,8 @@ impl TrafficObject {
         (report.is_some() || refusal.is_some()).then_some(TrafficStatus { report, refusal })
     }
 
-    /// Returns the status of a `local` copy that is superseded by another site's, given the status of the effective
-    /// copy.
+    /// Returns the status for a `local` object that is overridden by a linked site's copy. `in_force` is the status
+    /// computed from that copy.
     pub(crate) fn superseded_status(
         &self,
         engine: &Engine,
@@ -130,13 +132,15 @@ impl TrafficObject {
                 _ => None,
             },
         });
-        // With the winner's spec in `lastValid`, an invalid edit would count as a change.
+        // `lastValid` must have the local spec. After an invalid edit, the object falls back to `lastValid`, and the
+        // other site's spec there would look like a new local change.
         report.spec = spec_of(&local.resource)?;
         report.conditions.push(condition);
         Some(status)
     }
 
-    /// Pairs the object with the urgency of its status. Verdicts and drains are urgent; conditions are not.
+    /// Pairs the object with the priority of its status write. Drains and changed verdicts are urgent, because they
+    /// affect answers.
     pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
         let is_urgent = match &self {
             Self::Policy(name) => {
@@ -222,7 +226,7 @@ impl Report {
 }
 
 impl TrafficStatus {
-    /// Returns the UID and the status, without timestamps, if the watch has returned all of it but the conditions.
+    /// Returns the object's UID and desired status, without timestamps, if its verdicts or schedule are published.
     pub(crate) fn if_published(&self) -> Option<(&str, Value)> {
         let report = self.report.as_ref().filter(|report| report.is_published)?;
         Some((report.object.uid.as_deref()?, self.render(report)))
@@ -239,7 +243,8 @@ impl TrafficStatus {
             let message =
                 "the spec is invalid and no valid version is known, so it has no effect; see condition Accepted";
             let outcome = unmet(if is_drain { "Drained" } else { "Healthy" }, "NotAccepted", message);
-            // Replicas that know a valid version still follow the schedule. Verdicts would only go stale.
+            // This replica knows no valid spec, but others may. Keep a Drain's schedule for them. Drop a policy's
+            // verdicts, which this replica cannot update.
             let mut status =
                 stored.get("status").filter(|one| is_drain && one.is_object()).cloned().unwrap_or_default();
             status["conditions"] = json!([self.refusal.as_ref()?, outcome]);
@@ -293,7 +298,8 @@ pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     status
 }
 
-/// Returns the findings that can refuse a spec: those of the host's `source`, and the refused edits of policies.
+/// Returns the findings that may report an invalid spec: those of the `source` that watches the host, and those about
+/// rejected edits of TrafficPolicies.
 pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnostic]> {
     let mut findings = Cow::Borrowed(state.diagnostics_of(source));
     for refusal in state.sites().edits.findings() {
@@ -340,7 +346,7 @@ fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -
     }
 }
 
-/// A false condition. It has no generation, because a finding does not say which one it is about.
+/// Returns a condition with the status False. `observedGeneration` is unset, because findings have no generation.
 fn unmet(kind: &str, reason: &str, message: &str) -> Condition {
     let (kind, reason, message) = (kind.to_owned(), reason.to_owned(), message.to_owned());
     Condition { kind, status: "False".to_owned(), reason, message, ..Condition::default() }

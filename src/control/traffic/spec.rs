@@ -1,4 +1,5 @@
-//! Converts a policy back to its `spec`, for `status.lastValid`.
+//! Converts a parsed TrafficPolicy back to its `spec`. The status keeps that in `lastValid`, as the fallback after an
+//! invalid edit.
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,

@@ -1,4 +1,4 @@
-//! Converts between the engine's types and the fields of the CRDs.
+//! Converts between the engine's types and the JSON of TrafficPolicies, Drains and the `status.pools` of records.
 
 use std::sync::Arc;
 

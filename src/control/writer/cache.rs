@@ -1,5 +1,6 @@
-//! A cache of existing objects ([`Standing`]) and the last write to each. It decides whether a write is needed, and
-//! detects another client that keeps undoing writes.
+//! The writer's cache of the Kubernetes objects that it maintains. For each, it has a summary of the existing object
+//! ([`Standing`]) and the last write. The cache decides whether a write is needed, and detects another client that
+//! keeps undoing writes.
 //!
 //! An object is not written if one of these is true:
 //!
@@ -54,7 +55,7 @@ struct CachedObject {
     known: bool,
     existing: Option<Standing>,
     written: Option<LastWrite>,
-    /// The last reported object, if it is older than the last write.
+    /// A watch event that is ignored for now, because it is older than the last write.
     behind: Option<Box<Standing>>,
     last_foreign: Option<Instant>,
     /// The foreign writes in the series that ends at `last_foreign`.
@@ -78,9 +79,9 @@ pub(super) enum Effect {
     None,
     /// The object is as desired now.
     Changed,
-    /// It undid a foreign write.
+    /// The write undid a foreign write.
     Healed,
-    /// It undid the last write of a long series: writing of this object stops.
+    /// The write undid one foreign write too many, so mcdns stops writing this object.
     Stopped,
 }
 
@@ -143,7 +144,7 @@ impl ObjectCache {
         }
     }
 
-    /// Notes that all existing objects of this kind have been reported.
+    /// Records that all existing objects of this kind have been reported.
     pub(super) fn complete(&mut self, kind: StandingKind) {
         self.complete.insert(kind);
     }
@@ -181,7 +182,8 @@ impl ObjectCache {
         self.in_flight.remove(key).unwrap_or_default()
             && match (self.existing(key), response) {
                 (Some(reported), Some(response)) => !is_older(&reported.resource_version, &response.resource_version),
-                // The order is unknown. At worst, this costs one more request.
+                // A missing object has no version to compare, so trust the watch. At worst, this costs one more
+                // request.
                 _ => true,
             }
     }
@@ -264,7 +266,7 @@ impl ObjectCache {
         self.entries.get(key)?.existing.as_ref()
     }
 
-    /// The values to carry over into a write.
+    /// The values of the existing object that a write must preserve, such as the transition times of conditions.
     pub(super) fn kept(&self, key: &StandingKey) -> Kept {
         self.existing(key).map(|existing| existing.kept.clone()).unwrap_or_default()
     }
@@ -293,7 +295,7 @@ impl ObjectCache {
         &self.stopped
     }
 
-    /// Starts a leader term. Writes between terms do not count as foreign, so only the existing objects are kept.
+    /// Forgets all past writes when leadership changes, because another leader may write in the meantime.
     pub(super) fn new_term(&mut self) {
         self.stopped.clear();
         self.entries.retain(|_, entry| {
@@ -349,7 +351,7 @@ mod tests {
         StandingChange { key: key(), standing: Some(existing(version, digest, manager)) }
     }
 
-    /// Digest 1 is desired and was written as version 10.
+    /// Returns a cache after a write of an object with digest 1, which got resource version 10.
     fn written(now: Instant) -> ObjectCache {
         let mut cache = ObjectCache::default();
         cache.complete(StandingKind::Endpoint);

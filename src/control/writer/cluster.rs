@@ -1,5 +1,5 @@
-//! The status of a KubeFedCluster, in KubeFed's shape: conditions `Ready` and `Offline` with the time of the last
-//! probe, region and availability zones.
+//! Writes the status of a KubeFedCluster from a *verdict*, the result of probing that member. As in KubeFed, the status
+//! has the conditions `Ready` and `Offline`, the region and the availability zones.
 //!
 //! If the verdict has no region or availability zones, the existing values are kept, because an operator may have set
 //! them. Availability zones are dropped when the region changes. With server-side apply, omitting a field removes only
@@ -37,7 +37,7 @@ impl Cluster {
     }
 }
 
-/// Slightly less than `refresh`, since verdicts may come a little early.
+/// Returns 90% of `refresh`, so that a probe that ends slightly early still refreshes `lastProbeTime`.
 fn with_tolerance(refresh: Duration) -> Duration {
     refresh.mul_f64(0.9)
 }
@@ -77,12 +77,13 @@ pub(super) async fn reconcile(shared: &Shared, cluster: &ClusterName) -> JobResu
         with_resolved(state.members.get(cluster).map_or(&[][..], Vec::as_slice), before)
     };
     let desired = |before: Option<&Standing>| Some(object(&key, &verdict()?, others(before), before));
-    let stamp = |object: &mut Value, before: Option<&Standing>| {
+    let finalize = |object: &mut Value, before: Option<&Standing>| {
         if let Some(verdict) = verdict() {
-            stamp(object, &verdict, before);
+            finalize(object, &verdict, before);
         }
     };
-    let request = ApplyRequest { key: key.clone(), desired: &desired, stamp: &stamp, even_if_equal: refresh_is_due };
+    let request =
+        ApplyRequest { key: key.clone(), desired: &desired, finalize: &finalize, even_if_equal: refresh_is_due };
     let applied = shared.reconcile(&request).await;
     shared.report_foreign_writes(&key, applied.written.as_ref());
     if let Some((effect, before)) = &applied.written {
@@ -111,7 +112,7 @@ pub(super) async fn reconcile(shared: &Shared, cluster: &ClusterName) -> JobResu
     applied.job_result
 }
 
-/// The object without timestamps.
+/// The KubeFedCluster to apply, without timestamps. `others` are the conditions other than `Ready` and `Offline`.
 fn object(key: &StandingKey, verdict: &Verdict, others: Vec<Value>, before: Option<&Standing>) -> Value {
     let health = [condition("Ready", &verdict.ready), condition("Offline", &verdict.offline)];
     let conditions: Vec<Value> = health.into_iter().chain(others).collect();
@@ -164,7 +165,7 @@ fn condition(kind: &str, condition: &VerdictCondition) -> Value {
     })
 }
 
-fn stamp(object: &mut Value, verdict: &Verdict, before: Option<&Standing>) {
+fn finalize(object: &mut Value, verdict: &Verdict, before: Option<&Standing>) {
     if let Some(before) = before {
         object["metadata"]["resourceVersion"] = json!(before.resource_version.as_str());
     }

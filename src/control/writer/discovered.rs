@@ -1,7 +1,10 @@
 //! Reconciles the DNSEndpoints of a discovered workload, or of a record object that only other sites have.
 //!
-//! The workload has no object in the host. So there is no status to write, and no owner with which Kubernetes would
-//! delete the DNSEndpoints.
+//! These DNSEndpoints are in the system namespace. They have no owner in the host cluster, so Kubernetes does not
+//! garbage-collect them, and there is no status to write.
+//!
+//! While the desired targets are incomplete (`unsettled`), for example because a member is unread, an existing
+//! DNSEndpoint is only *amended*: targets of the known clusters are updated, and all others stay.
 
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use super::{
 };
 use crate::{desired::DiscoveredEndpoints, host::ApiError};
 
-/// Pause before a DNSEndpoint whose workload may only be unread is checked again.
+/// The delay before checking again whether a missing workload is deleted, or only in a member that is still unread.
 const UNTIL_READ: Duration = Duration::from_secs(10);
 
 /// The name of an existing object, if it is the DNSEndpoint of a workload that this installation discovers.
@@ -24,12 +27,12 @@ pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<Strin
     (is_owned && RecordId::is_system_endpoint(&key.name)).then(|| key.name.clone())
 }
 
-/// Whether any group has a DNSEndpoint with this name.
+/// Whether any API group has a DNSEndpoint with this name.
 pub(super) fn exists(shared: &Shared, name: &str) -> bool {
     ENDPOINT_KINDS.into_iter().any(|kind| shared.state().cache.existing(&key(shared, kind, name)).is_some())
 }
 
-/// Whether a third-party DNSEndpoint has the name needed for another site's record. Those names are not reserved.
+/// Whether someone else's DNSEndpoint already has the name that mcdns would use for another site's record.
 pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool, ApiError> {
     let is_free = RecordId::of_system_endpoint(&key.name).is_none() || {
         let state = shared.state();
@@ -38,7 +41,7 @@ pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool,
     if is_free {
         return Ok(false);
     }
-    // An edit or a restore changes the field manager, but keeps the label.
+    // An edit or a restore changes the field manager of an object that mcdns created, so check its label instead.
     let object = match shared.host.read(api_path(key), shared.permit().await?).await {
         Err(ApiError::NotFound) => return Ok(false),
         object => object.inspect_err(|error| shared.report(key, error))?,
@@ -79,8 +82,8 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> JobResult {
     job_result
 }
 
-/// Replaces the known targets in an existing DNSEndpoint, whose records have the system endpoint `name`. Returns `None`
-/// if there is nothing to keep.
+/// Amends the existing DNSEndpoint `key`. `name` identifies its records, as `RecordId::system_endpoint_name` does.
+/// Returns `None` if mcdns has no such object, or if no entry would remain.
 pub(super) async fn amend(shared: &Shared, key: &StandingKey, name: &str, metadata: &Metadata) -> Option<JobResult> {
     try_amend(shared, key, name, metadata).await.unwrap_or_else(|error| {
         shared.report(key, &error);
@@ -113,7 +116,7 @@ async fn try_amend(
     })
 }
 
-/// Whether the DNSEndpoint in a group that is no longer desired may be deleted.
+/// Whether the DNSEndpoint may be deleted from an API group that is no longer configured.
 pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
     match shared.desired.discovered(name) {
         DiscoveredEndpoints::Wanted { endpoints, .. } if shared.creates_endpoints() => {
@@ -125,8 +128,8 @@ pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
 }
 
 async fn clean_up(shared: &Shared, name: &str, desired: &DiscoveredEndpoints) -> JobResult {
-    // If this process saw the workload disappear, it is gone even while a member is unread: `amend` has found no
-    // address of that member.
+    // An unread member normally prevents deletion, because it may have the workload. The exception is a workload that
+    // this process saw disappear: if an unread member had addresses in the object, it would have been amended instead.
     let was_seen = shared.state().discovered.contains(name);
     let is_gone = *desired == DiscoveredEndpoints::Gone || was_seen && *desired == DiscoveredEndpoints::Unread;
     let mut job_result = JobResult::Done(Duration::ZERO);

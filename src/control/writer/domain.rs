@@ -18,7 +18,7 @@ use super::{
     cache::Effect,
     cluster::with_resolved,
     jobs::{ATTEMPTS, ApplyRequest, JobResult, Shared, api_path},
-    record::stamp_transitions,
+    record::set_transition_times,
 };
 use crate::{Notice, host::ApiError};
 
@@ -52,7 +52,8 @@ async fn reconcile_status(shared: &Shared, domain: &NamespacedName) -> JobResult
     let key = StandingKey { kind: StandingKind::DomainStatus, ..annotation_key(domain) };
     {
         let state = shared.state();
-        // The cache forgets the status of a Domain whose CRD has none, but not the Domain itself.
+        // If the CRD has no status subresource, the cache lacks the status of an existing Domain. So the Domain is gone
+        // only if the entry for its annotations is missing too.
         let is_unknown = |key| state.cache.existing(key).is_none();
         let object = annotation_key(domain);
         let is_gone = state.cache.is_complete(key.kind) && is_unknown(&key) && is_unknown(&object);
@@ -70,7 +71,8 @@ async fn reconcile_status(shared: &Shared, domain: &NamespacedName) -> JobResult
             "status": {"conditions": with_resolved(&conditions, before)},
         }))
     };
-    let request = ApplyRequest { key: key.clone(), desired: &desired, stamp: &stamp_transitions, even_if_equal: false };
+    let request =
+        ApplyRequest { key: key.clone(), desired: &desired, finalize: &set_transition_times, even_if_equal: false };
     let applied = shared.reconcile(&request).await;
     shared.report_foreign_writes(&key, applied.written.as_ref());
     if let Some((effect, before)) = &applied.written {
@@ -114,7 +116,7 @@ async fn without_status(shared: &Shared, domain: &NamespacedName) -> JobResult {
     JobResult::Done(Duration::ZERO)
 }
 
-/// Writes an Event if changes are held. Why a Domain is not Ready is reported as a finding.
+/// Writes an Event when the Domain gains the condition `Held`, which means that the deletion guard holds changes.
 fn report_hold(shared: &Shared, domain: &NamespacedName, key: &StandingKey, before: Option<&Standing>) {
     let was_held = before
         .is_some_and(|existing| existing.kept.conditions.iter().any(|one| one.kind == "Held" && one.status == "True"));

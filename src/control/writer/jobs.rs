@@ -1,4 +1,7 @@
-//! Reconciles one object at a time: compare, wait for the rate limiter, check the lease, apply, and note the result.
+//! The state and the steps that all jobs of the writer share. A job reconciles one Kubernetes object: it compares,
+//! waits for the rate limiter, checks the leader lease, applies the object and records the result.
+//!
+//! A `Standing` is the cached summary of an existing object, and a `StandingKey` identifies it.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -57,21 +60,20 @@ pub(super) struct State {
     pub(super) zones: HashMap<NamespacedName, PublishedZone>,
     /// The members' conditions other than health, without timestamps.
     pub(super) members: HashMap<ClusterName, Vec<Condition>>,
-    /// Records whose deletion has been held since this process started.
+    /// Records whose deletion the deletion guard has held at any time since this process started.
     pub(super) held_records: HashSet<RecordId>,
-    /// The DNSEndpoints of discovered workloads that were desired since this process began, until they are deleted.
+    /// The names of the DNSEndpoints of workloads that this process has seen. An entry is removed with its DNSEndpoint.
     pub(super) discovered: HashSet<String>,
-    /// DNSEndpoints that a list has added to the cache, until the loop queues them.
+    /// DNSEndpoints that were found by listing an unwatched API group, and that the main loop has yet to queue.
     pub(super) listed: Vec<StandingKey>,
     pub(super) undeclared: Undeclared,
     /// Conditions of Domains, without timestamps.
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,
-    /// Domains have no status in this host; when to try again.
+    /// Set if the Domain CRD has no status subresource: the time of the next attempt to write a status.
     pub(super) no_domain_status: Option<Instant>,
-    /// Digests of the statuses of TrafficPolicies and Drains, as last read or written in this term.
+    /// Digests of the statuses of TrafficPolicies and Drains, as last read or written since this replica became leader.
     pub(super) traffic: HashMap<TrafficObject, u64>,
-    /// Kinds (by label) that cannot be written in a namespace, or in any if that is empty, with the time of the next
-    /// attempt.
+    /// The end of each pause for a missing CRD or permission, by kind and namespace. An empty namespace means all.
     paused: HashMap<(&'static str, String), Instant>,
     pub(super) writes: BTreeMap<(&'static str, &'static str), u64>,
     /// The durations of writes.
@@ -118,7 +120,7 @@ pub(super) struct ApplyRequest<'a> {
     /// Returns the desired object without timestamps; `None` if it is no longer desired.
     pub(super) desired: &'a (dyn Fn(Option<&Standing>) -> Option<Value> + Sync),
     /// Adds the fields that are excluded from comparison: timestamps and the expected version.
-    pub(super) stamp: &'a (dyn Fn(&mut Value, Option<&Standing>) + Sync),
+    pub(super) finalize: &'a (dyn Fn(&mut Value, Option<&Standing>) + Sync),
     /// Write even if nothing else has changed.
     pub(super) even_if_equal: bool,
 }
@@ -206,12 +208,12 @@ impl Shared {
             let draft = if self.rate_limiter.acquire(pace).await { self.draft(request) } else { Ok(draft) };
             let limit = self.limit()?;
             let Ok(Draft { before, mut object, desired }) = draft else { continue };
-            (request.stamp)(&mut object, before.as_ref());
+            (request.finalize)(&mut object, before.as_ref());
             self.state().cache.begin_request(key);
             match self.host.apply(api_path(key), &object, limit).await {
                 Ok(response) => {
                     let effect = self.wrote(key, desired, before.as_ref(), &response)?;
-                    // It may have changed again before the response arrived.
+                    // Another client may have changed the object before the response arrived.
                     let next_action = self.state().cache.next_action(key, desired, Instant::now());
                     let job_result = if next_action == NextAction::Write {
                         JobResult::Later(COOLDOWN)
@@ -296,7 +298,7 @@ impl Shared {
         Ok(effect)
     }
 
-    /// Leaves undeclared fields out of the objects of a kind from now on.
+    /// Omits `fields`, which the installed CRD does not declare, from further writes of this kind, and reports that.
     fn leave_out(&self, key: &StandingKey, object: &Value, fields: &[String]) {
         let (kind, now) = (key.kind, Instant::now());
         let mut state = self.state();
@@ -377,7 +379,7 @@ impl Shared {
         });
     }
 
-    /// The Lease represents the program itself in Events.
+    /// The leader Lease, to which Events are attached if they concern no other object.
     pub(super) fn lease(&self) -> Regarding {
         Regarding::lease(&self.options.system_namespace, &self.options.lease)
     }
@@ -479,7 +481,7 @@ impl State {
     }
 }
 
-/// The path to which this part of the object is written.
+/// The API path to write to: the object itself, or its status subresource.
 pub(super) fn api_path(key: &StandingKey) -> ApiPath<'_> {
     let object = ApiPath::object(resource(key.kind), &key.namespace, &key.name);
     match key.kind {

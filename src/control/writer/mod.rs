@@ -1,4 +1,7 @@
-//! Reconciles the host's objects with the desired state while this replica is the leader.
+//! The writer: reconciles statuses and DNSEndpoints in the host cluster while this replica is the leader.
+//!
+//! A *verdict* is the result of a health check. A *term* is one uninterrupted period as the leader. A *foreign write*
+//! is another client's change that the writer had to undo. A `Standing` is the summary of an existing object.
 //!
 //! ```text
 //!   records, watch events, verdicts, conditions, zone serials        (keys and newest values; never blocks)
@@ -103,7 +106,7 @@ pub struct WriterOptions {
 }
 
 impl WriterOptions {
-    /// The defaults. DNSEndpoints are removed in no group.
+    /// The default options, with both API groups for DNSEndpoints.
     pub fn new(system_namespace: impl Into<String>) -> Self {
         Self {
             system_namespace: system_namespace.into(),
@@ -209,9 +212,9 @@ impl WriterHandle {
         });
     }
 
-    /// Reports records whose deletion is held. Every replica tracks them, because the leader may change before the
-    /// clean-up.
-    pub(crate) fn note_held(&self, records: impl IntoIterator<Item = RecordId>) {
+    /// Reports records whose deletion the deletion guard holds. Followers track them too, because a follower may be the
+    /// leader by the time that their DNSEndpoints must be deleted.
+    pub(crate) fn mark_held(&self, records: impl IntoIterator<Item = RecordId>) {
         self.inbox.put(|pending| pending.held.extend(records));
     }
 

@@ -29,9 +29,10 @@ use tokio::time::Instant;
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
 /// The minimum interval between attempts for a postponed key.
 const COOLDOWN: Duration = Duration::from_millis(100);
-/// During a backlog of records, statuses get half the write rate, up to this limit, and never two turns in a row.
+/// While DNSEndpoint writes are queued, record statuses still get half of the write rate, up to this many per second.
 const STATUSES_PER_SECOND: u32 = 25;
-/// For how long statuses may catch up on missed turns, because jobs often end together.
+/// How much earlier than scheduled a status may be taken. Workers often become free together, and statuses would
+/// otherwise get less than their share.
 const STATUS_TOLERANCE: Duration = Duration::from_millis(200);
 
 /// The urgency of a key, highest first.
@@ -40,13 +41,14 @@ pub(super) enum Priority {
     /// Cluster health and zone serials, which other replicas act on. There are few, and a change of all records must
     /// not delay them.
     Shared,
-    /// Probe times, which other replicas use.
+    /// A refresh of a cluster's `lastProbeTime`, without which other replicas stop trusting its status.
     Refresh,
-    /// The verdicts of a TrafficPolicy changed. Other replicas act on them, but there may be thousands.
+    /// Changed health check results of a TrafficPolicy. Other replicas act on them too, but there may be thousands, so
+    /// they rank below `Shared`.
     Verdicts,
     /// Answers changed, or another client edited a managed object.
     Answers,
-    /// The status of a record whose answers changed. Host-only servers answer from it.
+    /// The status of a record whose answers changed. Servers that read only the host cluster answer from that status.
     AnswerStatus,
     /// Records whose answers are not known to have changed, and the statuses of other objects.
     Status,
@@ -55,7 +57,7 @@ pub(super) enum Priority {
 }
 
 impl Priority {
-    /// One priority for each label.
+    /// One priority for each value of the metric label.
     pub(super) const ALL: [Self; 4] = [Self::Shared, Self::Refresh, Self::Answers, Self::Status];
 
     /// For metrics.
@@ -85,7 +87,7 @@ enum State {
     Ready,
     /// Queued, but not due before this time.
     Later(Instant),
-    /// Postponed until the second time. Adding the key makes it due at the first time instead.
+    /// Postponed. The fields are the due time if the key is added again, and the due time otherwise.
     Idle(Instant, Instant),
     Working,
     /// In flight, and queued again with this priority.
@@ -100,7 +102,8 @@ pub(super) struct Queue<K> {
     ready: Ready<K>,
     later: BTreeSet<(Instant, u64, K)>,
     numbers: u64,
-    /// The priority of the last key. A priority above `Answers` is followed by a record, if any is waiting.
+    /// The priority of the key that was taken last. Keys above `Answers` alternate with the rest, so as not to starve
+    /// them.
     last: Priority,
     /// When a status next takes precedence over waiting records.
     next_status: Instant,

@@ -1,4 +1,4 @@
-//! Limits the rate of writes over all objects.
+//! Limits the total rate of the writer's requests to the Kubernetes API server.
 //!
 //! Requests are evenly paced. The part of the rate that they leave unused is saved up, so that a failover can burst
 //! without raising the average.
@@ -19,7 +19,7 @@ const RESERVE: Duration = Duration::from_mins(5);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
     Even,
-    /// It does not wait while the reserve lasts.
+    /// The request is sent at once, as long as saved-up capacity remains.
     Burst,
 }
 
@@ -27,7 +27,7 @@ pub(super) enum Pace {
 #[derive(Debug)]
 pub(super) struct RateLimiter {
     interval: Duration,
-    /// The theoretical arrival times of the next request, and of the next paced one.
+    /// GCRA's theoretical arrival times: for the limit on all requests, and for the limit on `Pace::Even` requests.
     next: Mutex<(Instant, Instant)>,
 }
 

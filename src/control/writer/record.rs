@@ -1,4 +1,8 @@
-//! Reconciles the DNSEndpoints and status of a record, and deletes the DNSEndpoints of a record that is gone.
+//! Reconciles the DNSEndpoints and the status of a record (a ServiceDNSRecord or an IngressDNSRecord), and deletes the
+//! DNSEndpoints of a record that is gone.
+//!
+//! A `Standing` is the cached summary of an existing object. A record is `unsettled` while its desired targets may be
+//! incomplete. Its DNSEndpoint is then not replaced; at most, `amend` updates the known targets in it.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering},
@@ -55,8 +59,8 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
 
 /// Reconciles the DNSEndpoints of a record. Also returns whether [`reconcile_status`] has to follow.
 pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> (JobResult, bool) {
-    // While only other sites have the record, its DNSEndpoint is in the system namespace. When it moves, the new
-    // DNSEndpoint is written before the old is deleted.
+    // If only linked sites have the record, its DNSEndpoint is in the system namespace, and otherwise next to the
+    // record. When that changes, the new DNSEndpoint is written before the old one is deleted.
     let remote = key.system_endpoint_name();
     let Some(objects) = shared.desired.objects(key) else {
         let job_result = discovered::reconcile(shared, &remote).await;
@@ -83,7 +87,7 @@ pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> (JobResult, bo
     }
     let desired = |_: Option<&Standing>| Some(status_object(objects.record.clone()));
     let status =
-        ApplyRequest { key: status_key(key), desired: &desired, stamp: &stamp_transitions, even_if_equal: false };
+        ApplyRequest { key: status_key(key), desired: &desired, finalize: &set_transition_times, even_if_equal: false };
     (job_result, shared.differs(&status))
 }
 
@@ -96,7 +100,8 @@ pub(super) fn endpoint_kind(endpoint: &DnsEndpoint) -> Option<StandingKind> {
     }
 }
 
-/// Reconciles one DNSEndpoint. `current` computes it again in all groups, with whether it is unsettled.
+/// Reconciles one DNSEndpoint. After a wait or a conflict, `current` is called for up-to-date values of the
+/// DNSEndpoints (one per API group) and of `unsettled`.
 pub(super) async fn reconcile_endpoint(
     shared: &Shared,
     endpoint: &DnsEndpoint,
@@ -118,7 +123,7 @@ pub(super) async fn reconcile_endpoint(
         Ok(true) => return report_name_taken(shared, &key),
         Err(error) => return JobResult::Failed(error),
     }
-    // The object computed for the whole record is used for the first comparison, which is usually the only one.
+    // Use `endpoint` for the first comparison, which is usually the only one, to avoid another read of the engine.
     let is_fresh = AtomicBool::new(true);
     let desired = |before: Option<&Standing>| {
         let (object, unsettled) = if is_fresh.swap(false, Ordering::Relaxed) {
@@ -130,13 +135,13 @@ pub(super) async fn reconcile_endpoint(
         object
             .filter(|_| may_write(before) && (!unsettled || before.is_none() && !shared.desired.lacks_configuration()))
     };
-    let stamp = |object: &mut Value, before: Option<&Standing>| {
-        // With a UID, an apply does not recreate a deleted object.
+    let finalize = |object: &mut Value, before: Option<&Standing>| {
+        // If creating DNSEndpoints is turned off, send the UID, so that the apply cannot recreate a deleted object.
         if let Some(before) = before.filter(|_| !shared.creates_endpoints()) {
             object["metadata"]["uid"] = json!(before.uid);
         }
     };
-    let request = ApplyRequest { key, desired: &desired, stamp: &stamp, even_if_equal: false };
+    let request = ApplyRequest { key, desired: &desired, finalize: &finalize, even_if_equal: false };
     let applied = shared.reconcile(&request).await;
     shared.report_foreign_writes(&request.key, applied.written.as_ref());
     applied.job_result
@@ -167,7 +172,7 @@ fn endpoint_object(endpoint: &DnsEndpoint) -> Option<Value> {
     Some(object)
 }
 
-/// The status object, whose list of clusters is present even if it is empty, for the same reason.
+/// The status to apply. An empty `status.dns` is explicit, so that it replaces the entries of another field manager.
 fn status_object(mut record: Value) -> Value {
     if record["status"]["dns"].is_null() {
         record["status"]["dns"] = json!([]);
@@ -188,7 +193,7 @@ pub(super) async fn reconcile_status(shared: &Shared, key: &RecordId) -> JobResu
         Some(status_object(shared.desired.objects(key)?.record))
     };
     let request =
-        ApplyRequest { key: status_key(key), desired: &desired, stamp: &stamp_transitions, even_if_equal: false };
+        ApplyRequest { key: status_key(key), desired: &desired, finalize: &set_transition_times, even_if_equal: false };
     let applied = shared.reconcile(&request).await;
     shared.report_foreign_writes(&request.key, applied.written.as_ref());
     if let Some((effect, before)) = &applied.written
@@ -200,12 +205,12 @@ pub(super) async fn reconcile_status(shared: &Shared, key: &RecordId) -> JobResu
 }
 
 /// Sets `lastTransitionTime` of each condition, keeping the previous time if its status is unchanged.
-pub(super) fn stamp_transitions(object: &mut Value, before: Option<&Standing>) {
+pub(super) fn set_transition_times(object: &mut Value, before: Option<&Standing>) {
     let now = time::now();
     keep_transitions(object, before, |_| now.clone());
 }
 
-/// Like [`stamp_transitions`]; `new` gives the time of a transition by condition type.
+/// Like [`set_transition_times`]; `new` gives the time of a transition by condition type.
 pub(super) fn keep_transitions(object: &mut Value, before: Option<&Standing>, new: impl Fn(&str) -> String) {
     // Indexing would insert a missing `conditions`, which the CRD may not declare.
     let conditions = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
@@ -271,8 +276,9 @@ async fn clean_up(shared: &Shared, key: &RecordId) -> JobResult {
     job_result
 }
 
-/// Whether the DNSEndpoint was kept for a held deletion that this process knows nothing about, because it started later
-/// and without the state directory. If so, writes an Event for the operator.
+/// Whether the DNSEndpoint is left from a mass deletion that the deletion guard held before this process started.
+/// Without saved state, the process cannot know whether the deletion was confirmed, so it writes an Event for the
+/// operator.
 pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &StandingKey, existing: &Standing) -> bool {
     if !existing.is_ours_without_owner() || shared.state().held_records.contains(key) {
         return false;
@@ -435,7 +441,7 @@ mod tests {
         let mut object = json!({"status": {"conditions": [
             {"type": "Ready", "status": "True"}, {"type": "Degraded", "status": "False"},
         ]}});
-        stamp_transitions(&mut object, Some(&before));
+        set_transition_times(&mut object, Some(&before));
         let conditions = &object["status"]["conditions"];
         assert_eq!(conditions[0]["lastTransitionTime"], "2026-01-01T00:00:00Z");
         let moved = conditions[1]["lastTransitionTime"].as_str().expect("a time");

@@ -1,4 +1,4 @@
-//! The state of the writer, for metrics and status output.
+//! The state of the task that writes to the host cluster, for metrics and status output.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,7 +14,7 @@ pub const TIMES: [f64; 8] = [0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 5.0, 25.0];
 /// A histogram of write durations, including the wait for the rate limiter.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Times {
-    /// The number of objects up to each bound of [`TIMES`], and above all of them.
+    /// The number of writes in each bucket of [`TIMES`], followed by the number above the last bound.
     pub counts: [u64; TIMES.len() + 1],
     /// The sum, in seconds.
     pub sum: f64,
@@ -39,8 +39,8 @@ pub struct WriterReport {
     pub in_flight: usize,
     /// When the oldest waiting object was queued.
     pub oldest: Option<Instant>,
-    /// Requests since the start, by kind of object and outcome: `unchanged`, `written`, `healed`, `deleted`, or a label
-    /// of [`ApiError`](crate::ApiError).
+    /// Requests since the start, by kind of object and outcome: `unchanged`, `written`, `healed` (undid another
+    /// client's change), `deleted`, or a label of [`ApiError`](crate::ApiError).
     pub writes: BTreeMap<(&'static str, &'static str), u64>,
     /// The durations of writes.
     pub times: Times,

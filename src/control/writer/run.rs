@@ -1,5 +1,8 @@
 //! The main loop of the writer: takes new work, starts jobs while this replica holds the lease, and handles their
 //! results.
+//!
+//! Each job reconciles objects in the host cluster. A *term* is one uninterrupted period as the leader. A `StandingKey`
+//! identifies an object in the writer's cache.
 
 use std::{collections::BTreeSet, fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
@@ -29,7 +32,7 @@ use crate::{
     traffic::TrafficObject,
 };
 
-/// Shortest time between two reports.
+/// Shortest time between two updates of the `WriterReport`.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Delays while the API server is unavailable. The limit bounds the recovery time after an outage.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_secs(5) };
@@ -40,7 +43,7 @@ const REFUSED_COOLDOWN: Duration = Duration::from_secs(5);
 /// Number of jobs that may end before the task yields the thread: about a millisecond.
 const JOBS_PER_YIELD: u64 = 16;
 /// Kinds that must be read from the host before anything is written, unless that takes too long.
-const NEEDED: [StandingKind; 3] =
+const REQUIRED_KINDS: [StandingKind; 3] =
     [StandingKind::ServiceRecordStatus, StandingKind::IngressRecordStatus, StandingKind::Endpoint];
 
 /// An object or a group of objects to reconcile.
@@ -48,16 +51,16 @@ const NEEDED: [StandingKind; 3] =
 enum Task {
     Cluster(ClusterName),
     Domain(NamespacedName),
-    /// The DNSEndpoints of a record object, never of a workload.
+    /// The DNSEndpoints of a ServiceDNSRecord or an IngressDNSRecord.
     Record(RecordId),
-    /// Its status, which is queued when [`Task::Record`] ends.
+    /// The status of such a record, which is queued when [`Task::Record`] ends.
     Status(RecordId),
     /// The DNSEndpoints of a discovered workload, by name.
     Discovered(String),
     Traffic(TrafficObject),
-    /// DNSEndpoints in a group that is not desired.
+    /// The clean-up of DNSEndpoints in an API group that is no longer configured.
     UnusedGroup(StandingKind),
-    /// Whether outdated CRDs have been replaced.
+    /// A check of whether outdated CRDs have been upgraded.
     Crds,
 }
 
@@ -107,14 +110,15 @@ pub(super) struct WriterLoop {
     jobs: FuturesUnordered<BoxFuture<'static, FinishedJob>>,
     /// Incremented whenever leadership changes. Results of jobs with an earlier number are ignored.
     term: u64,
-    /// The epoch of the lease, while this replica is the leader.
+    /// The election's number for the current term; `None` unless this replica is the leader.
     leader_epoch: Option<u64>,
     /// No job is started before this time.
     not_before: Instant,
     recheck_at: Instant,
     /// When outdated CRDs are probed next.
     probe_at: Instant,
-    /// Set while the API server does not answer: only one job at a time, and none before this time.
+    /// Set while the API server does not answer: the time of the next attempt, and the current backoff. Only one job
+    /// runs at a time.
     outage: Option<(Instant, Duration)>,
     /// The last task that timed out. Timeouts of a single task are not an outage, because a webhook may hang only for
     /// it.
@@ -176,7 +180,7 @@ impl WriterLoop {
                 () = inbox.arrived.notified() => {}
                 changed = leadership.changed(), if !is_lease_closed => {
                     is_lease_closed = changed.is_err();
-                    // A renewal changes nothing here.
+                    // A routine renewal of the lease needs no new report.
                     has_changed |= !matches!(*leadership.borrow(), Leadership::Holder { .. });
                 }
                 Some(outcome) = self.jobs.next(), if !self.jobs.is_empty() => {
@@ -194,7 +198,7 @@ impl WriterLoop {
         publish.send_replace(self.report());
     }
 
-    /// Follows the leadership. True if a term has begun or ended, or had lapsed unnoticed.
+    /// Resets the queue if leadership has changed, even by a brief expiry of the lease. Returns whether it has.
     fn follow_leadership(&mut self) -> bool {
         let leader_epoch = self.shared.leadership.borrow().epoch();
         if leader_epoch == self.leader_epoch {
@@ -206,7 +210,7 @@ impl WriterLoop {
         self.outage = None;
         let now = Instant::now();
         let mut state = self.shared.state();
-        // Also reset when a term ends, because only the leader reports contested objects.
+        // Also reset the cache when a term ends, so that a follower reports no conflicts with other writers.
         state.cache.new_term();
         if leader_epoch.is_none() {
             return true;
@@ -214,7 +218,7 @@ impl WriterLoop {
         state.clusters.values_mut().for_each(|cluster| cluster.written = None);
         // Pending serials are outdated, because another leader may have published since.
         state.zones.clear();
-        let is_synced = NEEDED.iter().all(|kind| state.cache.is_complete(*kind));
+        let is_synced = REQUIRED_KINDS.iter().all(|kind| state.cache.is_complete(*kind));
         drop(state);
         self.not_before = if is_synced { now } else { now + self.shared.options.patience };
         self.queue_all(Priority::Status);
@@ -234,7 +238,7 @@ impl WriterLoop {
         let cached: BTreeSet<Task> =
             state.cache.keys().filter_map(|key| Task::of_object(key, &self.shared.options)).collect();
         let records = records.into_iter().map(Task::of_record).chain(cached);
-        // After everything else, because their replacements must be written first.
+        // Unused API groups are cleaned up last, because the DNSEndpoints in the configured groups must exist first.
         let unused = unused_groups::kinds(&self.shared.options.endpoint_groups).map(Task::UnusedGroup);
         let clusters = state.clusters.keys().cloned().map(Task::Cluster);
         let zones: BTreeSet<&NamespacedName> = state.zones.keys().chain(state.domains.keys()).collect();
@@ -275,7 +279,7 @@ impl WriterLoop {
                 })),
                 _ => Task::of_object(&key, &shared.options),
             };
-            // The first batch reports existing objects; later ones report changes by others.
+            // Objects from the initial list have a low priority. A later event may be an edit that must be undone soon.
             let priority = match task {
                 _ if !state.cache.is_complete(key.kind) => Priority::Status,
                 Some(Task::Record(_) | Task::Discovered(_)) => Priority::Answers,
@@ -294,7 +298,7 @@ impl WriterLoop {
         }
         for (name, verdict) in verdicts {
             let Some(verdict) = verdict else {
-                // Another controller now maintains the status, so its writes do not count as foreign.
+                // Another controller, such as KubeFed, now maintains this cluster's status, so stop writing it.
                 state.clusters.remove(&name);
                 continue;
             };
@@ -325,7 +329,7 @@ impl WriterLoop {
             state.zones.insert(domain.clone(), zone);
             tasks.push((Task::Domain(domain), Priority::Shared));
         }
-        let is_synced = NEEDED.iter().all(|kind| state.cache.is_complete(*kind));
+        let is_synced = REQUIRED_KINDS.iter().all(|kind| state.cache.is_complete(*kind));
         drop(state);
         // A follower only updates its state. It queues all objects when it becomes the leader.
         if self.leader_epoch.is_none() {
@@ -392,7 +396,7 @@ impl WriterLoop {
                             Task::Crds => undeclared::probe(&shared).await,
                         }
                     };
-                    // A panic concerns one object, and the process reports it.
+                    // A panic in one job must not stop the writer. The panic hook has already reported it.
                     let job_result = AssertUnwindSafe(reconcile.instrument(span)).catch_unwind().await;
                     let job_result = job_result.unwrap_or(JobResult::Later(shared.options.recheck));
                     if matches!(job_result, JobResult::Done(cooldown) if !cooldown.is_zero()) {
@@ -414,7 +418,8 @@ impl WriterLoop {
         }
         let Task::Record(key) = task else { return };
         let status = Task::Status(key.clone());
-        // A write in progress may be replacing the status that was compared.
+        // If a status job is in flight, it may be writing an older value, so queue the status even if it looked
+        // current.
         if status_differs || self.queue.priority(&status).is_some() {
             let is_urgent = self.queue.priority(task) == Some(Priority::Answers);
             self.queue.add(status, if is_urgent { Priority::AnswerStatus } else { Priority::RecordStatus }, now);
@@ -429,7 +434,7 @@ impl WriterLoop {
         self.follow_up(task, status_differs, now);
         match job_result {
             JobResult::Done(cooldown) => {
-                // A job that sent no request says nothing about the server.
+                // A zero cooldown means that nothing was written, which does not show that an outage has ended.
                 if !cooldown.is_zero() {
                     self.timed_out = None;
                     if self.outage.take().is_some() {

@@ -13,7 +13,7 @@ use super::{
     Urgency,
     jobs::{COOLDOWN, JobResult, Shared},
     queue::Priority,
-    record::stamp_transitions,
+    record::set_transition_times,
 };
 use crate::{
     Notice,
@@ -40,7 +40,8 @@ pub(super) async fn reconcile(shared: &Shared, object: &TrafficObject) -> JobRes
     }
     match try_reconcile(shared, object).await {
         Ok(job_result) => {
-            // Resume even if the object is gone, so that the problem ends when the last object of the kind is deleted.
+            // End any pause for a missing CRD or permission, even if the object is gone. Otherwise the problem would
+            // still be reported after the last object of the kind was deleted.
             shared.state().resume_kind(kind, namespace);
             job_result
         }
@@ -55,7 +56,7 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
     let known = shared.state().traffic.remove(object);
     let Some(desired) = shared.desired.traffic_status(object) else { return nothing };
     if let Some(known) = known
-        && desired.if_published().is_some_and(|(uid, status)| identity(uid, &status) == known)
+        && desired.if_published().is_some_and(|(uid, status)| status_digest(uid, &status) == known)
     {
         shared.state().traffic.insert(object.clone(), known);
         return nothing;
@@ -73,14 +74,14 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
     let Some(status) = desired.for_stored(object, &stored) else { return Ok(JobResult::Later(UNTIL_WATCHED)) };
     let (adapted, mut is_final) = (for_any_crd(&status, &stored["status"]), true);
     if digest(&stored["status"]) != digest(&adapted) {
-        // All statuses store conditions in the same way, so any status kind works here.
+        // `Standing::of` is only used to extract the UID and the conditions, so the kind of status does not matter.
         let before = Standing::of(StandingKind::DomainStatus, &stored);
         stored["status"] = adapted.clone();
-        stamp_transitions(&mut stored, Some(&before));
+        set_transition_times(&mut stored, Some(&before));
         match shared.host.replace(api_path, &stored, shared.limit()?).await {
             Ok(response) => {
                 shared.state().count(label(object), "written");
-                // Only the response shows which fields the CRD has.
+                // An older CRD prunes fields, which only the response shows. The status may then need another write.
                 is_final = for_any_crd(&status, &response["status"]) == adapted;
             }
             Err(ApiError::NotFound) => return nothing,
@@ -97,11 +98,11 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
     if !is_final {
         return Ok(JobResult::Later(COOLDOWN));
     }
-    shared.state().traffic.insert(object.clone(), identity(&uid, &status));
+    shared.state().traffic.insert(object.clone(), status_digest(&uid, &status));
     Ok(JobResult::Done(COOLDOWN))
 }
 
-/// Returns the Event for a drain that has entered a phase, which is the reason of its condition `Drained`.
+/// Returns an Event if a Drain has entered a new phase. The previous phase is the `reason` of its `Drained` condition.
 fn phase_notice(object: &TrafficObject, before: &Standing, status: &Value) -> Option<Notice> {
     let drained = status["conditions"].as_array()?.iter().find(|one| one["type"] == "Drained")?;
     let phase = status["phase"].as_str().filter(|phase| drained["reason"] == *phase)?;
@@ -116,7 +117,7 @@ fn phase_notice(object: &TrafficObject, before: &Standing, status: &Value) -> Op
 }
 
 /// The digest of one object's status, without the times of its conditions.
-fn identity(uid: &str, status: &Value) -> u64 {
+fn status_digest(uid: &str, status: &Value) -> u64 {
     digest(&json!([uid, status]))
 }
 

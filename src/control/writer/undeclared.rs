@@ -1,4 +1,4 @@
-//! Fields that the CRDs in the host do not declare.
+//! Lets the writer work with outdated CRDs in the host cluster, by omitting the fields that they do not declare.
 //!
 //! Server-side apply rejects an object if the schema lacks any of its fields. KubeFed's CRDs have no conditions, and
 //! older mcdns CRDs lack newer fields. Such fields are omitted, and [`probe`] detects when the CRD is replaced, without
@@ -56,12 +56,14 @@ pub(super) fn is_outdated(state: &State) -> bool {
     !state.undeclared.fields.is_empty() || state.no_domain_status.is_some()
 }
 
-/// Repeats each refused write as a dry run, and reads the status of a Domain if that had none.
+/// Checks whether the CRDs were upgraded. Repeats each refused write as a dry run and, if Domains had no status
+/// subresource, tries to read it.
 pub(super) async fn probe(shared: &Shared) -> JobResult {
     let refusals = shared.state().undeclared.fields.clone();
     for (field, Refusal { key, object, .. }) in refusals {
         let Ok(limit) = shared.permit().await else { break };
-        // The schema is checked before conflicts and validation. If the object is gone, the next write finds another.
+        // The server checks the schema first, so a conflict or a validation error also shows that the field is now
+        // declared. If the object is gone, assume the same; the next real write will test it.
         if let Ok(_) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Invalid { .. }) =
             shared.host.dry_run(api_path(&key), &object, limit).await
         {
@@ -93,9 +95,9 @@ fn remove(value: &mut Value, path: &[&str]) {
         (Value::Object(map), [last]) => {
             map.remove(*last);
         }
-        (Value::Object(map), [first, cooldown @ ..]) => {
+        (Value::Object(map), [first, rest @ ..]) => {
             if let Some(value) = map.get_mut(*first) {
-                remove(value, cooldown);
+                remove(value, rest);
             }
         }
         _ => {}

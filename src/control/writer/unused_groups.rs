@@ -1,12 +1,12 @@
 //! Deletes the DNSEndpoints that mcdns wrote in an API group that is no longer configured. Otherwise external-dns would
 //! publish their outdated records forever.
 //!
-//! That group may not be watched, so it is listed at the start of a term and with each recheck. Only objects last
-//! written by mcdns are deleted: those of KubeFed have the same name and owner. They are deleted only once the record
-//! has its DNSEndpoint in every desired group, so that a change of groups leaves no name unpublished.
+//! That group may not be watched, so it is listed when this replica becomes the leader, and at each periodic resync.
+//! Only objects last written by mcdns are deleted: those of KubeFed have the same name and owner. An object is deleted
+//! only once its record has a DNSEndpoint in every configured group, so that no name is unpublished in between.
 //!
-//! If no group is desired, nothing replaces them. They are then updated for as long as they and their records exist, so
-//! that external-dns neither deletes their names nor keeps dead targets.
+//! If no group is configured at all, existing DNSEndpoints have no replacement. They are then kept up to date, so that
+//! external-dns neither deletes their names nor keeps dead targets.
 
 use std::time::Duration;
 
@@ -39,7 +39,8 @@ pub(super) async fn reconcile(shared: &Shared, kind: StandingKind) -> JobResult 
         // If the kind does not exist, there is nothing to remove.
         Ok(false) | Err(ApiError::KindMissing { .. }) => JobResult::Done(Duration::ZERO),
         Err(error @ ApiError::Forbidden { .. }) => {
-            // This is repeated with each recheck; many hosts never had that group.
+            // Not a warning: many installations never used this group, and so lack the permission. The next resync
+            // retries.
             tracing::info!(
                 kind = label(kind),
                 %error,
@@ -86,8 +87,8 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
     }
 }
 
-/// Caches and queues a listed object that no watch reports. The list lacks its spec, so an unknown version is applied
-/// once.
+/// Caches and queues an object of an unwatched group. The list has only metadata, so the spec cannot be compared, and
+/// each new resource version causes one write.
 fn keep_updated(shared: &Shared, key: StandingKey, existing: Standing) {
     let mut state = shared.state();
     let is_known = state.cache.existing(&key).is_some_and(|known| known.resource_version == existing.resource_version);
@@ -97,7 +98,8 @@ fn keep_updated(shared: &Shared, key: StandingKey, existing: Standing) {
     }
 }
 
-/// Returns the object and its record if mcdns wrote it last. A discovered workload has no record.
+/// If mcdns was the last to write this DNSEndpoint, returns its key, its record (`None` for a discovered workload) and
+/// its summary for the cache.
 fn leftover(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey, Option<RecordId>, Standing)> {
     let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
     let key = StandingKey { kind, namespace: text("namespace"), name: text("name") };
@@ -119,7 +121,7 @@ fn may_delete(shared: &Shared, record: &RecordId) -> bool {
     };
     let state = shared.state();
     let mut kinds = objects.endpoints.iter().filter_map(endpoint_kind).peekable();
-    // If no configured group is known, this is the record's only DNSEndpoint.
+    // If mcdns supports none of the configured groups, there is no replacement, so keep the object.
     shared.creates_endpoints()
         && kinds.peek().is_some()
         && kinds.all(|kind| state.cache.existing(&endpoint_key(kind, record)).is_some())

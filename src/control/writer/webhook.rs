@@ -1,4 +1,5 @@
-//! DNSEndpoints that store what external-dns publishes to mcdns.
+//! Stores the records that external-dns sends to the webhook provider API of mcdns, as DNSEndpoints in the host
+//! cluster.
 //!
 //! They are written immediately, not from a queue: external-dns waits for the response, and the content cannot be
 //! recomputed. Their names begin with `webhook-`, so they are treated like third-party DNSEndpoints: served, and never
@@ -37,7 +38,7 @@ pub struct KeptEndpoints {
 }
 
 impl KeptEndpoints {
-    /// Stores them in this namespace, while `leadership` allows it.
+    /// Creates a store that writes to this namespace while `leadership` allows it.
     pub fn new(client: Client, leadership: watch::Receiver<Leadership>, namespace: &str) -> Self {
         Self { host: Host::new(client), leadership, namespace: namespace.to_owned() }
     }
