@@ -1,4 +1,7 @@
-//! The types of a plan: changes, skipped names and held changes.
+//! The types of a plan for one zone at a DNS provider: changes, skipped names, and changes that the deletion guard
+//! holds.
+//!
+//! A `Group` is all record sets of one name. A `Standing` is a name's current record sets with their ownership.
 
 use std::fmt::Write as _;
 
@@ -101,7 +104,7 @@ pub struct HeldChanges {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase", tag = "kind")]
 pub enum HeldWhy {
-    /// Too many names vanish or lose their last address within the window.
+    /// Too many names vanish or lose their last address within the deletion guard's time window.
     #[serde(rename_all = "camelCase")]
     Loss {
         /// The human-readable cause.
@@ -118,7 +121,7 @@ pub enum HeldWhy {
     },
     /// The NS or SOA of the apex would change.
     ApexChange,
-    /// A takeover would delete records, or drop routing, that mcdns does not reproduce.
+    /// Taking over a name from a previous writer would delete records or routing settings that mcdns does not replace.
     FormerOwner {
         /// The former owner; empty for adopted records.
         owner: String,
@@ -207,7 +210,7 @@ impl Plan {
     }
 }
 
-/// SHA-256 over everything that the changes would do, shortened to 16 octets: without reasons and revisions.
+/// Hashes the changes with SHA-256, truncated to 16 octets. Their reasons and the provider's revisions are excluded.
 fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
     let mut hash = Sha256::new();
     let mut add = |part: &str| {
@@ -247,7 +250,7 @@ impl SkipReason {
         )))
     }
 
-    /// The text of the reason for a name that something else in the publisher's zone or server hides.
+    /// Formats the reason for skipping an occluded name, such as one below a delegation or a DNAME.
     #[doc(hidden)]
     pub fn occlusion(why: &str) -> String {
         format!("{}: {why}", FindingCode::ZoneOccluded.as_str())

@@ -1,4 +1,4 @@
-//! Computes a plan from the current and the desired records.
+//! Computes the plan for a zone at a DNS provider, from each name's current state (`Standing`) and desired records.
 
 mod name;
 
@@ -19,7 +19,7 @@ use super::{Change, Content, CurrentZone, Group, Ownership, Plan, RecordSet, Ski
 pub enum Desired {
     /// The complete record sets.
     Group {
-        /// In the form in which the publisher would read it back.
+        /// The sets, normalized as the provider would return them.
         group: Group,
         /// Human-readable origin of the records.
         reason: String,
@@ -30,7 +30,7 @@ pub enum Desired {
         group: Group,
         /// Human-readable origin of the records.
         reason: String,
-        /// Why it may be incomplete.
+        /// Why the sets may be incomplete.
         why: String,
     },
     /// Records that the provider does not support, with the reason. Existing records stay, because stale answers are
@@ -38,7 +38,7 @@ pub enum Desired {
     Unpublishable(String),
 }
 
-/// A part of a name that the publisher leaves out.
+/// Record types or properties of a name that the provider does not support.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Omission {
     /// The types that are left out; their existing sets stay. Empty if only a property is ignored.
@@ -150,8 +150,8 @@ pub fn plan_with_omissions<'a>(
     Plan::new(publisher, zone.clone(), changes, skipped)
 }
 
-/// Plans one name at or below a managed delegation, except for the `frozen` types. Unlike [`plan`], this also adopts
-/// NS records that are already correct.
+/// Plans the NS, DS or glue records of one name in a delegation that mcdns maintains in a parent zone. The `frozen`
+/// types stay unchanged. Unlike [`plan`], this can also adopt unowned NS records that are already correct.
 pub fn plan_delegated_name(
     current: &CurrentZone,
     wanted: &Group,

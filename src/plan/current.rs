@@ -55,7 +55,8 @@ pub struct Standing {
     /// each time it is computed).
     #[serde(skip)]
     pub marks: Vec<Mark>,
-    /// The former owner that an ownership record still names, if this installation has taken over its records.
+    /// The previous writer, such as external-dns, if an ownership record still names it and this installation is
+    /// configured to take over its records.
     #[serde(skip)]
     pub former: Option<String>,
     /// The provider's version of the records, for conditional writes (etcd: the largest `mod_revision`). Planning
@@ -159,7 +160,7 @@ impl Standing {
         Self { group, ownership, beside: Vec::new(), legacy: None, marks: Vec::new(), former: None, revision: None }
     }
 
-    /// This name with only an orphaned ownership record of this installation. All its sets move to `beside`.
+    /// Returns this name's state as if this installation had an ownership record here, but owned none of the sets.
     #[must_use]
     pub fn of_mark_alone(&self) -> Self {
         let beside = self.all_sets().map(|(set, ownership)| Beside { set: set.clone(), ownership: ownership.clone() });
@@ -167,10 +168,10 @@ impl Standing {
         Self { beside: beside.collect(), ..Self::new(empty, Ownership::Ours) }
     }
 
-    /// The former owner of the sets with this ownership, if they still have to be taken over.
+    /// Returns the previous writer's name if the sets with this `ownership` have yet to be taken over from it.
     ///
-    /// Until the first set of a name is taken over, they count as owned. Afterwards the remaining sets are `beside`, as
-    /// foreign sets of [`Standing::former`].
+    /// A takeover can proceed type by type. Before it starts, the previous writer's sets are `Ownership::Ours`, with
+    /// [`Standing::former`] set. Once a set is taken over, the remaining sets are in `beside`, as `Ownership::Foreign`.
     pub fn former_owner(&self, ownership: &Ownership) -> Option<&str> {
         let former = self.former.as_deref()?;
         let is_former = |ownership: &Ownership| matches!(ownership, Ownership::Foreign(owner) if owner == former);

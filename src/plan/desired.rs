@@ -10,9 +10,9 @@ pub struct WantedName {
     pub owner: OwnerName,
     /// The zone that it is in.
     pub apex: OwnerName,
-    /// One RRset per type, sorted; empty only if `unsettled` is set. A level without targets is a CNAME here. The apex
-    /// has its SOA (whose serial rises with every change of the zone) and NS. A delegation has NS, and its glue is a
-    /// separate name.
+    /// One RRset per type, sorted; empty only while the records are incomplete (`unsettled`). The name of a region or
+    /// an availability zone without targets has a CNAME to a wider name. The apex has its SOA and NS. A delegation has
+    /// NS, and its glue is a separate name.
     pub rrsets: Vec<Rrset>,
     /// Where the addresses in `rrsets` come from: each target of each cluster in use at this name, sorted by cluster,
     /// then target. Empty if the addresses do not come from clusters (static records, fallback CNAMEs, external
@@ -45,12 +45,13 @@ pub struct RoutedSet {
     pub routing: Routing,
 }
 
-/// Why a zone itself needs a name. A provider with name servers of its own needs other records instead.
+/// The purpose of a name that exists only for the zone's name servers or delegations. A provider that has its own name
+/// servers needs different records for these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Infrastructure {
     /// The delegation to a zone below, or its glue.
     Delegation,
-    /// The addresses of this program, at a name that only the NS records of the apex use.
+    /// The addresses of mcdns's own name server, at a name that only the NS records of the apex use.
     Server,
 }
 

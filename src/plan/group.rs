@@ -32,8 +32,8 @@ pub struct RecordSet {
 /// The records of a set.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Content {
-    /// RDATA in wire format, names uncompressed and in lower case, so that spellings (case, trailing dots, quotes, IPv6)
-    /// cannot differ.
+    /// RDATA in wire format, names uncompressed and in lower case, so that spellings (case, trailing dots, quotes,
+    /// IPv6) cannot differ.
     Data(BTreeSet<Box<[u8]>>),
     /// The provider answers with the addresses of another name.
     Alias(OwnerName),
@@ -54,8 +54,9 @@ pub(super) fn describe(set: &RecordSet) -> String {
 }
 
 impl Content {
-    /// The stand-in for existing records that cannot be parsed, so that they block no other type. None if they may hold
-    /// addresses or ownership records, which makes the whole name unreadable.
+    /// Returns an empty placeholder for existing records that cannot be parsed, so that the name's other types can
+    /// still be planned. Returns `None` for address types and TXT (which may record ownership): the caller must then
+    /// treat the entire name as unreadable.
     pub fn unparsed(record_type: RecordType) -> Option<Self> {
         let is_needed = type_family(record_type) == RecordType::A || record_type == RecordType::TXT;
         (!is_needed).then(|| Self::Data(BTreeSet::new()))
@@ -122,8 +123,8 @@ impl Group {
         Self { owner: self.owner.clone(), sets: self.sets.iter().filter(|set| keep(set)).cloned().collect() }
     }
 
-    /// Keeps the provider from judging aliases by the health of their load balancers. Aliases below `apex` lead to other
-    /// sets of the group, and still follow their health checks.
+    /// Turns off Route 53's `EvaluateTargetHealth` for aliases to load balancers. Aliases to names below `apex` keep
+    /// it, so that they still follow the health checks of the sets that they point to.
     #[doc(hidden)]
     pub fn ignore_target_health(&mut self, apex: &OwnerName) {
         for set in self.sets.iter_mut().filter(|set| matches!(&set.content, Content::Alias(to) if !to.is_below(apex))) {

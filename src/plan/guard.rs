@@ -1,4 +1,4 @@
-//! The deletion guard: holds changes that would leave too many names without an answer.
+//! The publishers' deletion guard: holds back changes that would leave too many names at a provider without an answer.
 //!
 //! ```text
 //!   plan ─► which names lose their last address? ─► counted by cause, over ten minutes ─► too many ─► held
@@ -6,11 +6,12 @@
 //! ```
 //!
 //! A *loss* is a name that is deleted, or that no longer resolves to an address. CNAMEs that point to it are lost too,
-//! although they do not change. A failover is not a loss: the name gets other addresses, or falls back to a wider
-//! level. Losses are counted per cause, so that a slowly failing source is noticed, and unrelated deletions do not
-//! count towards the same threshold.
+//! although they do not change. A failover is not a loss: the name gets other addresses, or a CNAME to a name that has
+//! some. Losses are counted per cause, so that a slowly failing source is noticed, and unrelated deletions do not count
+//! towards the same threshold.
 //!
-//! A takeover is always held if it would delete records, or drop routing, that mcdns does not reproduce.
+//! Taking over a name from a previous writer is always held if it would delete records or routing settings that mcdns
+//! does not replace.
 //!
 //! Only the losses are held; the rest of the plan, and the plans of other zones, are applied. An operator releases held
 //! changes with their checksum, which works once. If more is lost meanwhile, the checksum differs.
@@ -105,8 +106,9 @@ impl Guard {
         self.check_new(plan, context, now, &|_| false, BTreeMap::new())
     }
 
-    /// Like [`Guard::check`]. Queued changes have passed or were released, so they are neither held nor counted again.
-    /// `why` has further names to hold.
+    /// Like [`Guard::check`], for a publisher with a backlog. Changes for which `is_queued` is true have passed an
+    /// earlier check, so they are neither held nor counted again. `why` lists additional names to hold, with the
+    /// reasons.
     #[doc(hidden)]
     pub fn check_new(
         &mut self,
@@ -271,8 +273,7 @@ fn has_address_or_cname(group: &Group) -> bool {
     group.has_address() || group.cname().is_some()
 }
 
-/// True if the name has records other than an alias, or an alias that leads to some. An alias to a name outside the
-/// known ones counts as if it did.
+/// Whether a name resolves: its CNAME chain, if any, ends at existing records or leaves the zone.
 fn answers<'g>(owner: &OwnerName, group: &dyn Fn(&OwnerName) -> Option<&'g Group>, zone: &CurrentZone) -> bool {
     /// Resolvers do not follow longer CNAME chains.
     const MAX_CHAIN: usize = 16;
@@ -295,7 +296,7 @@ fn is_inside(owner: &OwnerName, zone: &CurrentZone) -> bool {
     zone.apex().is_some_and(|apex| owner.is_at_or_below(apex))
 }
 
-/// The name, if the change would destroy records or routing of a previous writer.
+/// Returns the name and the reason to hold it, if the change would destroy records or routing of a previous writer.
 fn takeover_hold(change: &Change, current: &CurrentZone) -> Option<(OwnerName, HeldWhy)> {
     let (_, owner) = discarded(current.names.get(change.owner())?, change).next()?;
     Some((change.owner().clone(), HeldWhy::FormerOwner { owner: owner.to_owned() }))

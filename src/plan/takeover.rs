@@ -1,4 +1,5 @@
-//! Finds the sets that a takeover would destroy: those of a former owner, or adopted ones, that mcdns does not reproduce.
+//! Finds the record sets that would be lost when mcdns takes over a name at a provider: sets of a previous writer, or
+//! without an owner, for which the desired records have no equivalent.
 
 use mcdns_dns::RecordType;
 
@@ -18,7 +19,7 @@ pub(super) fn discarded<'a>(
 
 /// True if `after` has a successor of the set with the same routing. Values and TTL may differ.
 ///
-/// A CNAME and addresses can succeed each other, but A and AAAA serve different clients.
+/// A CNAME can replace A or AAAA records, and the reverse. A cannot replace AAAA, because they serve different clients.
 fn reproduces(after: &Group, set: &RecordSet) -> bool {
     let is_alias = |set: &RecordSet| matches!(set.content, Content::Alias(_));
     after.sets().iter().any(|new| {

@@ -1,4 +1,7 @@
-//! How urgent changes are, and how long they take under a rate limit.
+//! Ranks the changes for a DNS provider by urgency, and estimates how long they take under its rate limit.
+//!
+//! A service has names at three *levels*: global, per region and per availability zone. Removing a failed target is
+//! most urgent at the widest level.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +15,7 @@ use super::{Change, Content, Group, type_family};
 /// The harm of delaying a change, greatest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// Takes a target out of a global name or a host.
+    /// Takes a target out of a service's global name, or out of a name without levels, such as an Ingress host.
     Global,
     /// Takes a target out of the name of a region.
     Region,
@@ -37,8 +40,8 @@ impl Urgency {
 }
 
 impl RateLimit {
-    /// The tokens that work of this urgency leaves in the bucket. A reserve delays long work once, and does not lower
-    /// its rate.
+    /// The number of tokens that changes of this urgency must leave in the bucket. Routine changes leave 90% for a
+    /// failover. They still proceed at the full refill rate, and lose only most of the initial burst.
     pub fn reserve(self, urgency: Urgency) -> u32 {
         if urgency == Urgency::Routine { self.capacity - self.capacity.div_ceil(10) } else { 0 }
     }
@@ -71,7 +74,7 @@ pub fn urgencies(apex: &OwnerName, changes: &[Change]) -> Vec<Urgency> {
         let after = change.after().map(active_targets).unwrap_or_default();
         let mut lost = before.difference(&after);
         let Some((urgency, global)) = level(apex, change.owner()) else {
-            // Deleting a name sends no client to a better address.
+            // Deleting the entire name is not urgent, because that sends no client to a better address.
             return change.after().and(lost.next()).map(|_| Urgency::Global);
         };
         let is_level_above = |target: &[u8]| OwnerName::from_wire(target).is_ok_and(|name| name.is_below(apex));
@@ -80,7 +83,8 @@ pub fn urgencies(apex: &OwnerName, changes: &[Change]) -> Vec<Urgency> {
     changes.iter().map(|change| urgency(change).unwrap_or(Urgency::Routine)).collect()
 }
 
-/// The level and the global name of `SERVICE.NAMESPACE.DOMAIN.svc.[AVAILABILITY-ZONE.]REGION.APEX`.
+/// For a name `SERVICE.NAMESPACE.DOMAIN.svc.[AVAILABILITY-ZONE.]REGION.APEX`, returns the urgency of its level and the
+/// service's global name. Returns `None` for any other name.
 pub fn level(apex: &OwnerName, owner: &OwnerName) -> Option<(Urgency, OwnerName)> {
     let labels: Vec<_> = owner.labels().take(owner.label_count().checked_sub(apex.label_count())?).collect();
     let (urgency, below) = match labels[..] {

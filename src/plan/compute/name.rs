@@ -1,4 +1,7 @@
-//! Plans one name, type by type.
+//! Plans the change of one name at a DNS provider, type by type, from its current state (`Standing`) and wanted sets.
+//!
+//! A *former owner* is a previous writer, such as external-dns, whose records this installation is configured to take
+//! over.
 //!
 //! A type that cannot or may not change is *frozen*: its existing sets stay, and the other types are planned around
 //! them. A, AAAA and CNAME all answer address queries, so they form one *family*; every other type is its own.
@@ -43,7 +46,7 @@ impl<'a> NamePlanner<'a> {
         }
     }
 
-    /// Freezes a type that cannot be published. If no other type of its family can be, the family is frozen.
+    /// Freezes a type that the provider does not support. If no wanted set is left in its family, freezes the family.
     pub(super) fn omit(&mut self, record_type: RecordType) {
         if families(self.wanted).contains(&type_family(record_type)) {
             self.frozen.insert(record_type);
@@ -78,7 +81,8 @@ impl<'a> NamePlanner<'a> {
     pub(super) fn plan(&mut self) -> Option<Change> {
         let change = self.change()?;
         let change = self.within_policy(change)?;
-        // The guard holds a change that discards another writer's sets, so the other types are changed first.
+        // The deletion guard holds any change that discards a previous writer's sets. So that the other types need not
+        // wait for an operator, change them first, and leave the contested types to the next plan.
         let contested: Vec<_> = discarded(self.current, &change).map(|(set, _)| set.record_type).collect();
         if contested.is_empty() {
             return Some(change);
@@ -170,7 +174,7 @@ impl<'a> NamePlanner<'a> {
     /// Freezes the wanted types that cannot coexist with the sets that stay.
     fn freeze_blocked(&mut self) {
         let current = self.current;
-        // Another owner's marker without records: they may be about to be written.
+        // Another writer has an ownership record here but no data. It may be about to write, so leave the name alone.
         if current.group.is_empty() && matches!(current.ownership, Ownership::Foreign(_)) {
             self.refuse(&SkipReason::NotOurs(current.ownership.clone()), |_| true);
         }
@@ -226,7 +230,8 @@ impl<'a> NamePlanner<'a> {
         for (set, ownership) in current.all_sets() {
             let is_frozen = self.frozen.contains(&set.record_type);
             match current.former_owner(ownership) {
-                // The set keeps its marker, so that the guard still protects it.
+                // Do not take over a frozen set yet. While its ownership record names the former owner, the deletion
+                // guard protects it.
                 Some(former) if is_frozen => {
                     beside.push(Beside { set: set.clone(), ownership: Ownership::Foreign(former.to_owned()) });
                 }
@@ -248,7 +253,8 @@ impl<'a> NamePlanner<'a> {
         }
         let owner = current.group.owner();
         let (group, after) = (Group::new(owner.clone(), replaced), Group::new(owner.clone(), after));
-        // A former owner's marker may belong to a live record, through a prefix that the settings lack.
+        // An ownership record without data is deleted, unless it is a former owner's. That owner may have used a TXT
+        // prefix that is not configured here, so the record may belong to live data at another name.
         let is_orphan = is_ours && current.former.is_none() && current.group.is_empty() && self.frozen.is_empty();
         if group == after && (active.is_empty() && !is_orphan || !after.is_empty() && rewrite.is_none()) {
             return None;

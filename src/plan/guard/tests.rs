@@ -10,7 +10,7 @@ fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
 }
 
-/// `n0 A 10.0.0.1`, below example.com; `@` is the apex.
+/// Parses a line such as `n0 A 10.0.0.1`. Names are relative to example.com, and `@` is the apex.
 fn group(line: &str) -> Group {
     let mut words = line.splitn(3, ' ');
     let (owner, record_type, data) = (words.next(), words.next(), words.next());
@@ -179,7 +179,7 @@ fn a_failed_write_does_not_consume_a_release() {
     assert_eq!(guarded.held(&lines[7..]), 0, "it still counts");
     guarded.guard.carried_out(true);
     guarded.step(&lines);
-    // A later call that fails has nothing to do with it, and a new leader offers the old annotation again.
+    // A used release must stay used: after an unrelated write fails, and when the same checksum is submitted again.
     guarded.guard.carried_out(false);
     assert_eq!(guarded.held(&lines[7..]), 7);
     guarded.guard.withdraw(&checksum);

@@ -71,7 +71,7 @@ fn planned(existing: &str, wanted: &str, policy: Policy, adopt: bool) -> Plan {
     plan("memory", &zone, &current(existing), &desired(wanted), PlanOptions { policy, adopt })
 }
 
-/// `create foo`, `replace foo`, `delete foo`, `skip foo`, in the order of the plan.
+/// Summarizes a plan as a list such as `replace foo, create new, skip bar`.
 fn steps(plan: &Plan) -> String {
     let first = |owner: &OwnerName| owner.to_string().split('.').next().map(str::to_owned).unwrap_or_default();
     let changes = plan.changes.iter().map(|change| format!("{} {}", change.verb(), first(change.owner())));
@@ -152,7 +152,7 @@ fn a_correct_manual_delegation_is_left_alone(#[case] existing: &str, #[case] exp
     assert_eq!(steps(&planned(existing, "foo NS b.test. a.test.", Policy::Sync, true)), expected);
 }
 
-/// The types that the only change leaves at its name, and the number of reasons for skipping.
+/// Returns the record sets after the plan's first change, and the number of entries in `skipped`.
 fn outcome(plan: &Plan) -> (String, usize) {
     let sets = plan.changes.first().and_then(Change::after).map(Group::sets).unwrap_or_default();
     let sets: Vec<String> = sets.iter().map(|set| format!("{} {}", set.record_type, set.values().join(" "))).collect();
@@ -206,7 +206,7 @@ fn an_omitted_type_stays_as_it_is(
 #[rstest]
 #[case::first_addresses("foo TXT old [ours]", "A 2.2.2.2, TXT \"new\"", 0)]
 #[case::existing_addresses("foo A 1.1.1.1 [ours]; foo TXT old [ours]", "A 1.1.1.1, TXT \"new\"", 1)]
-fn unsettled_addresses_delay_no_other_type(#[case] existing: &str, #[case] after: &str, #[case] skipped: usize) {
+fn incomplete_addresses_delay_no_other_type(#[case] existing: &str, #[case] after: &str, #[case] skipped: usize) {
     let group = Group::new(name("foo"), [set("foo A 2.2.2.2").1, set("foo TXT new").1]);
     let desired =
         [(name("foo"), Desired::Unsettled { group, reason: String::new(), why: "timeout".to_owned() })].into();
