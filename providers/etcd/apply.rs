@@ -10,6 +10,9 @@
 //! The write of each name is conditional: the owned keys that it was planned from must still exist, and no owned key of
 //! the name may be newer. If a comparison fails or etcd refuses the transaction, the transaction is bisected until the
 //! failing name is found.
+//!
+//! A key is *owned* if its value carries the manager ID of this mcdns installation. `Standing` is the stored state of
+//! one name: its record sets and who owns them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,7 +47,7 @@ struct NameWrite {
     owner: OwnerName,
     /// Only a name with very many keys needs more than one transaction.
     transactions: Vec<Transaction>,
-    /// What the name holds afterwards, without the revision.
+    /// The name's records after the write. The revision is filled in once the transaction has succeeded.
     state_after: Option<Standing>,
 }
 
@@ -52,7 +55,7 @@ struct NameWrite {
 #[derive(Debug, Default)]
 struct Progress {
     outcomes: BTreeMap<OwnerName, Outcome>,
-    /// Why the rest is not attempted.
+    /// The error that stopped the batch. No further transaction is sent once this is set.
     abort: Option<PublishError>,
 }
 
@@ -69,7 +72,7 @@ impl Etcd {
         futures::stream::iter(jobs).for_each_concurrent(IN_FLIGHT, |job| self.run(batch, job, lease, &progress)).await;
         let is_complete = progress.lock().is_ok_and(|progress| progress.abort.is_none());
         if is_complete && batch.leadership.holds() {
-            self.move_aliases(batch, moves, lease).await;
+            self.move_cnames(batch, moves, lease).await;
         }
         let Progress { outcomes, abort } = progress.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
         let is_definite = |outcome: &Outcome| !matches!(outcome, Outcome::Unknown(_));
@@ -93,7 +96,7 @@ impl Etcd {
                 added_or_removed.push(change.owner());
             }
         }
-        for change in batch.changes.iter().filter(|change| change.after().is_some_and(is_alias)) {
+        for change in batch.changes.iter().filter(|change| change.after().is_some_and(has_cname)) {
             let placement = names.placement(change.owner());
             names.set_planned(change.owner(), change.after(), placement);
         }
@@ -203,7 +206,7 @@ impl Etcd {
 
     /// Moves CNAMEs to the keys where CoreDNS now looks for them. A CNAME that was modified concurrently is skipped
     /// until the next read.
-    async fn move_aliases(&self, batch: &Batch, moves: Vec<CnameMove>, lease: i64) {
+    async fn move_cnames(&self, batch: &Batch, moves: Vec<CnameMove>, lease: i64) {
         let apex = &batch.apex;
         for CnameMove { group, from, to } in moves {
             let (before, after) = (self.codec.pairs(apex, &group, from), self.codec.pairs(apex, &group, to));
@@ -279,7 +282,8 @@ fn plan_write(
     let owner = change.owner();
     let (before, after) = (change.before(), change.after());
     let is_owned = before.is_some_and(|before| before.ownership == Ownership::Ours);
-    // The existing keys. Their values are known only if they are stored exactly as this version writes them.
+    // Find the name's existing keys. If they are not what this release would write, the read has listed them in
+    // `marks`. Otherwise both keys and values can be derived from the records.
     let (known, existing): (Vec<Pair>, Vec<Vec<u8>>) = match before {
         None => (Vec::new(), Vec::new()),
         Some(before) if !before.marks.is_empty() => (Vec::new(), marked_keys(before)),
@@ -316,7 +320,7 @@ fn plan_write(
     Some(NameWrite { owner: owner.clone(), transactions, state_after: state_after(change, names) })
 }
 
-/// What the name holds after a change.
+/// The records that a name has after a change, including those of other writers.
 fn state_after(change: &Change, names: &NameIndex) -> Option<Standing> {
     let owner = change.owner();
     let foreign_sets = match change.before() {
@@ -399,7 +403,7 @@ fn lock(progress: &Mutex<Progress>) -> std::sync::MutexGuard<'_, Progress> {
     progress.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-fn is_alias(group: &Group) -> bool {
+fn has_cname(group: &Group) -> bool {
     group.sets_of(RecordType::CNAME).next().is_some()
 }
 

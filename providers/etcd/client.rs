@@ -7,7 +7,7 @@ use mcdns_etcd_client::{Cluster, Error, Options, Password};
 use mcdns_publish::PublishError;
 use tokio::sync::mpsc;
 
-use crate::{settings::Settings, site_lease::is_site_lease};
+use crate::{settings::Settings, site_lease::is_publishing_lease};
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.
@@ -32,7 +32,7 @@ pub(crate) struct StoredKey {
 #[derive(Debug, Default)]
 pub(crate) struct RangeResult {
     pub(crate) keys: Vec<StoredKey>,
-    /// True if there are more than were requested.
+    /// True if a range has more keys than the requested limit.
     pub(crate) more: bool,
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum CallError {
     Refused(String),
     /// This request was refused for lack of permissions.
     Denied(String),
-    /// The lease is gone.
+    /// The etcd lease that the keys were to be attached to has expired or was revoked.
     NoLease(String),
 }
 
@@ -148,12 +148,12 @@ impl Connection {
         Ok(result)
     }
 
-    /// Runs a transaction. Returns its revision; `None` if its comparisons fail, as they may if a member failed after
-    /// applying it.
+    /// Runs a transaction and returns its revision, or `None` if its comparisons fail. `None` does not prove that
+    /// nothing was written: if an etcd member fails after applying a transaction, the retry fails its comparisons.
     pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, CallError> {
         let put = |(key, value): &(Vec<u8>, String)| {
-            let options =
-                (lease != 0 && !is_site_lease(key, value.as_bytes())).then(|| PutOptions::new().with_lease(lease));
+            let options = (lease != 0 && !is_publishing_lease(key, value.as_bytes()))
+                .then(|| PutOptions::new().with_lease(lease));
             TxnOp::put(key.clone(), value.clone(), options)
         };
         let puts = transaction.puts.iter().map(put);

@@ -1,13 +1,15 @@
 //! Decides at which keys a CNAME (an alias) must be stored for CoreDNS to find it.
 //!
-//! CoreDNS looks below a name's key first, and at the key itself only if nothing is below; for the type CNAME it looks
-//! only at the key itself. SkyDNS services of names further below are excluded by `group`, unless they are exactly one
-//! label below, like the name's own. So an alias is stored
+//! Keys form a tree: `www.example.org` has the key `/skydns/org/example/www`, and its addresses are child keys of that
+//! key. For a CNAME query, CoreDNS reads only the name's own key. For other queries it reads all keys below that key,
+//! and the key itself only if there are none. The `group` field of a value filters out deeper keys, but not direct
+//! children. A CNAME at its own key is a direct child of the parent name's key, and would leak into the parent's
+//! answers. So a CNAME is stored
 //!
-//! * at its own key, if the name above has no services of its own below its key;
-//! * below its key, if it must not be at the key itself, or if there are names below, which would hide it.
+//! * at its own key, if the parent name keeps no records in child keys;
+//! * in a child key, if its own key is ruled out, or if the keys of descendant names would hide its own key.
 //!
-//! When names are added or removed, aliases near them are moved.
+//! Adding or removing a name can therefore move the CNAMEs of its ancestors and children.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +24,7 @@ use crate::wire::Placement;
 pub(crate) struct NameIndex {
     prefix: Prefix,
     apex: Vec<u8>,
-    /// By the name's key.
+    /// The names, indexed by their etcd key.
     by_key: BTreeMap<Vec<u8>, IndexedName>,
     /// The records of other writers. Most names have none.
     foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
@@ -30,7 +32,7 @@ pub(crate) struct NameIndex {
 
 #[derive(Debug, Clone)]
 struct IndexedName {
-    /// True if the name has services of its own below its key, or is about to.
+    /// True if the name keeps records in child keys, or will after the current batch.
     has_child_keys: bool,
     /// The name's owned CNAME, and where it is stored.
     alias: Option<(Group, Placement)>,

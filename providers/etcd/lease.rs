@@ -1,7 +1,8 @@
 //! The optional etcd lease that all published keys are attached to, and that the leader keeps alive.
 //!
-//! Its ID is derived from the manager, the publisher and the TTL, so all replicas use the same lease, and a new leader
-//! renews it without rewriting any key. If no replica renews it within the TTL, etcd deletes all keys.
+//! The lease ID is a hash of the installation's manager ID, the publisher's name and the TTL. All replicas thus use the
+//! same lease, and a new leader renews it without rewriting any key. If no replica renews it within the TTL, etcd
+//! deletes all keys.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -66,7 +67,7 @@ impl Lease {
         self.renew(length).await
     }
 
-    /// Notes that the lease no longer exists.
+    /// Records that etcd no longer has the lease, so that the next call of `ensure` grants it again.
     pub(crate) fn mark_lost(&self) {
         *self.renewed.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
@@ -108,7 +109,7 @@ impl Lease {
         let seconds = i64::try_from(length.as_secs()).unwrap_or(i64::MAX);
         match client.lease_grant(seconds, Some(LeaseGrantOptions::new().with_id(self.id))).await {
             Ok(_) => tracing::info!(lease = self.id, "the lease of published keys was granted"),
-            // Another replica was faster.
+            // Another replica has just granted the same lease.
             Err(etcd_client::Error::GRpcStatus(status)) if status.message().contains("already exists") => {}
             Err(error) => return Err(error),
         }

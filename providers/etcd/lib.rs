@@ -6,13 +6,17 @@
 //!   Drift ◄─ watch ──────────────────────────────────────────────────────────────── etcd
 //! ```
 //!
-//! The field `owner` in its value says who owns a key; a key without it has no owner, unless a TXT record of
-//! external-dns names one. Each name is written in one transaction, which checks that the owned keys that the change
-//! was planned from still exist, and that none is newer. So a writer that was frozen, or two that both believe they
-//! lead, never undo newer changes, and a name is never half written. Only a name with more keys than fit in a
-//! transaction is written in parts, new keys first.
+//! A `Group` holds the desired record sets of one name, a `Standing` its stored sets and their owners, and a `Drift`
+//! reports a change by another writer.
 //!
-//! Keys are the same for the same name, type, target, cluster and manager, so nothing has to be remembered; see
+//! The `owner` field in a key's value holds the *manager*: the ID of the mcdns installation that wrote the key. A key
+//! without that field is unowned, unless a TXT record of external-dns names an owner.
+//!
+//! Each name is written in one transaction, which fails if the name's owned keys have changed since they were read. So
+//! a paused process or a former leader never undoes newer changes, and a name is never half written. Only a name with
+//! more keys than fit in a transaction is written in parts, new keys first.
+//!
+//! A record's key is derived from its name, type, target, cluster and manager, so keys need not be saved; see
 //! [`mcdns_skydns::Prefix`]. The key of a CNAME depends on the names above and below it; see `cname_placement`.
 
 mod apply;
@@ -171,8 +175,8 @@ impl Etcd {
             result = self.connection.read(&[own.clone(), below], MAX_SUBTREE_KEYS).await?;
         }
         if result.more {
-            // The subtree is large, so read only the range in which mcdns managers store targets. The last zone read
-            // shows whether the name has foreign keys outside that range.
+            // The subtree is large, so read only the child keys that start with `=`, which is where mcdns writes
+            // records. The last zone read shows whether other writers have keys outside that range.
             let mut ranges = vec![own, targets(&key)];
             if let Some((addresses, servers)) = apex_names(apex).filter(|_| owner == apex) {
                 for name in [addresses, servers] {
@@ -189,7 +193,7 @@ impl Etcd {
         reader.add_keys(result.keys);
         let mut zones = self.state.zones();
         let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(&self.codec, apex));
-        // Unreadable keys are reported when the zone is read.
+        // If a key cannot be parsed, `Costly` makes the caller read the whole zone, which reports the key.
         let Ok((standing, placement)) = reader.finish_name(owner, &zone.names) else { return Ok(ReadName::Costly) };
         zone.names.set_current(owner, standing.as_ref(), placement);
         Ok(ReadName::Standing(standing.map(Box::new)))
@@ -209,7 +213,7 @@ impl Etcd {
     }
 }
 
-/// The range with the targets of all managers for the name with this key.
+/// The range of the child keys of `key` that start with `=`. Every mcdns installation writes a name's records there.
 fn targets(key: &[u8]) -> Range {
     ([key, b"/="].concat(), Some([key, b"/>"].concat()))
 }

@@ -1,4 +1,7 @@
 //! Parses etcd keys into the records of each name, and determines who owns them.
+//!
+//! The result for each name is a `Standing`: its record sets and their owners. Other providers list TXT ownership
+//! records in `Standing::marks`. Here, each `Mark` is instead an etcd key that a change may have to delete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +12,7 @@ use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 use crate::{
     client::StoredKey,
     cname_placement::NameIndex,
-    site_lease::is_site_lease,
+    site_lease::is_publishing_lease,
     wire::{Codec, DecodedKey, InvalidKey, Placement, Record},
 };
 
@@ -51,7 +54,7 @@ impl<'a> Reader<'a> {
         // Our own publishing lease is recognised by its key, because its value may be damaged.
         let own = record_name(&self.codec.manager, &self.apex).and_then(|name| self.codec.prefix.key(&name));
         for stored in
-            keys.into_iter().filter(|one| own.as_ref() != Some(&one.key) && !is_site_lease(&one.key, &one.value))
+            keys.into_iter().filter(|one| own.as_ref() != Some(&one.key) && !is_publishing_lease(&one.key, &one.value))
         {
             match self.codec.read(&self.apex, &stored.key, &stored.value) {
                 Ok(DecodedKey { owner, ownership, record }) if self.is_in_zone(&owner) => {
@@ -219,7 +222,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The keys that a change replaces or deletes, as they are stored.
+/// The keys in `before.marks` that a change replaces or deletes: all except those of unowned records that are to stay.
 pub(crate) fn marked_keys(before: &Standing) -> Vec<Vec<u8>> {
     let stays = |mark: &Mark| {
         let Content::Data(data) = &mark.set.content else { return false };

@@ -1,4 +1,5 @@
-//! Settings in `publish.to[].etcd`, and in the provider file of Federation v1.
+//! Parses the settings in `publish.to[].etcd`. Their `configFile` can name a *provider file*: the INI file that
+//! configured the CoreDNS provider of Kubernetes Federation v1.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,9 +19,10 @@ use serde_json::Value;
 const PREFIX: &str = "/skydns";
 /// Default limit of operations in a transaction of etcd (`--max-txn-ops`).
 const MAX_TXN_OPS: usize = 128;
-/// etcd extends very short leases, CoreDNS treats less than 30 s as 30 s, and a change of leader takes time as well.
+/// The shortest `lease` allowed. The lease must outlast a change of leader. Also, etcd extends very short leases, and
+/// CoreDNS treats less than 30 s as 30 s.
 const SHORTEST_LEASE: Duration = Duration::from_mins(1);
-/// A longer lease would expire too late to remove stale records.
+/// The longest `lease` allowed. A longer lease would expire too late to remove stale records.
 const LONGEST_LEASE: Duration = Duration::from_hours(24 * 7);
 
 /// The expected value of each key, for help texts.
@@ -69,7 +71,7 @@ pub(crate) struct Settings {
     pub(crate) max_txn_ops: usize,
 }
 
-/// The section as written.
+/// The `etcd` section of the settings, before validation.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Section {
@@ -209,7 +211,7 @@ impl Settings {
 }
 
 impl OneOrMany {
-    /// Each string may be a comma-separated list.
+    /// Returns the endpoint URLs. Each configured string may be a comma-separated list.
     fn endpoints(&self) -> Vec<String> {
         let texts = match self {
             Self::One(one) => std::slice::from_ref(one),
@@ -325,7 +327,7 @@ fn check_endpoints(endpoints: &[String]) -> Result<(), SettingError> {
     if endpoints.is_empty() {
         return Err(SettingError::new("endpoints", "is missing").with_help(help));
     }
-    // A comma in a password splits its URL, so no part is quoted.
+    // The list was split at commas, so any entry may be a fragment of a password. The error therefore quotes no entry.
     if endpoints.iter().any(|endpoint| endpoint.contains('@')) {
         return Err(
             SettingError::new("endpoints", "a URL contains credentials").with_help("use username and passwordFile")
@@ -458,12 +460,12 @@ mod tests {
         for (text, line) in [("[Global]\nzones", 2), ("[Global]\n\nwhat = 1", 3), ("[global]\nzones=a..b", 2)] {
             assert_eq!(ProviderFile::parse(text).expect_err("it is refused").0, line, "{text}");
         }
-        let folder = std::env::temp_dir().join(format!("mcdns-etcd-{}.conf", std::process::id()));
-        fs::write(&folder, text).expect("a file");
-        let section = json!({"configFile": folder.to_str()});
+        let config_file = std::env::temp_dir().join(format!("mcdns-etcd-{}.conf", std::process::id()));
+        fs::write(&config_file, text).expect("a file");
+        let section = json!({"configFile": config_file.to_str()});
         assert_eq!(read(&section).expect("settings").endpoints.len(), 2);
         let other_zones = ["example.org".parse().expect("a name")];
         assert!(Settings::read(&section, &other_zones).expect_err("another zone")[0].message.contains("example.org"));
-        fs::remove_file(&folder).expect("the file is removed");
+        fs::remove_file(&config_file).expect("the file is removed");
     }
 }

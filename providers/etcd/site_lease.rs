@@ -1,6 +1,8 @@
-//! The publishing lease of linked sites: one key in the zone, which every transaction compares and replaces.
+//! Stores the publishing lease, which lets only one of several linked sites write to a zone. The lease is one key in
+//! the zone. Every transaction of the holder compares and replaces that key, and so fails after a takeover.
 //!
-//! The key is bound to no etcd lease, so it still locks out an unlinked site after the published keys have expired.
+//! The publishing lease is unrelated to the etcd lease that can make published keys expire. Its key never expires, so a
+//! site that was unlinked stays locked out even after the published keys are gone.
 
 use etcd_client::{Compare, CompareOp};
 use futures::future::BoxFuture;
@@ -15,8 +17,9 @@ use crate::{
     client::{CallError, Transaction},
 };
 
-/// Whether this is any manager's lease. A user's record may have a similar key.
-pub(crate) fn is_site_lease(key: &[u8], value: &[u8]) -> bool {
+/// Whether a key holds the publishing lease of any mcdns installation. The value is checked too, because a user's
+/// record may have a similar key.
+pub(crate) fn is_publishing_lease(key: &[u8], value: &[u8]) -> bool {
     key.rsplit(|octet| *octet == b'/').next().is_some_and(is_lease_label) && LeaseRecord::parse(value).is_some()
 }
 
@@ -26,8 +29,8 @@ impl Etcd {
         self.settings.max_txn_ops - usize::from(batch.leadership.fence().is_some())
     }
 
-    /// Runs a transaction of a batch, unless another site holds the lease. Returns its revision; `None` if its own
-    /// comparisons fail.
+    /// Runs a transaction of a batch, and fails if another site holds the publishing lease. Returns the revision, or
+    /// `None` if the comparisons in `transaction` fail.
     pub(crate) async fn commit(
         &self,
         batch: &Batch,
@@ -73,8 +76,8 @@ impl LeaseStore for Etcd {
             if self.connection.commit(&transaction, 0).await.map_err(CallError::into_publish_error)?.is_none() {
                 return Err(PublishError::Conflict { words: "the lease has changed".to_owned() });
             }
-            // The published keys must outlast a takeover, even with the shortest `lease`. The keep-alive task reports
-            // errors.
+            // Renew the etcd lease too, so that the published keys do not expire during a takeover by another site. An
+            // error is ignored here, because the keep-alive task reports it.
             _ = self.lease.extend().await;
             Ok(None)
         })

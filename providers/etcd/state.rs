@@ -11,7 +11,8 @@ use tokio::sync::{RwLock, watch};
 
 use crate::{cname_placement::NameIndex, wire::Codec};
 
-/// The maximum number of own revisions that are kept while no watch is running.
+/// The watch needs the revisions that this process wrote in order to skip them. While no watch is running, at most this
+/// many are kept.
 const OWN_REVISIONS: usize = 4_096;
 
 #[derive(Debug, Default)]
@@ -24,7 +25,7 @@ pub(crate) struct State {
 #[derive(Debug)]
 pub(crate) struct Zone {
     pub(crate) names: NameIndex,
-    /// The position of the last read.
+    /// The etcd revision and cluster ID of the last zone read, from which the watch starts.
     position: watch::Sender<Option<Position>>,
     /// The revisions that this process wrote.
     own: BTreeSet<i64>,

@@ -23,7 +23,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Etcd, site_lease::is_site_lease};
+use crate::{Etcd, site_lease::is_publishing_lease};
 
 /// The capacity of the channel of drift events.
 const QUEUE_CAPACITY: usize = 64;
@@ -139,7 +139,7 @@ impl Watcher {
         drop(write_guard);
         let mut names = BTreeSet::new();
         for pair in events.iter().filter_map(Event::kv) {
-            if !own.contains(&pair.mod_revision()) && !is_site_lease(pair.key(), pair.value()) {
+            if !own.contains(&pair.mod_revision()) && !is_publishing_lease(pair.key(), pair.value()) {
                 names.extend(self.names_of(pair.key()));
             }
         }
@@ -161,7 +161,7 @@ impl Watcher {
         self.sender.send(Ok(Drift::Zone)).await.is_ok()
     }
 
-    /// Names that a key may belong to: for a deleted key, the value is not reported.
+    /// The DNS names that a key may belong to. The value would decide, but etcd sends no value for a deleted key.
     fn names_of(&self, key: &[u8]) -> Vec<OwnerName> {
         let Ok(name) = self.etcd.codec.prefix.name(key) else { return Vec::new() };
         if let Some((addresses, servers)) = crate::wire::apex_names(&self.apex)

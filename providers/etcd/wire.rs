@@ -1,4 +1,5 @@
-//! Converts groups to keys and values, and back. For the zone `example.org`, keys begin with `/skydns/org/example`:
+//! Converts the record sets of a name (a `Group`) to etcd keys and values, and back. Each value is a JSON object that
+//! SkyDNS calls a *service*. For the zone `example.org`, keys begin with `/skydns/org/example`; `=…` is a hashed label:
 //!
 //! ```text
 //!   www  A 192.0.2.1 (cluster east)   …/www/=…        {"host":"192.0.2.1","port":-1,"ttl":60,"targetstrip":1,
@@ -13,8 +14,8 @@
 //!
 //! CoreDNS derives the record type from the fields of a service. To make each service answer only its own type:
 //! * port -1 keeps addresses and aliases out of SRV;
-//! * a TXT has its own name as host, which CoreDNS takes for an alias to itself and omits, while `group` still applies;
-//! * priority 65536 is 0, since 0 is 10 (CoreDNS keeps 16 bits);
+//! * a TXT service has its own name as `host`, which CoreDNS omits from address answers as a CNAME loop;
+//! * priority 0 is written as 65536, because CoreDNS replaces 0 by its default of 10, and truncates to 16 bits;
 //! * if the apex has no address, an alias to itself prevents address queries from being answered with the whole zone.
 
 use std::{
@@ -28,9 +29,9 @@ use mcdns_plan::{Content, Group, ManagerId, Ownership, RecordSet, WantedName};
 use mcdns_publish::Unpublishable;
 use mcdns_skydns::{Prefix, Service, Target, is_target_label, text_rdata};
 
-/// The value that CoreDNS reads as 0.
+/// The stored priority that CoreDNS serves as 0.
 const PRIORITY_ZERO: i64 = 1 << 16;
-/// Keeps a service out of SRV.
+/// The port that keeps a service out of SRV answers.
 const NO_PORT: i64 = -1;
 /// The prefix of the properties that list the clusters behind each address.
 const CLUSTER: &str = "cluster/";
@@ -39,7 +40,7 @@ const ADDRESS: &str = "address/";
 /// Labels that CoreDNS treats as wildcards in a question.
 const WILDCARDS: [&[u8]; 2] = [b"any", b"*"];
 
-/// Encodes and decodes keys and values for one manager.
+/// Encodes and decodes keys and values. `manager` is the ID of this mcdns installation, which is written as `owner`.
 #[derive(Debug, Clone)]
 pub(crate) struct Codec {
     pub(crate) prefix: Prefix,
@@ -60,7 +61,7 @@ pub(crate) struct Pair {
 pub(crate) struct Placement {
     /// At the name's own key, where CoreDNS looks for the type CNAME.
     pub(crate) at: bool,
-    /// Below it, where CoreDNS looks first for everything else.
+    /// In a child key of the name's key, where CoreDNS looks first for all other types.
     pub(crate) below: bool,
 }
 
@@ -85,14 +86,15 @@ pub(crate) struct Record {
     pub(crate) record_type: RecordType,
     pub(crate) ttl: u32,
     pub(crate) data: Box<[u8]>,
-    /// A property to add to the set.
+    /// A name and value for the properties of the record's set: the cluster of an address, or the address of a name
+    /// server.
     pub(crate) property: Option<(String, String)>,
 }
 
 /// A key that cannot be read as a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct InvalidKey {
-    /// Names that it may belong to.
+    /// The DNS names that the key may belong to.
     pub(crate) owners: Vec<OwnerName>,
     pub(crate) message: String,
 }
@@ -246,7 +248,7 @@ impl Codec {
                         let host = target(record_type, data);
                         let priority = priority(number(data, 0));
                         let label = format!("{priority} {host}");
-                        // CoreDNS would remove labels from the host.
+                        // Leave `targetstrip` unset, or CoreDNS would remove labels from the mail host.
                         let service = Service { host, priority, mail: true, ..base.clone() };
                         pairs.extend(self.pair(owner, record_type, &label, &service));
                     }
@@ -331,7 +333,8 @@ impl Codec {
                 return Ok(DecodedKey { owner: apex.clone(), ownership, record });
             }
         }
-        // If removing that many labels would leave the zone, use the name of the key itself.
+        // The owner is the key's name without its first `targetstrip` labels. If that lies outside the zone, use the
+        // key's full name.
         let owner = self.prefix.owner(key, &service).ok().filter(|owner| owner.is_at_or_below(apex)).unwrap_or(name);
         let record = record(&service, &owner, ownership == Ownership::Ours);
         Ok(DecodedKey { owner, ownership, record })
