@@ -11,7 +11,7 @@ pub enum Fault {
     Fails(PublishError),
     /// The call takes effect, but its response is lost, as after a crash.
     Crash,
-    /// The first half of a batch is done, and the rest is not reported.
+    /// The first half of a batch is applied, and the other changes get no outcome.
     Half,
     /// Nothing is done, but everything is reported as done.
     Lie,

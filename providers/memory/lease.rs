@@ -1,4 +1,4 @@
-//! The publishing lease of linked sites, as a TXT record.
+//! Stores the publishing lease, which lets only one of several linked sites write to a zone, as a TXT record.
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
@@ -11,7 +11,8 @@ use mcdns_publish::{
 use crate::{Inner, Memory, Store, put};
 
 impl Store {
-    /// A manager's lease of a zone; `None` if it is missing or damaged.
+    /// The lease of a zone for the mcdns installation with the ID `manager`; `None` if it is missing or cannot be
+    /// parsed.
     #[doc(hidden)]
     pub fn lease(&self, manager: &ManagerId, apex: &OwnerName) -> Option<LeaseRecord> {
         LeaseRecord::parse(&self.lock().lease(manager, apex).ok()??)

@@ -1,8 +1,9 @@
 //! A publisher that keeps everything in memory: for tests, for dry runs, and as a minimal example.
 //!
-//! It holds plain RRsets of every type, with ownership in TXT records, as a DNS provider would. Several publishers of
-//! different managers can share one [`Store`], and a [`Fault`] can be set for each call: the call fails before or after
-//! it did its work, does half of it, or reports success without doing anything.
+//! The publisher stores plain RRsets of every type, and keeps their owner in TXT records (called marks in the code).
+//! The owner is a *manager*: the ID of an mcdns installation. Publishers with different managers can share one
+//! [`Store`]. A test can inject a [`Fault`] into any call: the call then fails before or after its work, does half of
+//! the work, or reports success without doing anything.
 
 mod fault;
 mod lease;
@@ -48,11 +49,11 @@ pub struct Memory {
     capabilities: Capabilities,
     registry: TxtRegistry,
     store: Store,
-    gate: Gate,
+    pause_lock: PauseLock,
 }
 
-/// Batches wait while it is locked.
-type Gate = std::panic::AssertUnwindSafe<Arc<futures::lock::Mutex<()>>>;
+/// A lock that every batch waits for before it is applied. `Memory::pause` holds it.
+type PauseLock = std::panic::AssertUnwindSafe<Arc<futures::lock::Mutex<()>>>;
 
 impl Store {
     /// A store with these zones, empty.
@@ -130,7 +131,7 @@ impl Memory {
     /// A publisher with this registry of ownership records.
     pub fn with_registry(name: &str, registry: TxtRegistry, store: Store) -> Self {
         let capabilities = Capabilities { apex_ns: true, max_groups: 100, ..Capabilities::plain(ownable_types()) };
-        Self { name: name.to_owned(), capabilities, registry, store, gate: Gate::default() }
+        Self { name: name.to_owned(), capabilities, registry, store, pause_lock: PauseLock::default() }
     }
 
     /// Replaces the capabilities.
@@ -139,10 +140,11 @@ impl Memory {
         Self { capabilities, ..self }
     }
 
-    /// Delays batches after their last check of the leadership, as in a stopped process, until the result is dropped.
+    /// Simulates a process that freezes between checking its leadership and writing. Batches wait at that point until
+    /// the returned guard is dropped.
     #[doc(hidden)]
     pub fn pause(&self) -> Option<futures::lock::OwnedMutexGuard<()>> {
-        self.gate.try_lock_owned()
+        self.pause_lock.try_lock_owned()
     }
 
     fn read_now(&self, apex: &OwnerName) -> Result<CurrentZone, PublishError> {
@@ -203,7 +205,7 @@ impl Memory {
         }
     }
 
-    /// Makes one change, if it still applies.
+    /// Applies one change, unless the name's records have changed since it was planned.
     fn change(&self, apex: &OwnerName, zone: &mut Sets, change: &Change) -> Outcome {
         let step = match self.registry.step(apex, change.before(), change.after()) {
             Ok(step) => step,
@@ -284,7 +286,7 @@ impl Publisher for Memory {
                 return Err(PublishError::NotLeader);
             }
             let write = Write::begin(&*batch.leadership).await?;
-            drop(self.gate.lock().await);
+            drop(self.pause_lock.lock().await);
             let result = self.apply_now(batch, &write);
             match &result {
                 Ok(_) => write.confirm(),

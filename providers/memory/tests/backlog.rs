@@ -1,4 +1,7 @@
 //! Tests the queue of the publishing loop under Route 53's rate limit on changes, with a paused clock.
+//!
+//! Changes that withdraw an address are *urgent*, and overtake *routine* changes such as new names. The *levels* of a
+//! service are its global, regional and availability zone names. A *release* approves deletions that the guard holds.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,7 +43,7 @@ struct State {
     wanted: BTreeMap<OwnerName, WantedName>,
     lookups: usize,
     violations: Vec<String>,
-    /// Changes to this value are deferred as throttled, with this retry delay.
+    /// The provider defers every change that contains this record value as throttled, with this retry delay.
     deferred: Option<(&'static str, Option<Duration>)>,
     read_delay: Duration,
 }
@@ -232,7 +235,7 @@ async fn retries_of_refused_names_have_a_budget_that_successes_extend() {
     refuse(Some("rejected"));
     zone.want(&refused, ONE);
     seconds(30).await;
-    // This includes a comparison of the whole zone.
+    // These twelve minutes include a periodic comparison of the whole zone with the provider.
     for _ in 0..12 {
         let before = fixture.store.calls();
         seconds(60).await;
@@ -244,7 +247,7 @@ async fn retries_of_refused_names_have_a_budget_that_successes_extend() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_thousand_global_names_overtake_levels_and_first_publications() {
+async fn a_thousand_global_names_overtake_regional_and_new_names() {
     let fixture = Fixture::new(AWS);
     let (zone, other) = (fixture.start("test"), fixture.start("other"));
     let levels = [many(1000, LEVELS[0]), many(150, LEVELS[1]), many(150, LEVELS[2])];
@@ -353,7 +356,7 @@ async fn a_release_covers_every_batch_and_delays_no_urgent_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_queue_ends_with_the_term_and_a_drain_waits_for_it() {
+async fn a_drain_waits_for_its_queued_change_and_losing_leadership_stops_the_queue() {
     let (zone, names) = (Fixture::new(SLOW).start("test"), many(30, "new"));
     zone.want(&names, ONE);
     zone.handle.in_force([name("s9.new.test")].into()).await;
@@ -386,7 +389,8 @@ async fn a_partly_unpublishable_reference_keeps_no_deleted_target() {
     assert_eq!((zone.count(&["web"], ONE), zone.handle.preview().await.expect("a plan").skipped.len()), (0, 1));
 }
 
-/// Runs events of the form (kind, service, detail, milliseconds to the next).
+/// Runs a sequence of events, each `(kind, service, parameter, milliseconds until the next)`. Kinds 0 to 3 reject a
+/// name, fail a call, compare the zone and change leadership. Higher kinds change the service's records.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
     let fixture = Fixture::new(RateLimit { capacity, per_second: 2 });

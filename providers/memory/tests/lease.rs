@@ -1,4 +1,8 @@
 //! Tests the publishing lease: which linked site holds it, and what a holder with outdated data may publish.
+//!
+//! Each site sends the others numbered *reports* of its clusters and configuration. The lease lists the report numbers
+//! that were published, so a new holder can detect that its copy of a report is older. *Server* sites can hold the
+//! lease, while *agents* only send reports.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -212,7 +216,7 @@ async fn a_paused_batch_fails_whether_or_not_its_writer_was_linked() {
 }
 
 #[tokio::test]
-async fn a_plan_is_not_continued_in_a_later_term() {
+async fn a_plan_is_not_continued_after_the_lease_was_lost_and_regained() {
     let (_, [mut a, mut b]) = linked(["a", "b"]).await;
     a.publish(&Wishes::default()).await;
     let leadership = a.zone.leadership().clone();
@@ -281,7 +285,7 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
 }
 
 #[tokio::test]
-async fn repeated_entries_are_outdated_whatever_the_sequence() {
+async fn entries_copied_from_an_earlier_report_count_as_outdated() {
     let (store, [mut a]) = linked(["a"]).await;
     a.publish(&desired(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])).await;
     let restored = desired(&["www 60 A 192.0.2.1", "other 60 A 192.0.2.9"]);
@@ -440,7 +444,7 @@ async fn a_holder_that_renews_but_cannot_publish_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_holder_soon_repairs_a_late_request_without_a_condition() {
+async fn a_new_holder_soon_undoes_a_delayed_unconditional_write() {
     for delay in [1, 25, 100] {
         let store = Store::new([apex()]);
         let holder = spawn(site(&store, "a", &["a", "b"]), "www 60 A 192.0.2.9");

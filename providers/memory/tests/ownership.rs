@@ -93,8 +93,8 @@ proptest! {
                 let types = [old.record_type, new.record_type];
                 types.contains(&RecordType::CNAME) || type_family(types[0]) == type_family(types[1])
             };
-            // The guard holds a change that would leave only another writer's address family, and a hold covers all
-            // types of the name.
+            // If a change would leave a name with only another writer's addresses, the deletion guard holds it back.
+            // The name's other record types then stay unpublished too.
             let is_foreign_address =
                 |(old, owner): &(RecordSet, &str)| *owner != "prod" && matches!(old.record_type, RecordType::A | RecordType::AAAA);
             let is_held = !plan.held.is_empty() && before.iter().any(is_foreign_address);

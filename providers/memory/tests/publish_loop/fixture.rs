@@ -32,7 +32,7 @@ pub(crate) struct Source {
     pub(crate) desired: Mutex<Option<Wishes>>,
     /// Runs once, just before the next call of `wanted_names`.
     pub(crate) before_listing: Mutex<Option<Hook>>,
-    /// Why names may be missing.
+    /// If set, the source reports with this reason that its list of names is incomplete.
     pub(crate) incomplete: Mutex<Option<String>>,
 }
 

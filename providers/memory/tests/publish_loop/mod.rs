@@ -1,4 +1,8 @@
 //! Tests the publishing loop of one zone against the in-memory publisher, with a paused clock.
+//!
+//! A *comparison* reads the whole zone from the provider and repairs any difference. A *hold* is a mass deletion that
+//! waits until an operator *releases* it by its checksum. A name that the provider refuses is *quarantined*: it is
+//! retried with backoff.
 
 #![allow(clippy::panic, reason = "a timeout panics with the awaited condition")]
 
@@ -297,7 +301,8 @@ async fn deletions_during_a_comparison_join_the_same_hold() {
     let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    // Deleting four of ten names triggers a full comparison. Two more, too few to be held, disappear before it.
+    // Deleting four of ten names triggers a comparison. Just before it starts, two more names are deleted, which alone
+    // would be too few for a hold.
     let (handle, rest) = (setup.handle.clone(), numbered_records(6));
     *setup.source.before_listing.lock().expect("an unpoisoned lock") = Some(Box::new(move |source| {
         source.set_records(&lines(&rest));
@@ -423,7 +428,7 @@ async fn a_partly_applied_reviewed_plan_is_finished_without_a_comparison() {
     setup.until("in sync", |report| report.in_sync).await;
     setup.source.set_records(&["a 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     let plan = setup.handle.preview().await.expect("a plan");
-    // The zone is read before anything is applied.
+    // Call 0 reads the zone, so call 1 is the write.
     setup.store.fail(1, Fault::Half);
     let Reviewed::Applied(step) = setup.handle.apply_reviewed(&plan.checksum, false).await else { panic!("refused") };
     assert_eq!((step.done, step.again.len()), (1, 1));
