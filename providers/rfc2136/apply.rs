@@ -1,5 +1,5 @@
-//! Sends a batch in as few updates as possible. A server does not say which record it objects to, so a failed update is
-//! bisected until the name is found.
+//! Sends a batch of changes in as few DNS UPDATE messages as possible. A server does not say which record it rejects,
+//! so a failed update is bisected until the name is found.
 
 use std::collections::HashSet;
 
@@ -14,7 +14,8 @@ use crate::{
     wire::{Response, Update},
 };
 
-/// Leaves room in a message of 65,535 octets for the old and the new lease, deletions of signatures, and TSIG.
+/// The maximum size of the edits in one update, in octets. The rest of the 65,535 is left for the old and new value of
+/// the publishing lease, deletions of DNSSEC records, and TSIG.
 const MAX_UPDATE: usize = 48_000;
 
 #[derive(Clone, Copy)]
@@ -26,8 +27,10 @@ enum Task {
 /// How an update replaces records by a CNAME.
 #[derive(Clone, Copy, Default)]
 struct CnameStrategy {
+    /// Add the old records again after the CNAME, so that they survive if the server ignores the CNAME.
     has_fallback: bool,
-    unsigns: bool,
+    /// Delete the name's RRSIG and NSEC records too.
+    deletes_dnssec: bool,
 }
 
 impl Rfc2136 {
@@ -99,12 +102,14 @@ impl Rfc2136 {
             self.client.prerequisites_hold(&batch.apex, &Update::default()).await?;
         }
         let message = format!("{message}; see the server's log, its update policy, and limits such as max-records");
-        // BIND answers SERVFAIL when a zone is full, but also for brief failures, after which a failover is retried soon.
+        // BIND answers SERVFAIL both when a zone is full and during brief failures. An edit that replaces records may
+        // be a failover, so report it as `Unknown`, which is retried sooner than `Refused`.
         let may_be_transient = response.code() == ResponseCode::ServFail && !edits.iter().all(Edit::only_adds);
         Ok(Some(if may_be_transient { Outcome::Unknown(message) } else { Outcome::Refused(message) }))
     }
 
-    /// Returns a failure unless the server holds the result of all edits.
+    /// Checks that the server has stored all edits, and then deletes obsolete ownership records. Returns `None` on
+    /// success.
     async fn confirm(&self, batch: &Batch, edits: &[Edit]) -> Result<Option<Outcome>, PublishError> {
         let mut expected = Update::default();
         for edit in edits {
@@ -119,17 +124,17 @@ impl Rfc2136 {
         Ok((!is_clean).then(|| Outcome::Unknown(format!("{} keeps an old ownership record", self.client))))
     }
 
-    /// Sends the first form of the update that the server accepts.
+    /// Sends the edits, trying each applicable `CnameStrategy` until the server accepts the update.
     ///
-    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records, which BIND refuses. A
-    /// server that refuses other records at a CNAME's name instead of ignoring them needs no
-    /// [fallback](Edit::write_fallback).
+    /// Servers differ when a CNAME replaces other records. Knot ignores the CNAME unless the update also deletes the
+    /// name's RRSIG and NSEC records, but BIND refuses such deletions. Some servers refuse an update that adds the old
+    /// records again as a [fallback](Edit::write_fallback), but those do not need one.
     async fn send(&self, batch: &Batch, edits: &[Edit]) -> Result<Response, PublishError> {
-        let may_unsign = edits.iter().any(Edit::becomes_cname) && self.client.is_signed(&batch.apex).await?;
+        let may_delete_dnssec = edits.iter().any(Edit::becomes_cname) && self.client.is_signed(&batch.apex).await?;
         let displaces = edits.iter().any(|edit| edit.displaced().next().is_some());
-        for (has_fallback, unsigns) in [(true, true), (true, false), (false, true)] {
-            if (displaces || !has_fallback) && (may_unsign || !unsigns) {
-                let response = self.send_fenced(batch, edits, CnameStrategy { has_fallback, unsigns }).await?;
+        for (has_fallback, deletes_dnssec) in [(true, true), (true, false), (false, true)] {
+            if (displaces || !has_fallback) && (may_delete_dnssec || !deletes_dnssec) {
+                let response = self.send_fenced(batch, edits, CnameStrategy { has_fallback, deletes_dnssec }).await?;
                 if !matches!(response.code(), ResponseCode::Refused | ResponseCode::FormErr | ResponseCode::NotImp) {
                     return Ok(response);
                 }
@@ -150,8 +155,8 @@ impl Rfc2136 {
         }
         let write = Write::begin(&*batch.leadership).await?;
         let mut update = self.fenced(&batch.apex, &write)?;
-        self.require_claim(&batch.apex, &mut update).await?;
-        for name in edits.iter().filter(|edit| strategy.unsigns && edit.becomes_cname()).map(Edit::owner) {
+        self.require_view_claim(&batch.apex, &mut update).await?;
+        for name in edits.iter().filter(|edit| strategy.deletes_dnssec && edit.becomes_cname()).map(Edit::owner) {
             update.delete(name, RecordType::RRSIG);
             update.delete(name, RecordType::NSEC);
         }
@@ -165,7 +170,7 @@ impl Rfc2136 {
         if response.is_ok() {
             write.confirm();
         } else if response.is_conflict() {
-            self.invalidate_claim(&batch.apex);
+            self.invalidate_view_claim(&batch.apex);
             write.check().await?;
         }
         Ok(response)
@@ -181,8 +186,8 @@ fn set_outcomes(report: &mut ApplyReport, edits: &[Edit], outcome: impl Fn(&Edit
     report.outcomes.extend(edits.iter().map(|edit| (edit.owner().clone(), outcome(edit))));
 }
 
-/// Splits edits into messages. Two that share a name go into different ones, because a server tests all prerequisites
-/// before the first operation.
+/// Splits edits into messages. Edits that touch the same name go into different messages, because a server tests all
+/// prerequisites before the first operation.
 fn messages(edits: &[Edit]) -> Vec<&[Edit]> {
     let (mut messages, mut names, mut start, mut size) = (Vec::new(), HashSet::new(), 0, 0);
     for (index, edit) in edits.iter().enumerate() {

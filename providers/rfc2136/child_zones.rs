@@ -8,7 +8,8 @@ use mcdns_plan::{CurrentZone, WantedName};
 
 use crate::Rfc2136;
 
-/// The most queries for one plan. Other names are checked before their batch is sent, or after a later transfer.
+/// The maximum number of names that one call of `find_child_zones` queries. The remaining names are checked before
+/// their batch is sent, or after a later zone transfer.
 const MAX_QUERIES: usize = 1000;
 
 /// The queries that are sent on one connection before their responses are read.
@@ -18,16 +19,18 @@ const PIPELINE: usize = 250;
 #[derive(Default)]
 pub(crate) struct ChildZones {
     apexes: BTreeSet<OwnerName>,
-    /// The names with NS records in the parent. The parent has the glue of those zones.
+    /// The zone cuts: names with NS records in the parent. A child zone at a cut is properly delegated, so the parent
+    /// may hold glue below it.
     cuts: BTreeSet<OwnerName>,
+    /// The number of zone transfers of the parent so far.
     transfers: u64,
     /// The value of `transfers` when each name was last checked.
     checked: HashMap<OwnerName, u64>,
 }
 
 impl ChildZones {
-    /// Notes a transfer of the parent, after which names are checked again.
-    pub(crate) fn note_transfer(&mut self, zone: &CurrentZone) {
+    /// Records a transfer of the parent, after which names are checked again.
+    pub(crate) fn record_transfer(&mut self, zone: &CurrentZone) {
         let cuts =
             zone.names.iter().filter(|(_, one)| one.all_sets().any(|(set, _)| set.record_type == RecordType::NS));
         self.cuts = cuts.map(|(name, _)| name.clone()).collect();

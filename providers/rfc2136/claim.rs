@@ -1,7 +1,9 @@
-//! Prevents two views from being published to the same copy of a zone. A TXT record, the claim, names the view, and
-//! every update requires it.
+//! Prevents two split-horizon views from being published to the same copy of a zone. A publisher reserves the zone with
+//! a TXT record that contains the name of its view. That record, the *claim*, is a prerequisite of every update.
 //!
-//! The first publisher to claim a zone may be the wrong one, so it also checks that no other view's key sees its claim.
+//! The server selects a copy of the zone by the TSIG key. If it is misconfigured, the internal view might be the first
+//! to claim the public copy. So a publisher also queries its claim with the other views' keys, and stops if they see
+//! it.
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::RecordSet;
@@ -16,7 +18,7 @@ use crate::{Rfc2136, wire::Update};
 /// The view of a publisher.
 #[derive(Debug)]
 pub struct View<'a> {
-    /// Its name.
+    /// The name of the view.
     pub name: &'a str,
     /// The apexes that publishers of other views write to, each with that publisher's `rfc2136` section.
     pub others: Vec<(OwnerName, &'a Value)>,
@@ -24,10 +26,10 @@ pub struct View<'a> {
 
 impl Rfc2136 {
     /// Claims the zone if necessary, and makes `update` depend on the claim.
-    pub(crate) async fn require_claim(&self, apex: &OwnerName, update: &mut Update) -> Result<(), PublishError> {
+    pub(crate) async fn require_view_claim(&self, apex: &OwnerName, update: &mut Update) -> Result<(), PublishError> {
         let Some((name, claim)) = self.claim(apex)? else { return Ok(()) };
         update.require(&name, RecordType::TXT, Some(&claim));
-        if self.cache().get(apex).is_some_and(|cache| cache.is_claimed) {
+        if self.cache().get(apex).is_some_and(|cache| cache.is_view_claim_verified) {
             return Ok(());
         }
         let (mut create, mut exists) = (Update::default(), Update::default());
@@ -42,22 +44,23 @@ impl Rfc2136 {
             return Err(self.claimed_by_another(&name));
         }
         self.check_other_keys(apex, &name, &claim).await?;
-        self.cache().entry(apex.clone()).or_default().is_claimed = true;
+        self.cache().entry(apex.clone()).or_default().is_view_claim_verified = true;
         Ok(())
     }
 
     /// Forces a new check of the claim before the next update.
-    pub(crate) fn invalidate_claim(&self, apex: &OwnerName) {
-        self.cache().entry(apex.clone()).or_default().is_claimed = false;
+    pub(crate) fn invalidate_view_claim(&self, apex: &OwnerName) {
+        self.cache().entry(apex.clone()).or_default().is_view_claim_verified = false;
     }
 
-    /// Fails if a transferred zone is also another view's. Writes nothing.
-    pub(crate) async fn check_claim(
+    /// Checks the claim among the records of a zone transfer, and fails if another view uses this copy of the zone.
+    /// Writes nothing.
+    pub(crate) async fn check_view_claim(
         &self,
         apex: &OwnerName,
         sets: &[(OwnerName, RecordSet)],
     ) -> Result<(), PublishError> {
-        self.invalidate_claim(apex);
+        self.invalidate_view_claim(apex);
         let claim_name = self.claim_name(apex);
         let stored =
             sets.iter().find(|(owner, set)| Some(owner) == claim_name.as_ref() && set.record_type == RecordType::TXT);
@@ -97,7 +100,8 @@ impl Rfc2136 {
         Ok(())
     }
 
-    /// The name of the claim. It has the lease's label prefix, so that, like the lease, it does not block a delegation.
+    /// The owner name of the claim: that of the publishing lease, with `-view` appended to the first label. Names with
+    /// the lease's prefix are ignored when mcdns checks whether a delegation would hide records.
     fn claim_name(&self, apex: &OwnerName) -> Option<OwnerName> {
         let lease = record_name(self.registry.manager(), apex)?;
         apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok()

@@ -27,9 +27,9 @@ use crate::{
     wire::{Record, Response, Update},
 };
 
-/// The limit for connecting, and for each message.
+/// The timeout for connecting, and for each message.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The limit for [`Client::zones_of`], which a change waits for.
+/// The timeout of [`Client::zones_of`]. It is short, because record changes wait for that lookup.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum size of a zone transfer in octets.
@@ -39,7 +39,7 @@ pub(crate) struct Client {
     pub(crate) server: SocketAddr,
     key: OwnerName,
     keys: Keys,
-    /// The server's zone for each published apex, which may lie below the zone's own.
+    /// For each published apex, the zone on the server that contains it. mcdns may publish just a subdomain of a zone.
     zones: Mutex<BTreeMap<OwnerName, OwnerName>>,
 }
 
@@ -55,7 +55,7 @@ impl Client {
         Self { server, key, keys, zones: Mutex::default() }
     }
 
-    /// The last result of [`Client::find_zone`].
+    /// The server's zone that contains `apex`, from the cache or else from [`Client::find_zone`].
     pub(crate) async fn zone(&self, apex: &OwnerName) -> Result<OwnerName, PublishError> {
         let known = self.zones.lock().unwrap_or_else(PoisonError::into_inner).get(apex).cloned();
         if let Some(zone) = known { Ok(zone) } else { self.find_zone(apex).await }
@@ -77,8 +77,9 @@ impl Client {
         }
     }
 
-    /// Returns the zones that answer for these names, omitting those without a timely response. All queries share one
-    /// connection (RFC 7766 section 6.2.1.1). Each is for a label below the name, so that the server follows no CNAME.
+    /// Returns the zone that is authoritative for each name, omitting names without a timely response. All queries
+    /// share one connection (RFC 7766 section 6.2.1.1). They are for `_soa.NAME`, so that the server does not follow a
+    /// CNAME at the name itself.
     pub(crate) async fn zones_of<'a>(&self, names: &'a [OwnerName]) -> Vec<(&'a OwnerName, OwnerName)> {
         let mut zones = Vec::new();
         let exchange = async {
@@ -126,7 +127,8 @@ impl Client {
         Ok(response.answer(&zone, RecordType::DNSKEY).is_some())
     }
 
-    /// Tests the prerequisites of an update without operations. Unlike a query, this sees past wildcards and zone cuts.
+    /// Sends an update that has only prerequisites, and returns whether they hold. Unlike a query, this tests the
+    /// stored records, unaffected by wildcards and delegations.
     pub(crate) async fn prerequisites_hold(
         &self,
         apex: &OwnerName,
@@ -140,7 +142,8 @@ impl Client {
         }
     }
 
-    /// The records at and below `apex`, from a transfer that is complete and signed up to its end (RFC 5936 section 2.2).
+    /// Transfers the zone, and returns the records at and below `apex`. Fails unless the transfer is complete and
+    /// signed up to its end (RFC 5936 section 2.2).
     pub(crate) async fn transfer(&self, apex: &OwnerName) -> Result<Vec<Record>, PublishError> {
         let zone = self.find_zone(apex).await?;
         let mut exchange = self.send(OpCode::Query, &zone, RecordType::AXFR, &Update::default()).await?;
@@ -229,7 +232,8 @@ impl Client {
         let message = self.with_timeout(read_message(&mut exchange.stream)).await?;
         exchange.received += message.len();
         let response = Response::parse(&message).map_err(|error| self.invalid(error))?;
-        // A server cannot sign every rejection (RFC 8945 section 5.3.2). None is taken as a statement about the zone.
+        // Verify only responses that say something about the zone's content. A server cannot sign every error response
+        // (RFC 8945 section 5.3.2).
         if response.is_ok() || response.is_conflict() {
             exchange.chain.verify(&message, &response, now()).map_err(|error| self.invalid(error))?;
         }

@@ -1,4 +1,5 @@
-//! The prerequisites and operations for the change of one name.
+//! Converts the planned change of one name into the prerequisites and operations of a DNS UPDATE (RFC 2136). The update
+//! also covers the name's TXT ownership records, which the code calls marks.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +18,13 @@ pub(crate) struct Edit {
     /// The state of the name after the edit.
     pub(crate) result: Standing,
     rrsets: Rrsets,
-    /// See [`Edit::cleanup`].
+    /// Ownership records that a second update deletes; see [`Edit::cleanup`].
     deferred: Rrsets,
 }
 
 type Rrsets = BTreeMap<(OwnerName, RecordType), Transition>;
 
-/// `None` means that the RRset does not exist.
+/// An RRset before and after the edit. `None` means that the RRset does not exist.
 #[derive(Debug, Clone, Default)]
 struct Transition {
     old: Option<RecordSet>,
@@ -31,7 +32,7 @@ struct Transition {
 }
 
 impl Edit {
-    /// The error says why the change must not be sent.
+    /// Builds the edit for a change, or returns the reason why the change must not be sent.
     pub(crate) fn new(
         registry: &TxtRegistry,
         apex: &OwnerName,
@@ -99,12 +100,12 @@ impl Edit {
         self.result.group.owner()
     }
 
-    /// The names of all its RRsets, with repetitions.
+    /// The owner names of all RRsets in the edit, with duplicates.
     pub(crate) fn names(&self) -> impl Iterator<Item = &OwnerName> {
         self.rrsets.keys().map(|(name, _)| name)
     }
 
-    /// Whether it replaces and deletes nothing.
+    /// Whether the edit only adds RRsets.
     pub(crate) fn only_adds(&self) -> bool {
         self.rrsets.values().all(|rrset| rrset.old.is_none() || rrset.old == rrset.new)
     }
@@ -140,9 +141,11 @@ impl Edit {
         }
     }
 
-    /// Adds the old records again after the CNAME that replaces them. A server keeps either the CNAME or the old
-    /// records (RFC 2136 section 3.4.2.2). No prerequisite can say "no other type", so the name would otherwise end up
-    /// without addresses if a rare type has been added since the last transfer.
+    /// Adds the old records again after the CNAME that replaces them.
+    ///
+    /// If another writer has added a record of an uncommon type since the last transfer, the server ignores the CNAME
+    /// (RFC 2136 section 3.4.2.2), and no prerequisite can rule that out. The name then gets its old records back. If
+    /// the server accepts the CNAME, it ignores the old records instead.
     pub(crate) fn write_fallback(&self, update: &mut Update) {
         for set in self.displaced() {
             update.add(self.owner(), set);
@@ -159,7 +162,8 @@ impl Edit {
         others.filter_map(|(_, rrset)| rrset.old.as_ref())
     }
 
-    /// Deletes the ownership records of the displaced records, once those are known to be gone.
+    /// Returns a second edit, to be sent once a new CNAME is confirmed, that deletes the ownership records of the
+    /// records that the CNAME replaced.
     pub(crate) fn cleanup(&self) -> Option<Self> {
         let cname = self.result.group.set(RecordType::CNAME, None).filter(|_| !self.deferred.is_empty())?;
         let mut edit = Self { result: self.result.clone(), rrsets: self.deferred.clone(), deferred: Rrsets::new() };
@@ -168,8 +172,8 @@ impl Edit {
         Some(edit)
     }
 
-    /// Sets new records, and requires the absence of those that exclude them (RFC 2136 section 3.4.2.2). Call it after
-    /// all old records are known.
+    /// Adds a new RRset to the edit, and requires that the name has no conflicting type, such as a CNAME (RFC 2136
+    /// section 3.4.2.2). All old RRsets must have been entered before.
     fn put(&mut self, name: &OwnerName, set: &RecordSet) {
         let rrset = self.rrset(name, set.record_type);
         rrset.new = Some(set.clone());

@@ -1,4 +1,5 @@
-//! The publishing lease of linked sites: a TXT record that every update requires and replaces.
+//! Stores the publishing lease, which lets only one of several linked sites write to a zone. The lease is a TXT record.
+//! Every update of the holder has the old value as a prerequisite, and writes a new value.
 
 use futures::future::BoxFuture;
 use hickory_proto::op::ResponseCode;
@@ -38,7 +39,8 @@ impl Rfc2136 {
 
     async fn lease_set(&self, apex: &OwnerName) -> Result<Option<RecordSet>, PublishError> {
         let Some(name) = record_name(self.registry.manager(), apex) else { return Ok(None) };
-        // A standby site makes no transfer, and must still notice that the apex has moved to another zone.
+        // Look up the server's zone again, because the apex may have become a zone of its own. Normally a zone transfer
+        // does that, but a site that does not hold the lease makes no transfers.
         self.client.find_zone(apex).await?;
         let response = self.client.query(&name, RecordType::TXT).await?;
         let set = response.answer(&name, RecordType::TXT);
@@ -46,7 +48,8 @@ impl Rfc2136 {
         if is_absent || set.as_ref().is_some_and(|set| LeaseRecord::parse(&from_txt(set)).is_some()) {
             return Ok(set);
         }
-        // Any other answer may come from a wildcard.
+        // The answer is neither NXDOMAIN nor a valid lease, and may come from a wildcard. A prerequisite shows whether
+        // the record really exists.
         if self.client.prerequisites_hold(apex, &absence(&name, RecordType::TXT)).await? {
             return Ok(None);
         }
@@ -77,12 +80,12 @@ impl LeaseStore for Rfc2136 {
     ) -> BoxFuture<'a, Result<Option<String>, PublishError>> {
         Box::pin(async move {
             let mut update = self.swap(apex, swap)?;
-            self.require_claim(apex, &mut update).await?;
+            self.require_view_claim(apex, &mut update).await?;
             let response = self.client.update(apex, &update).await?;
             if response.is_ok() {
                 Ok(None)
             } else if response.is_conflict() {
-                self.invalidate_claim(apex);
+                self.invalidate_view_claim(apex);
                 Err(PublishError::Conflict { words: "the lease has changed, or its name has a CNAME".to_owned() })
             } else {
                 Err(self.client.error(apex, "the update of the lease", &response))

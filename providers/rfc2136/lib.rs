@@ -1,10 +1,8 @@
 //! Publishes to a primary name server by dynamic update (RFC 2136), over TCP with TSIG.
 //!
-//! ```text
-//!   read    AXFR                                                the whole zone, or an error
-//!   apply   UPDATE  if the RRsets and the lease are unchanged   replace them, with their ownership records
-//!           UPDATE  if the RRsets are as we wrote               nothing: servers ignore some records with NOERROR
-//! ```
+//! A zone is read by AXFR. Changes take two UPDATE messages. The first replaces the RRsets and their TXT ownership
+//! records, provided that they and the publishing lease of linked sites are unchanged. The second has only
+//! prerequisites, and verifies the result, because servers ignore some records and still answer NOERROR.
 //!
 //! This crate is internal to mcdns and has no stable API.
 
@@ -39,10 +37,11 @@ use client::Client;
 pub use settings::{HELP as SETTINGS_HELP, overlap};
 pub use tsig::{Key, Keys};
 
-/// The maximum number of names in a batch. It fills only a few messages, so an urgent change never waits long.
+/// The maximum number of names in a batch. Such a batch takes only a few messages, so a failover never waits long
+/// behind it.
 const MAX_GROUPS: usize = 250;
-/// The maximum size of one name's records in octets. A message must hold the old and new records, their ownership
-/// records, and the lease twice.
+/// The maximum size of one name's records in octets. One message must hold the old and new records, their ownership
+/// records, and the old and new value of the publishing lease.
 const MAX_GROUP_SIZE: usize = 24_000;
 
 /// Creates the publisher, which connects on first use.
@@ -79,13 +78,16 @@ struct Rfc2136 {
     cache: Mutex<BTreeMap<OwnerName, ZoneCache>>,
 }
 
-/// Data from the last read of a zone that a planned change does not carry.
+/// Data about a zone that is cached between calls, mostly from its last transfer.
 #[derive(Default)]
 struct ZoneCache {
+    /// The RRsets of other writers.
     foreign: edit::ForeignSets,
-    /// The lease as stored, because a prerequisite must match a damaged one too.
+    /// The TXT RRset of the publishing lease, exactly as read. A prerequisite must repeat it, even if it is malformed.
     lease: Option<RecordSet>,
-    is_claimed: bool,
+    /// Whether the TXT record that reserves the zone for this publisher's split-horizon view has been verified; see the
+    /// `claim` module.
+    is_view_claim_verified: bool,
     negative_ttl: Option<Ttl>,
     children: child_zones::ChildZones,
 }
@@ -161,11 +163,11 @@ impl Publisher for Rfc2136 {
             let records = self.client.transfer(apex).await?;
             let negative_ttl = records.first().and_then(wire::negative_ttl);
             let sets: Vec<_> = wire::sets(records).collect();
-            self.check_claim(apex, &sets).await?;
+            self.check_view_claim(apex, &sets).await?;
             let zone = self.registry.read(apex, sets);
             let mut cache = self.cache();
             let cache = cache.entry(apex.clone()).or_default();
-            cache.children.note_transfer(&zone);
+            cache.children.record_transfer(&zone);
             cache.negative_ttl = negative_ttl;
             cache.foreign.clear();
             zone.names.values().for_each(|standing| cache.update_foreign_sets(standing));

@@ -53,7 +53,7 @@ impl Section {
         })
     }
 
-    /// Errors do not quote the value, which may be a misplaced secret.
+    /// Parses the name of the TSIG key. Errors do not quote the value, in case the user has entered the secret instead.
     fn key(&self) -> Result<OwnerName, SettingError> {
         let text = self
             .key
@@ -64,7 +64,8 @@ impl Section {
     }
 }
 
-/// Whether two publishers write to the same zones. A server may select a view by the key.
+/// Whether two publishers write to the same zones. With the same server but different TSIG keys this is unknown,
+/// because the server may select a view by the key.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     match (one.server() == other.server(), one.key() == other.key()) {

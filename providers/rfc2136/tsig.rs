@@ -35,9 +35,9 @@ pub struct Key {
 /// The signatures of one exchange, each of which covers the one before.
 pub(crate) struct Chain {
     signer: TSigner,
-    /// The last MAC with its length, and the unsigned messages since.
+    /// The data that the next signature also covers: the last MAC with its length, and the unsigned messages since.
     covered: Vec<u8>,
-    /// The number of those messages; `None` before the first message of the response.
+    /// The number of unsigned messages in `covered`; `None` before the first message of the response.
     unsigned: Option<usize>,
 }
 

@@ -1,7 +1,7 @@
 //! Encodes DNS requests and parses responses.
 //!
-//! Record data stays in wire format. hickory-proto's `Message` would reject a whole transfer for one foreign record that
-//! it cannot parse, and silently truncates an update that is too large.
+//! Record data stays in wire format. hickory-proto's `Message` would reject a whole transfer for one foreign record
+//! that it cannot parse, and silently truncates an update that is too large.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -57,7 +57,7 @@ impl Record {
         data(set).map(move |data| Self { ttl, data: data.into(), ..Self::empty(owner, set.record_type, DNSClass::IN) })
     }
 
-    /// Expands the names in the SOA and in the types that mcdns publishes.
+    /// Parses a record. Compressed names in its data are expanded for SOA and for the types that mcdns publishes.
     fn read(decoder: &mut BinDecoder<'_>) -> Result<Self, ProtoError> {
         let (owner, kind) = (read_name(decoder)?, RecordType(decoder.read_u16()?.unverified()));
         let (class, ttl) = (DNSClass::read(decoder)?, decoder.read_u32()?.unverified());
@@ -103,7 +103,7 @@ impl Update {
         self.operations.extend(Record::of_set(owner, set, set.ttl.unwrap_or_default()));
     }
 
-    /// An upper bound of the encoded sections.
+    /// An upper bound on the encoded size of both sections, in octets.
     pub(crate) fn size(&self) -> usize {
         self.records().map(|record| record.owner.as_wire().len() + COMPRESSED_HEAD + record.data.len()).sum()
     }
@@ -112,7 +112,7 @@ impl Update {
         self.prerequisites.iter().chain(&self.operations)
     }
 
-    /// The unsigned message. With empty sections, it can also be a query.
+    /// Encodes the message, without TSIG. Queries are encoded this way too, from an empty `Update`.
     pub(crate) fn encode(&self, metadata: Metadata, name: &OwnerName, kind: RecordType) -> Result<Vec<u8>, ProtoError> {
         let (answers, authorities) = (length(&self.prerequisites)?, length(&self.operations)?);
         let counts = HeaderCounts { queries: 1, answers, authorities, additionals: 0 };
@@ -190,8 +190,8 @@ impl Response {
     }
 }
 
-/// Groups records into sets, without those that the server maintains itself. Of types that mcdns cannot own, only the
-/// presence counts.
+/// Groups records into RRsets, omitting SOA, RRSIG, NSEC and NSEC3. A type that mcdns never publishes yields a set
+/// without data, because only its presence matters.
 pub(crate) fn sets(records: impl IntoIterator<Item = Record>) -> impl Iterator<Item = (OwnerName, RecordSet)> {
     let mut sets = BTreeMap::new();
     for Record { owner, kind, ttl, data, .. } in records {

@@ -23,7 +23,7 @@ use support::{
 
 use super::{name, open};
 
-/// At least the number of cases.
+/// The number of zones on the server, which must be at least the number of cases in the suite.
 const ZONES: usize = 32;
 
 struct Zone {

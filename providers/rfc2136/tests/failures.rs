@@ -1,4 +1,4 @@
-//! Rejected keys and damaged responses.
+//! Tests the errors for rejected TSIG keys, and for truncated, corrupted or unsigned responses.
 
 use std::io::{Read as _, Write as _};
 

@@ -1,4 +1,4 @@
-//! The publisher against real servers.
+//! Tests the RFC 2136 publisher against real name servers.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 

@@ -1,4 +1,6 @@
 //! Tests the publishing loop in a zone that has other writers.
+//!
+//! A *marker* is a TXT ownership record in the format of external-dns. *Foreign* records belong to another writer.
 
 use std::sync::Arc;
 

@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use super::{APEX, keys, manager, name, open};
 
-/// Plans from its last read, so that a test can change the zone in between.
+/// A publisher that plans against its last read of the zone, so that a test can edit the zone between read and write.
 pub(super) struct Writer {
     publisher: Arc<dyn Publisher>,
     apex: OwnerName,

@@ -1,4 +1,4 @@
-//! A failover while the server refuses many other names.
+//! Tests that a failover is published promptly while the name server refuses updates of many other names.
 
 use std::{
     sync::{Arc, Mutex},
