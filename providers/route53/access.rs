@@ -1,4 +1,4 @@
-//! Access to an account: endpoint, region and credentials.
+//! Builds the AWS SDK client for an account, from its endpoint, region and credentials.
 //!
 //! Credentials are found in the usual order of AWS tools: environment, shared files and profiles, web identity (IAM
 //! roles for service accounts), container (EKS Pod Identity), instance. If a profile or a file is named, only that is
@@ -38,7 +38,7 @@ const CONNECT: Duration = Duration::from_secs(5);
 /// Name of the sessions of assumed roles, as `CloudTrail` shows it.
 const SESSION: &str = "mcdns";
 
-/// What identifies an account: publishers with equal values share its limits.
+/// The settings that identify an AWS account. Publishers with equal values share one client and one rate limiter.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Access {
     endpoint: Option<String>,
@@ -73,12 +73,12 @@ impl Access {
 
 /// A client of Route 53. Wrong credentials cause an error at the first call.
 ///
-/// An endpoint in the settings overrides `AWS_ENDPOINT_URL*` and the profile's `endpoint_url`; without one, those apply.
+/// An endpoint in the settings overrides `AWS_ENDPOINT_URL*` and the profile's `endpoint_url`.
 pub(crate) async fn connect(access: &Access, http: &SharedHttpClient) -> Client {
     let http = &with_sts_endpoint(access, http.clone());
     let region = region(access, http).await;
     let mut config = aws_sdk_route53::config::Builder::from(&loader(access, &region, http).load().await);
-    // The account's limiter must count every attempt.
+    // Disable the SDK's retries, which would bypass the account's rate limiter.
     config.set_retry_config(Some(RetryConfig::disabled()));
     if let Some(endpoint) = &access.endpoint {
         config.set_endpoint_url(Some(endpoint.clone()));

@@ -16,17 +16,18 @@ use crate::batch::{Limits, NameChange, pack};
 
 /// The maximum number of splits in one `apply`.
 const MAX_SPLITS: usize = 256;
-/// The limit for names that were denied before. A few splits show whether many of them are allowed now.
+/// The maximum number of splits if all names of a request were denied in an earlier `apply`. A few splits show whether
+/// many of them are allowed now.
 const MAX_SUSPECT_SPLITS: usize = 16;
-/// The limit while no write is known to be allowed.
+/// The maximum number of splits while no write is known to be allowed.
 const MAX_UNCONFIRMED_SPLITS: usize = 3;
-/// The number of names that are tried alone after that limit is reached.
+/// The number of names that are tried alone once `MAX_UNCONFIRMED_SPLITS` is reached.
 const MAX_SINGLE_TRIES: usize = 8;
 
 /// The search for denied names during one `apply`.
 #[derive(Debug, Default)]
 pub(crate) struct DenialSearch {
-    /// Names that were not allowed before.
+    /// The *suspects*: names that were denied individually in an earlier `apply`.
     suspects: BTreeSet<OwnerName>,
     /// Whether any write is allowed; `None` until that has been tested.
     may_write: Option<bool>,
@@ -41,7 +42,7 @@ struct DeniedName {
     owner: OwnerName,
     /// The error message from AWS.
     message: String,
-    /// Whether it was the only name in the denied request.
+    /// Whether this was the only name in the denied request.
     alone: bool,
 }
 
@@ -57,7 +58,7 @@ impl DenialSearch {
         [new, again].into_iter().flat_map(|parts| pack(parts, limits)).collect()
     }
 
-    /// Notes that a request was allowed.
+    /// Records that a request was allowed.
     pub(crate) fn allowed(&mut self, parts: &[NameChange]) {
         self.may_write = Some(true);
         for part in parts {

@@ -83,8 +83,8 @@ static ZONES: LazyLock<HashMap<OwnerName, (&'static str, Partition)>> = LazyLock
     all.filter_map(|(suffix, zone)| Some((OwnerName::parse(&suffix).ok()?, zone))).collect()
 });
 
-/// The hosted zone in which AWS keeps this host name, if an alias in the partition `from` can point there.
-/// `more` has the suffixes of the settings, which take precedence.
+/// The ID of the hosted zone in which AWS keeps this host name, if an alias in the partition `from` can point there.
+/// `more` maps suffixes to zone IDs from the `aliasZones` setting, and takes precedence over the built-in table.
 pub(crate) fn zone_of<'a>(host: &OwnerName, from: Partition, more: &'a BTreeMap<OwnerName, String>) -> Option<&'a str> {
     let mut suffix = host.parent();
     let mut found = None;

@@ -8,10 +8,13 @@
 //! the wanted ones, so that Route 53 performs a compare-and-swap, and a writer that was frozen cannot undo newer
 //! changes. An UPSERT counts twice towards the limits, so this costs nothing.
 //!
-//! Each DELETE and CREATE costs a token. Without a lease, a name's unchanged sets are replaced too: nothing else shows
-//! that a successor has rewritten one of them. A lease excludes late writers, so there a few [`precondition_sets`] are
-//! enough. Without a lease, unchanged ownership records are not sent, so a takeover that rewrites only those is noticed
-//! at the next comparison.
+//! Each DELETE and CREATE costs one *token* of Route 53's rate limit on record changes. Still, a name's unchanged sets
+//! are normally deleted and recreated too, so that a former leader's request fails if the new leader has changed any of
+//! them. Unchanged TXT ownership records (marks) are not sent, so a change of owner alone is noticed only at the next
+//! full read of the zone.
+//!
+//! With linked sites, each request also replaces the publishing lease, which already makes a former holder's request
+//! fail. A few [`precondition_sets`] are then enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +56,7 @@ pub(crate) struct NameChange {
     pub changes: Vec<RawChange>,
     /// Names that `changes` affect.
     pub names: Vec<OwnerName>,
-    /// What the name holds afterwards.
+    /// The name's records and their owners after the change.
     pub after: Option<Standing>,
     /// Size of `changes`.
     pub size: Size,
@@ -67,9 +70,9 @@ pub(crate) struct ZoneContext<'a> {
     pub stored_forms: &'a StoredForms,
     /// Records of other writers at the name.
     pub foreign_sets: &'a [(RecordSet, Ownership)],
-    /// The IDs of managed health checks, by description.
+    /// The IDs of the health checks that mcdns has created, keyed by the text form of their settings.
     pub checks: &'a BTreeMap<String, String>,
-    /// The request is conditional on the lease.
+    /// Whether the request also replaces the publishing lease, and so fails if another site has taken over.
     pub is_leased: bool,
 }
 
@@ -139,7 +142,8 @@ impl NameChange {
                 return Ok(part);
             }
         }
-        // Replace everything, so that all of it is compared; if that is too large, only what differs.
+        // First try to replace all sets, so that Route 53 verifies them all. If that request is too large, replace only
+        // the sets that differ.
         for replace_all in [true, false] {
             let (mut deleted, mut new) = (deleted.clone(), new.clone());
             sets(&old_groups, &new_groups, replace_all, &mut deleted, &mut new);
@@ -152,7 +156,7 @@ impl NameChange {
         Err(format!("it needs {records} records and {characters} characters, which is more than one request may hold"))
     }
 
-    /// The net number of record sets that it adds to the zone.
+    /// The net number of record sets that the change adds to the zone.
     pub(crate) fn growth(&self) -> isize {
         self.changes.iter().map(|change| if change.action == ChangeAction::Delete { -1 } else { 1 }).sum()
     }
@@ -222,11 +226,12 @@ pub(crate) fn changes(parts: &[NameChange]) -> Vec<RawChange> {
     of(ChangeAction::Delete).chain(of(ChangeAction::Create)).collect()
 }
 
-/// The tokens of a change without a lease, which is the most that it costs.
+/// An upper bound on the tokens that a change costs. It assumes that all of the name's sets are replaced.
 pub(crate) fn cost(registry: &TxtRegistry, apex: &OwnerName, change: &Change) -> Result<usize, String> {
     let mut before = change.before().cloned();
     let (old, new) = (unfolded(before.as_ref().map(|before| &before.group))?, unfolded(change.after())?);
-    // A simulated name has the ownership records that we would have written.
+    // In a simulation, the old state was not read from Route 53 and lacks ownership records. Assume those that mcdns
+    // would have written.
     if let Some(before) = before.as_mut().filter(|one| one.ownership == Ownership::Ours && one.marks.is_empty()) {
         before.marks = mark_step(registry, apex, None, &old)?.write;
     }
@@ -248,8 +253,9 @@ pub(crate) fn tokens(changes: &[RawChange]) -> u32 {
 /// Selects unchanged sets that a lease holder deletes and recreates as preconditions. Returns `None` if replacing all
 /// sets costs no more.
 ///
-/// For each changed type, one set is written, so that another writer's deletions cannot leave the type empty, and one
-/// ownership record is compared, to verify that the type is still owned.
+/// For each changed type, the request must create at least one set, so that the type is not left empty if another
+/// writer has deleted the other sets. It must also delete at least one ownership record, which fails if mcdns no longer
+/// owns the type.
 fn precondition_sets<'a>(
     registry: &TxtRegistry,
     apex: &OwnerName,
@@ -285,7 +291,8 @@ pub(crate) fn replacement(set: &ResourceRecordSet) -> Vec<RawChange> {
     [ChangeAction::Delete, ChangeAction::Create].into_iter().filter_map(|action| change(action).ok()).collect()
 }
 
-/// The changes to the ownership records of a name and its helper names. `after` is the result of [`unfold`].
+/// The changes to the ownership records of a name and of its helper names, which hold the inner levels of nested
+/// routing. `after` is the result of [`unfold`].
 fn mark_step(
     registry: &TxtRegistry,
     apex: &OwnerName,

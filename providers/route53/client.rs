@@ -294,8 +294,8 @@ impl Account {
         };
         let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| {
             let error = refused(error);
-            // If a lease write is throttled twice, empty the budget. That pauses the batches of all zones, and leaves
-            // the refilled tokens to the next attempt.
+            // If a write of the publishing lease is throttled twice, empty the local token bucket for record changes.
+            // The batches of all zones then pause, so that AWS has capacity for the next attempt.
             if urgency == Urgency::Lease
                 && matches!(error, ApiError::Throttled(_))
                 && was_throttled.swap(true, Ordering::Relaxed)
@@ -370,7 +370,8 @@ impl Account {
         client.insert(new).clone()
     }
 
-    /// The partition of the account. A region from the environment counts after the first call.
+    /// The AWS partition of the account. If the region comes from the environment, the result is correct only after the
+    /// first API call.
     pub(crate) fn partition(&self) -> Partition {
         *lock(&self.partition)
     }
@@ -426,8 +427,8 @@ fn hosted_zone(raw: &RawZone) -> Option<HostedZone> {
     Some(HostedZone { id, name, private: raw.config.as_ref().is_some_and(|config| config.private_zone) })
 }
 
-/// Refuses a truncated list. The SDK accepts a truncated document as if it were complete; the element `MaxItems` comes
-/// last in a list and is always present.
+/// Fails if the XML of a list response was cut off, which the SDK does not detect. A complete response always ends with
+/// a positive `MaxItems`.
 pub(crate) fn ensure_complete(max_items: i32) -> Result<(), ApiError> {
     if max_items > 0 { Ok(()) } else { Err(ApiError::Garbage("the list is incomplete".to_owned())) }
 }

@@ -12,9 +12,9 @@ use crate::{client::Account, limiter::Urgency, settings::Settings, wire};
 
 /// A hosted zone. It shares credentials and rate limits with the publishers that have the same settings.
 pub struct DirectZone {
-    /// Its ID, without `/hostedzone/`.
+    /// The hosted zone ID, without `/hostedzone/`.
     pub id: String,
-    /// Its apex.
+    /// The apex of the zone.
     pub name: OwnerName,
     /// Whether only VPCs can query it.
     pub is_private: bool,
@@ -77,12 +77,12 @@ impl RawSet {
         wire::decode(&self.0)
     }
 
-    /// Its name, if that is valid.
+    /// The set's owner name, if that is valid.
     pub fn owner(&self) -> Option<OwnerName> {
         wire::parse_name(&self.0.name).ok()
     }
 
-    /// Whether it is an ALIAS record.
+    /// Whether the set is an ALIAS record.
     pub fn is_alias(&self) -> bool {
         self.0.alias_target.is_some()
     }

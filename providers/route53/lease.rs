@@ -1,4 +1,5 @@
-//! The publishing lease of linked sites: a TXT record that every change batch deletes and creates.
+//! Stores the publishing lease, which lets only one of several linked sites write to a zone. The lease is a TXT record.
+//! Every change batch of the holder deletes the old value and creates a new one, and so fails after a takeover.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -50,7 +51,8 @@ impl Route53 {
             Ok(_) => write.confirm(),
             Err(ApiError::Refused(texts)) => {
                 write.check().await.map_err(ApiError::Lease)?;
-                // Only the lease's TTL or formatting was changed. It has been read again, so a retry will match.
+                // This site still holds the lease. If the error names the lease record anyway, someone has edited its
+                // TTL or formatting. `check` has just read the record again, so a retry will succeed.
                 let lease = record_name(&self.manager, &batch.apex);
                 if parse_errors(texts)
                     .iter()
@@ -64,7 +66,8 @@ impl Route53 {
         result
     }
 
-    /// The health checks that the lease among these sets has retired.
+    /// Finds the lease among a zone's sets, and returns the IDs of the health checks that it lists as *retired*: a
+    /// holder may be deleting them, so they must not be used again.
     pub(crate) fn retired_checks(&self, apex: &OwnerName, sets: &[ResourceRecordSet]) -> BTreeSet<String> {
         let value = record_name(&self.manager, apex).and_then(|name| value_of(&lease_sets(&name, sets)));
         value.as_deref().and_then(LeaseRecord::parse).unwrap_or_default().retired

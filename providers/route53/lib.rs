@@ -6,6 +6,8 @@
 //!   hosted zone ───read────► Standing ┘                   ◄─rejection── the names that were refused
 //! ```
 //!
+//! A `Group` holds the desired record sets of one name, and a `Standing` its stored sets and their owners.
+//!
 //! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `policy`, `nested`, `checks`: traffic policies as nested record sets, their helper names and their health checks.
@@ -84,8 +86,8 @@ use self::{
     zones::HostedZone,
 };
 
-/// The maximum number of names in one `apply`. At this size, if the budget allows it, at most 5% of the requests are
-/// partly filled.
+/// The maximum number of names in one `apply`. That is about 20 full requests, so a partly filled last request wastes
+/// little.
 const MAX_GROUPS: usize = 10_000;
 /// A cached list of hosted zones that lacks the required zone is refreshed if it is older than this.
 const ZONES_REFRESH: Duration = Duration::from_secs(30);
@@ -110,7 +112,8 @@ struct Route53 {
     checking: tokio::sync::Mutex<()>,
     /// Ids of the hosted zones chosen for apexes that match both a public and a private one.
     chosen_zones: Mutex<BTreeMap<OwnerName, String>>,
-    /// The lease of each zone as it was last read; a DELETE must repeat even a damaged one exactly.
+    /// The publishing lease of each zone as last read. A DELETE must repeat the record exactly, even if it is
+    /// malformed.
     leases: Mutex<BTreeMap<OwnerName, Vec<ResourceRecordSet>>>,
     /// Whether the missing `GetChange` permission has been logged.
     has_logged_denial: AtomicBool,
@@ -123,7 +126,8 @@ struct ZoneCache {
     /// The size of the hosted zone at the last listing, adjusted by our changes since.
     record_sets: Option<usize>,
     negative_ttl: Option<u32>,
-    /// A delegation in the hosted zone that covers the whole zone.
+    /// The name at or above the published apex that the hosted zone delegates, if any. Such a delegation hides all
+    /// published records.
     delegation: Option<OwnerName>,
     /// See [`Publisher::hiding_zones`].
     hiding: Vec<OwnerName>,
@@ -144,7 +148,7 @@ pub fn open(
     manager: &ManagerId,
     section: &serde_json::Value,
 ) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
-    // The zones are listed from the account.
+    // The configured zones are not needed, because hosted zones are listed from the account.
     let _ = zones;
     let settings = Settings::read(section)?;
     let registry = settings.registry(manager).map_err(|error| vec![error])?;
@@ -341,7 +345,7 @@ impl Publisher for Route53 {
     }
 
     fn cost(&self, apex: &OwnerName, change: &Change) -> u32 {
-        // A change that cannot be expressed is refused without a request.
+        // A change that cannot be encoded is refused without a request, so it gets a nominal cost of 1.
         batch::cost(&self.registry, apex, change).ok().and_then(|cost| cost.try_into().ok()).unwrap_or(1)
     }
 
@@ -437,7 +441,7 @@ impl Route53 {
         }
     }
 
-    /// Tags of the zones to choose from; `None` if the settings have no tags.
+    /// The tags of the candidate hosted zones; empty if `zoneTags` is not set.
     async fn tags(
         &self,
         zones: &[&HostedZone],
@@ -489,8 +493,9 @@ impl Route53 {
             let result = self.send(batch, &zone.id, changes(&parts)).await;
             let is_bisecting = std::mem::replace(&mut was_refused, matches!(result, Err(ApiError::Refused(_))));
             match result {
-                // The refused request may have used up the tokens. Wait here, because a batch that returns without any
-                // outcome would be retried and refused again.
+                // The previous request was rejected, and may have used up Route 53's rate limit. Wait here and continue
+                // to bisect. Returning without any outcome would make the publishing loop send the same rejected batch
+                // again.
                 Err(ApiError::Throttled(_)) if is_bisecting && report.outcomes.is_empty() => {
                     let tokens = batch::tokens(&changes(&parts)) + 2;
                     tokio::time::sleep(self.account.budget.limit().refill_time(tokens.into())).await;
@@ -542,7 +547,8 @@ impl Route53 {
         self.release_checks(batch, report.receipt.as_ref());
         let (outcomes, suspects) = forbidden.finish();
         report.outcomes.extend(outcomes);
-        // The publishing loop acts on one error, and a wait for checks must not hide that of a request.
+        // The publishing loop acts on only one error per batch. If a request has failed, give its error also to the
+        // names that wait for health checks, so that their outcome does not hide it.
         let left = report.outcomes.values().find(|outcome| matches!(outcome, Outcome::Left(_))).cloned();
         report.outcomes.extend(unchecked.into_iter().map(|(owner, outcome)| (owner, left.clone().unwrap_or(outcome))));
         match suspects {

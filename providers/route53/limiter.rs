@@ -1,10 +1,15 @@
 //! Keeps the calls of an account within its [quotas](crate::quotas).
 //!
-//! All publishers of one account share one limiter, which counts every call, including retries. It cannot see other
-//! clients of the account, so its buckets are estimates that `Throttling` corrects.
+//! All publishers of one AWS account share one limiter, which counts every call, including retries, in token buckets.
+//! Other clients of the account are invisible to it, so the buckets are estimates, and are reduced when AWS answers
+//! `Throttling`.
 //!
-//! Lease and batch requests are served in order of arrival, before any read, and each zone has one in flight. Only the
-//! publishing loop waits for change tokens, so a lease request never does.
+//! Record changes and calls for the publishing lease are served first, in order of arrival. *Background* calls, such as
+//! zone listings and status polls, use the remaining capacity. Health checks are also created and deleted only when
+//! there is capacity to spare.
+//!
+//! Route 53 has a separate limit on the number of changed records. The publishing loop waits for that limit
+//! (`Account::budget`). This limiter does not, so a backlog of changes cannot delay the renewal of a lease.
 
 use std::{
     collections::VecDeque,
@@ -19,17 +24,17 @@ use crate::{
     settings::Settings,
 };
 
-/// A second, and a little more for variations in network delay.
+/// The sliding window for `requestsPerSecond`: one second, plus a margin for variations in network delay.
 const WINDOW: Duration = Duration::from_millis(1_040);
 
 /// The urgency of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Urgency {
-    /// Reads or replaces a lease.
+    /// Reads or replaces the publishing lease of linked sites.
     Lease,
     /// A call that the publishing loop waits for. If it is throttled, the publishing loop decides what to retry.
     Change,
-    /// A read or a poll.
+    /// A call that can wait, such as a zone listing or a status poll.
     Background,
 }
 
@@ -37,26 +42,27 @@ pub(crate) enum Urgency {
 #[derive(Debug)]
 pub(crate) struct Limiter {
     inner: Mutex<Inner>,
-    /// The queue of the calls that are not in the background.
+    /// Serves calls in order of arrival. Only background calls release this lock while they wait.
     queue: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
 struct Inner {
-    /// In the order of [`Kind`].
+    /// One bucket for each [`Kind`], in the order of its variants.
     buckets: [Bucket; 3],
-    /// `requestsPerSecond`, and the requests of the last second.
+    /// The `requestsPerSecond` setting.
     max: usize,
+    /// The times of the requests within the last `WINDOW`.
     sent: VecDeque<Instant>,
 }
 
 #[derive(Debug)]
 struct Bucket {
     quota: Quota,
-    /// Negative while in debt.
+    /// The tokens available at the time `at`; negative if more were spent than the bucket held.
     tokens: f64,
     at: Instant,
-    /// Optional calls wait until then.
+    /// Background calls, and the creation or deletion of health checks, wait until this time.
     paused_until: Instant,
 }
 
@@ -72,7 +78,8 @@ impl Limiter {
         limiter
     }
 
-    /// Adds a publisher; the lowest limits of all that share the limiter apply.
+    /// Lowers the limits to those in a publisher's settings. Among publishers that share the limiter, the lowest limits
+    /// apply.
     pub(crate) fn lower(&self, settings: &Settings) {
         let mut inner = self.lock();
         inner.max = inner.max.min(settings.requests_per_second.map_or(usize::MAX, |max| max as usize));
@@ -98,12 +105,12 @@ impl Limiter {
         }
     }
 
-    /// Counts a call in the bucket of its action.
+    /// Takes one token from the bucket for this kind of call.
     pub(crate) fn spend(&self, kind: Kind) {
         self.lock().bucket(kind).tokens -= 1.0;
     }
 
-    /// The time until this many optional calls can be made without taking a request that a batch needs.
+    /// The time until this many health check calls can be made without using the capacity reserved for record changes.
     pub(crate) fn time_until_spare(&self, kind: Kind, calls: usize) -> Duration {
         let mut inner = self.lock();
         let request = inner.time_until_request(Urgency::Background);
@@ -118,7 +125,8 @@ impl Limiter {
         Bucket { tokens: bucket.quota.burst.into(), ..*bucket }.time_until(calls)
     }
 
-    /// Pauses optional calls, and halves the bucket, which others may have used.
+    /// Backs off after a throttled or failed call: sets `paused_until`, and halves the tokens, because other clients of
+    /// the account may have used some.
     pub(crate) fn pause(&self, kind: Kind, pause: Duration) {
         let mut inner = self.lock();
         let bucket = inner.bucket(kind);

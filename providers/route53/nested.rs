@@ -1,4 +1,6 @@
-//! Helper names, which hold the inner levels of nested routing.
+//! Route 53 allows one routing policy per name and type. To nest policies, such as weights within a failover, the outer
+//! set is an alias to a *helper name*, `_mcdns-N.NAME`, which holds the inner sets. This module converts between the
+//! stored records (left) and the single `Group` of sets that the publishing loop sees (right).
 //!
 //! ```text
 //!            www  A  PRIMARY    ALIAS _mcdns-1.www          Group of www: [primary], [secondary],
@@ -7,9 +9,9 @@
 //!   _mcdns-1.www  A  weight 20  52.0.1.1
 //! ```
 //!
-//! For the publishing loop, the sets of a helper are sets of the name that uses it. So they are planned, guarded and
-//! replaced with that name, in one request, and none is left behind. In Route 53, each has an ownership record like any
-//! other set. A helper refers only to helpers with lower numbers.
+//! `fold` moves a helper's sets into the group of the name that uses it, and `unfold` reverses that. A name and its
+//! helpers are thus planned together and replaced in one request, and no helper is left behind. In Route 53, a helper's
+//! sets have ownership records like any other set. A helper refers only to helpers with lower numbers.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +21,7 @@ use mcdns_plan::{Content, CurrentZone, Group, Ownership, RecordSet, Standing};
 /// The property with the first label of the helper that holds a set.
 const AT: &str = "mcdns/at";
 const PREFIX: &str = "_mcdns-";
-/// Replaces `*`, which is a wildcard only as the first label.
+/// The label that replaces `*` in the helper names of a wildcard, because `*` is a wildcard only as the first label.
 const WILDCARD: &[u8] = b"_wildcard";
 
 /// The name of a helper.

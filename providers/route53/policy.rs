@@ -4,8 +4,12 @@
 //!   failover by rank ─► latency by region ─► weighted by pool ─► the pool's addresses or load balancers
 //! ```
 //!
-//! A level with one branch is left out. If Route 53 cannot express a step, mcdns's static result is used for that step,
-//! and the other steps stay native: a canary must not get half of the traffic because a quota is used up.
+//! A *pool* is the targets of one cluster or external target, and its *rank* is its position in the failover order.
+//! Inner levels of the tree are stored at helper names (see `nested`), and a level with one branch is left out.
+//!
+//! Routing is *native* if Route 53 performs it. If Route 53 cannot express one level, mcdns makes that choice itself
+//! and publishes the result, while the other levels stay native. For example, weights still apply when the quota of
+//! health checks is used up; otherwise a canary would get half of the traffic.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,13 +42,13 @@ const NEEDS_MCDNS: &str = "mcdns publishes its own choice, so failover needs mcd
 /// A policy in the form of Route 53.
 #[derive(Default)]
 pub(crate) struct Native {
-    /// The address sets with those of their helpers; `None` if the static result is published.
+    /// The address sets of the name and its helper names; `None` if plain records are published instead.
     pub sets: Option<Vec<RecordSet>>,
-    /// What is left out, as `FIELD: what happens instead`.
+    /// The policy fields that Route 53 cannot express, each as `FIELD: what happens instead`.
     pub limitations: BTreeSet<String>,
 }
 
-/// The answers of one address family, or a part of them.
+/// A node in the routing tree of one address family.
 enum Node {
     Leaf(RecordSet),
     Choice(Vec<Branch>),
@@ -129,8 +133,8 @@ impl Translator<'_> {
         native
     }
 
-    /// The pools for Route 53 to check. It counts a new check as healthy, so a target that fails here is included only if
-    /// its check already exists.
+    /// The pools to publish with Route 53 health checks. Route 53 treats a new check as healthy, so a target that fails
+    /// mcdns's own probe is included only if its Route 53 check already exists.
     fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &HealthCheck) -> Vec<RoutedPool> {
         let mut pools = policy.candidates.clone();
         let Some(existing) = self.checks else { return pools };
@@ -162,7 +166,9 @@ impl Translator<'_> {
         pool.targets.iter().map(alias).collect()
     }
 
-    /// Whether Route 53 knows enough of the pool's health without a managed check. Nothing takes over from the last rank.
+    /// Whether Route 53 can fail over from this pool without a health check created by mcdns. All targets must be
+    /// aliases that evaluate target health. For the last rank that need not have any effect, as there is nothing to
+    /// fail over to.
     fn reports_health(&self, owner: &OwnerName, pool: &RoutedPool, is_last: bool) -> bool {
         let is_exempt = is_last || self.settings.health_checks.contains_key(&*pool.name);
         let evaluates = |set: &RecordSet| {
@@ -212,7 +218,8 @@ impl Builder<'_> {
             return Ok(Some(primary));
         }
         let Some(secondary) = self.failover(others)? else {
-            // Route 53 fails open. Clients prefer IPv6, so that would keep them from an IPv4-only standby.
+            // No standby has this address family, and Route 53 keeps answering with a failed primary that has no
+            // alternative. For AAAA, clients that prefer IPv6 would then not reach the IPv4-only standby.
             return match self.record_type {
                 RecordType::A => Ok(Some(primary)),
                 _ => Err("a standby has no AAAA address, so Route 53 would keep the failed one".to_owned()),
@@ -352,7 +359,8 @@ impl Builder<'_> {
             if identifier.len() > MAX_IDENTIFIER {
                 return Err(format!("`{}` is too long for a set identifier", shorten(&identifier)));
             }
-            // AWS documents aliases to weighted sets, but not to multivalue sets.
+            // A helper name is the target of an alias. AWS does not document aliases to multivalue sets, so use equal
+            // weights there.
             let (property, value) =
                 if routing.0 == MULTI_VALUE && !is_root { (WEIGHT, "1".to_owned()) } else { routing };
             set.properties.insert(property.to_owned(), value);
@@ -363,7 +371,8 @@ impl Builder<'_> {
 
     /// An alias that is healthy as long as any set of the helper is healthy.
     fn alias_to(&self, helper: OwnerName) -> RecordSet {
-        // Only estimates are made before the hosted zone is read.
+        // Until the hosted zone is read, its ID is unknown. A placeholder is safe, because the result is then used only
+        // for estimates.
         let zone = self.translator.zone.map_or("unread", |zone| &zone.id);
         let properties = [(TARGET_ZONE.to_owned(), zone.to_owned()), (EVALUATE.to_owned(), "true".to_owned())].into();
         RecordSet {

@@ -7,9 +7,10 @@ use mcdns_publish::SettingError;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
-/// The largest burst and rate.
+/// The largest value allowed for `burst` and `perSecond`.
 const MAX: f64 = 1_000_000.0;
-/// Change tokens that batches leave: enough to renew ten leases at once.
+/// The part of the burst of record changes that is reserved for publishing leases. A renewal takes two changes, so this
+/// covers ten zones at once.
 const LEASE_RESERVE: u32 = 20;
 
 /// What a bucket of calls counts.
@@ -27,7 +28,7 @@ pub(crate) struct Quota {
     pub per_second: f64,
 }
 
-/// The figures that differ from AWS's defaults.
+/// The quotas that the user has configured. AWS's defaults apply to the rest.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default, expecting = "a mapping")]
 pub(crate) struct Quotas {
@@ -59,7 +60,8 @@ fn count(value: &Value) -> Option<usize> {
 }
 
 impl Quotas {
-    /// The quotas in the order of [`Kind`]. A `requestsPerSecond` above AWS's defaults implies that they were raised.
+    /// The effective quota for each [`Kind`], in order. If `requestsPerSecond` exceeds AWS's default request quota, the
+    /// account's quota is assumed to have been raised to match.
     pub(crate) fn resolve(&self, requests_per_second: Option<u32>) -> [Quota; 3] {
         let requests = requests_per_second.unwrap_or_default();
         [
@@ -78,7 +80,7 @@ impl Quotas {
         self.record_sets.as_ref().and_then(count).unwrap_or(10_000)
     }
 
-    /// The part of the bucket of changes that batches may use.
+    /// The rate limit on record changes for the publishing loop: the account's quota, less the reserve for leases.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is validated")]
     pub(crate) fn changes(&self) -> RateLimit {
         let (burst, per_second) = (self.changes.burst.unwrap_or(1500), self.changes.per_second.unwrap_or(100.0));

@@ -99,7 +99,8 @@ pub(crate) fn negative_ttl(raw: &[ResourceRecordSet]) -> Option<u32> {
     soa.ttl?.min(minimum).try_into().ok()
 }
 
-/// The stored ownership records of the first and the last owned name.
+/// Picks sets that can be rewritten unchanged to test the write permission: the ownership records of the first and the
+/// last owned name.
 pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
     let mut marks = current.ours().filter_map(|name| current.names.get(name)?.marks.first());
     let ends = [marks.next(), marks.next_back()].into_iter().flatten();
@@ -110,7 +111,7 @@ pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<R
 /// Reads one name with its ownership records. That takes one call if they sort after the name, as they do by default.
 ///
 /// Returns `None` if the entire zone must be read: the name looks like an ownership record, may have an ownership
-/// record with an unknown prefix or suffix, or has helper names.
+/// record with an unknown prefix or suffix, or has helper names for nested routing.
 pub(crate) async fn name(
     account: &Account,
     zone: &str,
@@ -144,7 +145,7 @@ pub(crate) async fn name(
     if is_fully_owned {
         return Ok(Some(parsed));
     }
-    // Its ownership record may have another form.
+    // Some sets at the name lack an ownership record in the current format. Read the names that other formats use.
     for marker in &marker_names.others {
         listing.fetch(marker).await?;
     }
@@ -166,7 +167,7 @@ struct PartialListing<'a> {
     zone: &'a str,
     found: BTreeMap<OwnerName, Vec<ResourceRecordSet>>,
     fetched: BTreeSet<OwnerName>,
-    /// Ranges of sort keys, the end exclusive, that have been read completely. None is the end of the zone.
+    /// The half-open ranges of sort keys that have been read completely. An end of `None` is the end of the zone.
     ranges: Vec<(String, Option<String>)>,
 }
 
@@ -226,7 +227,7 @@ impl PartialListing<'_> {
     }
 }
 
-/// The sort key of the service: labels in reverse order, each followed by a dot (API reference,
+/// Route 53's sort key: labels in reverse order, each followed by a dot (API reference,
 /// `ListResourceRecordSets`). `None` for names with other characters than letters, digits, `-` and `_`, as it is not
 /// documented how escapes are sorted.
 fn key(name: &OwnerName) -> Option<String> {

@@ -1,4 +1,5 @@
-//! Translates routed sets, whose properties have the names and meaning that external-dns gives them.
+//! Translates *routed sets* for Route 53: DNSEndpoint entries with a set identifier or provider-specific properties,
+//! such as `aws/weight`. The properties have the same names and meaning as in external-dns.
 //!
 //! The result has the form in which Route 53 returns a set. One invalid entry fails its whole type: publishing the
 //! other sets alone would shift traffic to them.
@@ -21,7 +22,7 @@ use crate::{
 };
 
 const ALIAS: &str = Routing::ALIAS;
-/// Restricts a set to one hosted zone.
+/// The property that restricts a set to one hosted zone.
 const HOSTED_ZONE: &str = "aws/hosted-zone-id";
 /// The maximum number of geoproximity sets of one name and type (AWS, "Quotas").
 const MAX_GEOPROXIMITY_SETS: usize = 30;

@@ -73,9 +73,9 @@ pub(crate) struct Settings {
     pub target_health: BTreeMap<OwnerName, bool>,
     /// Publish a single host name as a CNAME instead of an alias.
     pub prefer_cname: bool,
-    /// Hosted zones of suffixes that are not in the table.
+    /// The hosted zone IDs of alias targets, by host name suffix. They extend the built-in table in `alias.rs`.
     pub alias_zones: BTreeMap<OwnerName, String>,
-    /// Health check of each cluster, for sets that have an identifier.
+    /// The ID of an existing health check for each cluster, to attach to that cluster's routed record sets.
     #[serde(deserialize_with = "texts")]
     pub health_checks: BTreeMap<String, String>,
     /// Create and delete the health checks of traffic policies.
@@ -96,7 +96,7 @@ pub(crate) struct Settings {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ZoneType {
-    /// All; duplicate names must be distinguished by other settings.
+    /// Both public and private zones. If two have the same name, `zoneIds` or `zoneTags` must select one.
     #[default]
     Any,
     /// Public zones.
@@ -105,7 +105,8 @@ pub(crate) enum ZoneType {
     Private,
 }
 
-/// The expected value of each key of the first release, for help texts.
+/// The expected value of each key, for help texts. The array's length is part of the public API, so newer keys are only
+/// in `settings_help`.
 pub const HELP: [(&str, &str); 20] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
@@ -192,7 +193,7 @@ impl Settings {
         if errors.is_empty() { Ok(settings) } else { Err(errors) }
     }
 
-    /// The ownership records of this manager.
+    /// Builds the registry that reads and writes TXT ownership records with the owner ID `manager`.
     pub(crate) fn registry(&self, manager: &ManagerId) -> Result<TxtRegistry, SettingError> {
         self.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"))
     }
@@ -203,7 +204,7 @@ impl Settings {
         closest.map_or(self.evaluate_target_health, |(_, evaluates)| *evaluates)
     }
 
-    /// The buckets of calls, with their defaults.
+    /// The token bucket quotas for API calls, with defaults filled in.
     pub(crate) fn buckets(&self) -> [Quota; 3] {
         self.quotas.resolve(self.requests_per_second)
     }

@@ -41,7 +41,8 @@ const MAX_RECORDS: usize = 400;
 const MAX_VALUE: usize = 4000;
 /// Longest identifier of a set (API reference, `ResourceRecordSet`).
 pub(crate) const MAX_IDENTIFIER: usize = 128;
-/// Sum of the weights of a cluster's sets: at most 255 is possible, and this is divisible by 1 to 6, 8, 10 and 12.
+/// The total weight of a cluster, which its load balancers share. 120 is below Route 53's maximum of 255, and divides
+/// evenly by most small numbers.
 const CLUSTER_WEIGHT: usize = 120;
 
 /// The settings and zone state that a translation depends on.
@@ -113,8 +114,9 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// The sets that replace address records or a CNAME; `None` if those stay unchanged. A preferred CNAME is possible
-    /// only if the name has no routed sets.
+    /// The aliases, or with `preferCname` the CNAME, to publish instead of a name's address records or CNAME; `None` to
+    /// publish those unchanged. `is_unrouted` says that the name has no sets with routing properties, which would rule
+    /// out a CNAME.
     fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
         let hosts = hosts(wanted)?;
         let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect();
@@ -208,7 +210,8 @@ fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
     wanted.targets.iter().map(|one| Some((one.cluster.to_string(), host_name(&one.target)?))).collect()
 }
 
-/// True if the name has addresses, and all are those of its targets. Others would be lost if the targets replaced them.
+/// True if the name has addresses, and all belong to its load balancer targets. Only then can sets built from the
+/// targets replace the address records without losing an address.
 pub(crate) fn has_only_targets(wanted: &WantedName) -> bool {
     let known: BTreeSet<IpAddr> = wanted.targets.iter().flat_map(|one| one.addresses.iter().copied()).collect();
     let mut data = wanted.rrsets.iter().filter(|rrset| is_address(rrset.record_type)).flat_map(Rrset::data).peekable();

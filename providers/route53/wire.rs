@@ -126,8 +126,8 @@ pub(crate) fn decode(raw: &ResourceRecordSet) -> Result<RecordSet, String> {
     Ok(RecordSet { record_type, identifier: raw.set_identifier.clone(), ttl, content, properties })
 }
 
-/// True if the API would accept one for the other in a deletion: they are equal except for the spelling of the name and
-/// the order of records.
+/// True if a DELETE of `a` would match the stored set `b`: both are equal except for the spelling of the name and the
+/// order of records.
 pub(crate) fn same_representation(a: &ResourceRecordSet, b: &ResourceRecordSet) -> bool {
     let plain = |raw: &ResourceRecordSet| {
         let mut raw = raw.clone();

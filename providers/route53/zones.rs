@@ -1,9 +1,12 @@
 //! Selects the hosted zone that stores a published zone.
 //!
-//! It is the hosted zone with the longest name at or above the apex, among those that the settings allow (`zoneType`,
-//! `zoneIds`, `zoneTags`). So `fed.example.com` may live in the hosted zone `example.com`. If two of the same name
-//! remain (a public and a private one), it is an error. If a zone of the other type, with a shorter name, has our
-//! records already, it is kept: a private zone that somebody creates for a VPC must not take over from the public one.
+//! The hosted zone with the longest name at or above the apex is chosen, among those that `zoneType`, `zoneIds` and
+//! `zoneTags` allow. So `fed.example.com` may be stored in the hosted zone `example.com`. Two matches with the same
+//! name are an error.
+//!
+//! There is one exception. If both a public and a private zone match, and only the zone with the shorter name has
+//! mcdns's records, that zone stays in use. Otherwise a new private zone for a VPC would take over from the public
+//! zone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +24,7 @@ const MAX_LISTED_ZONES: usize = 5;
 /// A hosted zone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct HostedZone {
-    /// Without `/hostedzone/`.
+    /// The hosted zone ID, without the prefix `/hostedzone/`.
     pub id: String,
     /// Apex.
     pub name: OwnerName,
@@ -80,7 +83,7 @@ pub(crate) fn choose(
     }
 }
 
-/// The best zone of the other kind (private if the chosen one is public, or public); `None` if the settings decide.
+/// The best private zone if `chosen` is public, and vice versa; `None` if there is none, or if `zoneIds` is set.
 pub(crate) fn of_other_kind(
     settings: &Settings,
     zones: &[&HostedZone],

@@ -85,7 +85,7 @@ fn isolated(test: &str, index: usize, variables: &[(&str, &str)], config: &str, 
         Ok(_) => return,
         Err(_) => {}
     }
-    let home = tempfile::tempdir().expect("a folder");
+    let home = tempfile::tempdir().expect("a directory");
     std::fs::write(home.path().join("config"), config).expect("written");
     std::fs::write(home.path().join("token"), "a token").expect("written");
     let output = Command::new(std::env::current_exe().expect("the test program"))

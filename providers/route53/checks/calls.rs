@@ -15,8 +15,8 @@ use crate::{
 };
 
 impl Account {
-    /// All health checks of the account. If a page is cut short, missing checks are created again, and the next listing
-    /// finds the duplicates; nothing that is in use is deleted.
+    /// Lists all health checks of the account. A truncated response can go unnoticed, which is safe: the missing checks
+    /// are created again, and the next listing finds the duplicates.
     pub(super) async fn health_checks(&self, urgency: Urgency) -> Result<Vec<HealthCheck>, ApiError> {
         let (mut found, mut marker) = (Vec::new(), None);
         for _ in 0..MAX_PAGES {
@@ -34,7 +34,8 @@ impl Account {
         Err(ApiError::Garbage("a list of health checks does not end".to_owned()))
     }
 
-    /// Creates a check and returns its ID. Without a response, only a listing shows whether it exists.
+    /// Creates a check and returns its ID. If the response is lost, the caller must list the checks to learn whether it
+    /// was created.
     pub(super) async fn create_health_check(
         &self,
         reference: &str,

@@ -1,7 +1,7 @@
-//! The settings of a managed health check, as one line of text.
+//! Converts the settings of a Route 53 health check that mcdns creates to and from one line of text, its *description*.
 //!
-//! A set names its check by this *description*, because a plan cannot know the ID of a check that does not exist yet.
-//! Sets with equal descriptions share a check.
+//! A planned record set refers to its check by description, because a check that does not exist yet has no ID. Record
+//! sets with equal descriptions share a check.
 
 use std::{collections::BTreeSet, fmt::Write as _, net::IpAddr, time::Duration};
 
@@ -9,7 +9,8 @@ use aws_sdk_route53::types::{HealthCheckConfig, HealthCheckType};
 use mcdns_dns::OwnerName;
 use mcdns_model::traffic::{HealthCheck, Protocol};
 
-/// The intervals that Route 53 offers, in seconds (API reference, `HealthCheckConfig`, as are the next two).
+/// The two check intervals that Route 53 offers, in seconds. These and the limits below are from the API reference,
+/// `HealthCheckConfig`.
 const FAST: i32 = 10;
 const STANDARD: i32 = 30;
 const MAX_THRESHOLD: u32 = 10;

@@ -1,4 +1,6 @@
 //! Creates health checks without delaying record changes: a few per batch, and only while the rate limit has tokens.
+//!
+//! A record set refers to its check by a *description*: the check's settings as one line of text.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +37,8 @@ impl Route53 {
         needed.difference(&used).filter(|description| !exists(description)).count()
     }
 
-    /// The time to create this many checks from now on; zero only if one batch can create them all.
+    /// How long the rate limit delays the creation of this many checks. Zero means that one batch can create them all
+    /// now.
     pub(crate) fn time_to_create(&self, checks: usize) -> Duration {
         let time = || self.account.limiter.time_until_spare(Kind::CreateCheck, checks);
         match checks {
@@ -58,7 +61,8 @@ impl Route53 {
             Err(error @ (PublishError::NotLeader | PublishError::Denied { .. })) => error,
             Err(error) => {
                 warn!(publisher = self.name, zone = %apex, %error, "health check not created; retrying");
-                // The names are retried during the pause, and are then published without checks for now.
+                // Pause the creation of checks, but retry the names at once. During the pause they are published
+                // without checks.
                 self.account.limiter.pause(Kind::CreateCheck, PAUSE.max(began.elapsed() * 10));
                 later(Duration::ZERO)
             }
@@ -66,7 +70,8 @@ impl Route53 {
         self.with_checks(apex, |checks| {
             let groups = batch.changes.iter().filter_map(Change::after);
             let lacking = groups.filter(|group| descriptions(group).any(|one| !checks.ids.contains_key(one)));
-            // After a refusal, the name is planned again and translated without checks.
+            // If Route 53 has refused a name's check, report `Unknown`. The publishing loop then plans the name again,
+            // this time without checks.
             let outcome =
                 |group| checks.unavailable_reason(group).map_or_else(|| Outcome::Left(error.clone()), Outcome::Unknown);
             lacking.map(|group| (group.owner().clone(), outcome(group))).collect()
@@ -93,7 +98,7 @@ impl Route53 {
         Ok(())
     }
 
-    /// Creates a check, or notes why Route 53 refuses to.
+    /// Creates a check, or records why Route 53 refuses to.
     async fn create_check(&self, batch: &Batch, description: &String) -> Result<(), PublishError> {
         let (apex, _guard) = (&batch.apex, self.checking.lock().await);
         if self.with_checks(apex, |checks| checks.is_incomplete) {

@@ -4,14 +4,19 @@
 //!   read: list the zone's checks ─► apply: create the missing ones, then change the sets ─► maintain: delete, tag
 //! ```
 //!
-//! Invariants:
-//! * A check is owned if its caller reference starts with the hash of manager, hosted zone and apex. The reference is
-//!   written by the call that creates the check, so no crash can leave a check that the next listing does not
-//!   recognise. Tags are for people, and decide nothing.
-//! * A reference ends in a random part, because that of a deleted check cannot be used again.
-//! * A check is deleted only if no set of the hosted zone uses it, and the change that released it has propagated.
-//! * A deletion cannot be conditional. A linked site therefore first retires the ID in the lease, and no later holder
-//!   uses the check, however late the deletion arrives.
+//! These are the *managed* checks. A record set refers to its check by a *description*: the check's settings as one
+//! line of text.
+//!
+//! mcdns owns a check if its `CallerReference` starts with a hash of the installation's manager ID, the hosted zone and
+//! the apex. The call that creates a check also sets the reference, so a crash cannot leave an unrecognised check. Tags
+//! are only informative. A reference ends in a random part, because AWS does not allow its reuse.
+//!
+//! A check is deleted only if no record set in the hosted zone uses it, and the change that removed its last use has
+//! propagated.
+//!
+//! `DeleteHealthCheck` cannot be made conditional, so a delayed call could delete a check that another linked site has
+//! begun to use. A site therefore first *retires* the check: it lists the ID in the publishing lease, and no later
+//! holder of the lease uses that check.
 
 mod calls;
 mod config;
@@ -44,10 +49,12 @@ use crate::{
 
 /// The property with the description of a set's managed check.
 pub(crate) const MANAGED_CHECK: &str = "mcdns/health-check";
-/// Starts the identifier of a set with a managed check, so that such sets are recognised after the setting is turned off.
+/// The prefix of the set identifier of every record set with a managed check. It lets mcdns find and clean up the
+/// checks after `managedHealthChecks` is turned off.
 pub(crate) const CHECKED: &str = "checked/";
 const MANAGER_TAG: &str = "mcdns.io/manager";
-/// How long a refusal to create checks is cached. Each new attempt may create and delete the checks that fit the quota.
+/// How long to wait before retrying a creation that Route 53 has refused. Retries are costly: at the quota, each may
+/// create some of a name's checks and then delete them again.
 const REFUSAL_LIFETIME: Duration = Duration::from_mins(30);
 /// The maximum number of deletions between two steps of the publishing loop, which waits for them.
 const MAX_DELETIONS: usize = 10;
@@ -66,16 +73,16 @@ pub(crate) struct Checks {
     /// The ID to use for each description. Two leaders may have created the same check; the duplicate becomes unused.
     ids: BTreeMap<String, String>,
     tagged: BTreeSet<String>,
-    /// IDs that a lease has retired. They are never in `ids`.
+    /// The IDs that the publishing lease lists as retired. They are never in `ids`.
     retired: BTreeSet<String>,
     /// The checks that must not be deleted, because foreign sets or sets with an explicit check ID used them at the
     /// last read.
     pinned: BTreeSet<String>,
     /// Why checks cannot be listed.
     list_error: Option<String>,
-    /// When and why one description, or any (`None`), could not be created.
+    /// When and why Route 53 refused to create a check, by description. The key `None` applies to all checks.
     refusals: BTreeMap<Option<String>, (Instant, String)>,
-    /// The last change that took a check out of use.
+    /// The Route 53 change ID of the last batch that stopped using a check. Deletions wait until it has propagated.
     released_by: Option<String>,
     /// A creation got no response, so a check may exist that is not known.
     is_incomplete: bool,
@@ -87,7 +94,8 @@ pub(crate) struct Checks {
 pub(crate) struct Descriptions(BTreeMap<String, String>);
 
 impl Descriptions {
-    /// Replaces the ID of a set's managed check by its description. A DNSEndpoint that names such a check keeps the ID.
+    /// Replaces the ID of a set's managed check by its description. If the user gave the ID explicitly in a
+    /// DNSEndpoint, the ID stays.
     pub(crate) fn describe(&self, set: &mut RecordSet) {
         let is_checked = set.identifier.as_ref().is_some_and(|identifier| identifier.starts_with(CHECKED));
         let id = set.properties.get(HEALTH_CHECK).filter(|_| is_checked);
@@ -215,7 +223,8 @@ impl Route53 {
         Ok(())
     }
 
-    /// Notes that a batch may have taken checks out of use.
+    /// Schedules the deletion of unused checks if a batch has stopped using any. `receipt` is the batch's Route 53
+    /// change ID.
     pub(crate) fn release_checks(&self, batch: &Batch, receipt: Option<&String>) {
         let releases = |change: &Change| {
             let kept: BTreeSet<&String> = change.after().into_iter().flat_map(descriptions).collect();
@@ -229,7 +238,8 @@ impl Route53 {
         }
     }
 
-    /// Deletes unused checks and tags the others. After an error, the next read of the zone starts it again.
+    /// Deletes some unused checks, or tags checks that are in use. Returns whether to call again at once. After an
+    /// error, maintenance stops until the zone is next read.
     pub(crate) async fn maintain_checks(
         &self,
         apex: &OwnerName,
@@ -270,7 +280,7 @@ impl Route53 {
             self.list_checks(Urgency::Change, apex).await?;
         }
         if let Some(change) = self.with_checks(apex, |checks| checks.released_by.clone()) {
-            // As for records, a change whose status cannot be polled counts as propagated.
+            // If the change's status cannot be polled, assume that the change has propagated.
             match self.account.in_sync(Urgency::Change, &change).await {
                 Ok(false) => return Ok(Progress::Waiting),
                 Err(error @ ApiError::Throttled(_)) => return Err(error),
@@ -282,21 +292,23 @@ impl Route53 {
             let mut retired = self.with_checks(apex, |checks| &checks.retired & &checks.existing);
             retired.extend(unused.iter().cloned());
             let renewal = fence.renew(Some(retired)).await;
-            // Without a response, the lease may have retired them.
+            // A renewal whose response was lost may still have been stored, so treat the checks as retired then too.
             if fence.is_leased() && renewal != Err(PublishError::NotLeader) {
                 self.with_checks(apex, |checks| checks.retire(unused.iter().cloned()));
             }
             renewal.map_err(ApiError::Lease)?;
         }
         for (index, id) in unused.iter().enumerate() {
-            // Always delete the first check, because the lease renewal may have used the spare request.
+            // Stop when the rate limit is reached. Always delete one check, or the lease renewal above could use up the
+            // only available request in every round.
             if index > 0 && !self.has_spare(Kind::DeleteCheck) {
                 break;
             }
             if !leadership.holds() {
                 return Ok(Progress::Done);
             }
-            // Without a response the check may be gone, so nothing may use it before the next listing.
+            // Forget the check before the call. If the response is lost, the check may be gone, and must not be used
+            // before the next listing.
             self.with_checks(apex, |checks| {
                 checks.ids.retain(|_, other| other != id);
                 checks.existing.remove(id);

@@ -271,7 +271,7 @@ async fn a_change_that_is_not_known_is_an_error() {
 
 #[tokio::test]
 async fn unsent_changes_are_distinguished_from_unknown_outcomes() {
-    for (fault, in_doubt) in [(Fault::ExpiredToken, false), (Fault::CutAfter, true)] {
+    for (fault, may_have_applied) in [(Fault::ExpiredToken, false), (Fault::CutAfter, true)] {
         let fixture = Fixture::new();
         let publisher = fixture.publisher(&json!({"batchRecords": 20}));
         let batch = batch(&fixture, &many(40), leading());
@@ -280,8 +280,8 @@ async fn unsent_changes_are_distinguished_from_unknown_outcomes() {
         let report = publisher.apply(&batch).await.expect("a report");
         let count = |wanted: fn(&Outcome) -> bool| report.outcomes.values().filter(|one| wanted(one)).count();
         assert_eq!(count(|one| matches!(one, Outcome::Done(_))), 10);
-        assert_eq!(count(|one| matches!(one, Outcome::Unknown(_))), if in_doubt { 10 } else { 0 });
-        assert_eq!(count(|one| matches!(one, Outcome::Left(_))), if in_doubt { 20 } else { 30 });
+        assert_eq!(count(|one| matches!(one, Outcome::Unknown(_))), if may_have_applied { 10 } else { 0 });
+        assert_eq!(count(|one| matches!(one, Outcome::Left(_))), if may_have_applied { 20 } else { 30 });
         assert!(report.receipt.is_some());
     }
 }

@@ -1,4 +1,5 @@
-//! `delegate`: the NS records and glue of `gslb.example.com` in the hosted zone `example.com`.
+//! Tests the `delegate` setting, which publishes the NS records and glue of `gslb.example.com` in the hosted zone
+//! `example.com`.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -43,7 +44,7 @@ impl WantedSource for Source {
     }
 }
 
-/// Each line is an address record of a server, or only its name.
+/// Builds a source that delegates to these name servers. Each line is a server's address record, or only its name.
 fn servers(lines: &[&str]) -> Source {
     let (glue, bare): (Vec<&str>, Vec<&str>) = lines.iter().partition(|line| line.contains(' '));
     let mut servers: BTreeMap<_, _> = bare.iter().map(|one| (name(&format!("{one}.{APEX}")), Vec::new())).collect();
@@ -91,10 +92,10 @@ async fn a_delegation_outlives_its_zone_and_its_setting() {
     assert!(fixture.marks().iter().all(|mark| !mark.contains("gslb.example.com. TXT")), "{:?}", fixture.marks());
     assert_eq!(publish(&mut start(&fixture, &[], false), &servers(&[NS1])).await, (0, String::new()));
 
-    let mut doubtful = servers(&[NS2]);
-    doubtful.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned());
+    let mut incomplete = servers(&[NS2]);
+    incomplete.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned());
     for (source, why) in [
-        (doubtful, "unread"),
+        (incomplete, "unread"),
         (Source(None, Wishes::default()), "not served"),
         (servers(&["ns1.gslb"]), "no address"),
         (servers(&["sibling"]), "no address in example.com"),
@@ -131,7 +132,7 @@ async fn earlier_records_are_deleted_only_once_the_delegation_hides_them() {
 #[tokio::test]
 async fn a_zone_stays_published_while_its_delegation_is_blocked(
     #[values(&[][..], &[APEX][..])] zones: &[&str],
-    #[values("foreign", "glue", "doubt", "refused")] obstacle: &str,
+    #[values("foreign", "glue", "incomplete", "refused")] obstacle: &str,
 ) {
     let (fixture, mut random) = (Fixture::new(), Rng::from_env());
     let as_zone = async |line| Writer::new(fixture.publisher(&json!({})), name(ZONE)).converge(&desired(&[line])).await;
@@ -141,7 +142,7 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
     match obstacle {
         "foreign" => put(&fixture, "mail.gslb", "A", "192.0.2.25"),
         "glue" => source = servers(&["ns1.gslb"]),
-        "doubt" => source.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned()),
+        "incomplete" => source.0.as_mut().expect("servers").incomplete_reason = Some("unread".to_owned()),
         _ => fixture.service.refuse("gslb.example.com.", Some("not allowed")),
     }
     let states = [

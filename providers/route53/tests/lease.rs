@@ -1,4 +1,7 @@
-//! Linked sites with managed health checks and routed sets.
+//! Tests takeovers of the publishing lease between linked sites that publish routing policies and health checks.
+//!
+//! The new holder may have an *older* site report or TrafficPolicy than the previous holder has published. A health
+//! check is *retired* once the lease lists it for deletion.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +26,7 @@ use crate::{
 
 const TIERS: &str = "check tiers=a+b weights=a:3+b:1+c:1";
 
-/// Site `a` has published a policy with health checks.
+/// Creates the linked sites `a` and `b`. Site `a` holds the lease, and has published a policy with health checks.
 async fn setup() -> (Fixture, Federation, [TestSite; 2]) {
     let (fixture, federation) = (Fixture::new(), Federation::service(THREE));
     federation.set_policy(Some(policy(TIERS)));
@@ -149,7 +152,7 @@ async fn an_older_policy_is_published_only_if_all_addresses_are_down() {
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2"]).await, "3 100%");
     assert_eq!(answers("check tiers=b", 10, &[]).await, "3 100%");
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2", "52.0.0.3"]).await, "3 100%");
-    // Route 53 runs the checks itself.
+    // Address 3 fails mcdns's probe but stays published, because Route 53 checks it itself.
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
     fixture.assert_no_gap(&[GLOBAL]);
 }

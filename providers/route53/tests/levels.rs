@@ -1,4 +1,5 @@
-//! Published names whose level is removed from `levels`.
+//! The `levels` setting selects whether a service's region and availability zone names are published. Tests that
+//! existing names stay up to date after their level is turned off, until they are deleted.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ async fn an_omitted_name_follows_its_service_until_it_is_deleted(
     writer.zone = PublishedZone::new(writer.publisher.clone(), manager(), name(APEX), options, guard, leads);
     let source = federation.source().omitting(OmittedLevels::new(true, true));
     let count = |part: &str| fixture.lines().iter().filter(|line| line.contains(part)).count();
-    // The levels of a new region are not created.
+    // A cluster in a new region gets no region or availability zone name.
     federation.set_clusters("c t 52.0.0.3");
     writer.step(&source, Scope::Zone).await;
 

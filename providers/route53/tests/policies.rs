@@ -1,4 +1,6 @@
-//! Traffic policies as native record sets, from a real engine to the answers that Route 53 would give.
+//! Tests the translation of traffic policies into Route 53 routing, from a real engine to the answers that Route 53
+//! would give. An expected answer such as `1 75%, 2 25%` gives the share of queries for 52.0.0.1 and 52.0.0.2. A
+//! *level* is a service's region or availability zone name.
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
@@ -346,7 +348,7 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
     writer.settle(&federation).await;
     federation.set_clusters("a r1; b r2; c r3");
-    // A cleared status counts once its grace period is over.
+    // The engine keeps the addresses of a cleared load balancer status for a grace period. Advance past it.
     federation.engine().observe(&[], Some(Timestamp(60_000)));
     writer.step(&federation.source(), Scope::Zone).await;
     assert_eq!(writer.zone.last_plan().held_names().count(), 6);
@@ -447,7 +449,7 @@ async fn target_health_can_be_off_for_one_name(
 #[tokio::test]
 async fn a_private_address_in_a_public_zone_is_reported_while_it_lasts() {
     let federation = Federation::ingress(&["www.example.com"], "a r 52.0.0.1 10.0.0.1");
-    let (_place, mut writer) = published(&federation, policy(""), &json!({})).await;
+    let (_fixture, mut writer) = published(&federation, policy(""), &json!({})).await;
     assert!(writer.zone.notices()[0].to_string().contains("www.example.com leads to the private address 10.0.0.1"));
     federation.set_clusters("a r 52.0.0.1");
     writer.step(&federation.source(), Scope::Names([name("www.example.com")].into())).await;

@@ -1,4 +1,5 @@
-//! Publishing under token buckets.
+//! Tests publishing under Route 53's rate limits, which are token buckets. Each created or deleted record set costs one
+//! token.
 
 use std::sync::Arc;
 

@@ -23,7 +23,7 @@ async fn each_transition_between_alias_forms_takes_one_batch() {
     let both = of([targeted("web.example.com", &[("ohio", OHIO, "192.0.2.1"), ("tokyo", TOKYO, "192.0.2.2")])]);
     let mixed =
         of([targeted("web.example.com", &[("ohio", OHIO, "192.0.2.1"), ("metal", "198.51.100.7", "198.51.100.7")])]);
-    let climb = desired(&["web 60 CNAME web.us.example.com."]);
+    let cname = desired(&["web 60 CNAME web.us.example.com."]);
     let states: [(&Wishes, &[&str]); 7] = [
         (
             &one,
@@ -42,10 +42,10 @@ async fn each_transition_between_alias_forms_takes_one_batch() {
             ],
         ),
         (&mixed, &["web.example.com. A 192.0.2.1 198.51.100.7"]),
-        (&climb, &["web.example.com. CNAME web.us.example.com."]),
+        (&cname, &["web.example.com. CNAME web.us.example.com."]),
         (&both, &[]),
         (&one, &[]),
-        (&climb, &["web.example.com. CNAME web.us.example.com."]),
+        (&cname, &["web.example.com. CNAME web.us.example.com."]),
     ];
     for (index, (wanted, expected)) in states.into_iter().enumerate() {
         let step = writer.change(wanted, &["web.example.com"]).await;

@@ -34,7 +34,7 @@ async fn a_rejection_without_a_name_is_bisected() {
     let mut writer = fixture.writer(&json!({}));
     let step = writer.step(&forty_names(), Scope::Zone).await;
     assert_eq!((step.done, step.error), (39, None));
-    // 1 + 2 log2(40).
+    // Bisecting 40 names takes the first call, and two more for each of up to six splits.
     assert!(fixture.calls("ChangeResourceRecordSets") <= 13, "{:?}", fixture.service.calls());
     let quarantine: Vec<_> = writer.zone.quarantine().keys().cloned().collect();
     assert_eq!(quarantine, [name("n13.example.com")]);
@@ -194,7 +194,7 @@ async fn malformed_and_truncated_responses_are_never_an_empty_zone() {
     }
     for fault in [Fault::Garbage, Fault::Half] {
         fixture.service.fail("ListHostedZones", fault.clone(), 3);
-        // A new account, so that the list is not known yet.
+        // Naming a profile gives this publisher its own client, which has not cached the list of hosted zones.
         let other = fixture.publisher(&json!({"profile": "default"}));
         let error = other.zones().await.expect_err("no list");
         assert!(matches!(error.kind(), "garbage" | "unavailable"), "{fault:?}: {error}");
@@ -345,7 +345,7 @@ async fn a_denied_name_blocks_no_other() {
     let mut writer = fixture.writer(&json!({}));
     let step = writer.step(&desired(&lines), Scope::Zone).await;
     assert_eq!((step.done, step.error), (40, None));
-    // 1 + 2 log2(41).
+    // Bisecting 41 names takes the first call, and two more for each of up to six splits.
     assert!(fixture.calls("ChangeResourceRecordSets") <= 13, "{:?}", fixture.service.calls());
     let quarantine = |writer: &Writer| writer.zone.quarantine().keys().cloned().collect::<Vec<_>>();
     assert_eq!(quarantine(&writer), [name("n13.example.com")]);

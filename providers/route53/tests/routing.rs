@@ -1,4 +1,5 @@
-//! Routing policies, takeovers, delegations, and types that are published or skipped one by one.
+//! Tests external-dns routing properties, takeovers of existing records and names below delegations, and that an
+//! invalid record type does not block the other types of its name.
 
 use std::sync::Arc;
 
@@ -226,7 +227,8 @@ async fn mail_records_of_a_former_owner_survive_while_the_address_changes() {
         fixture.service.put_foreign(&fixture.zone, RecordSet::new(&format!("{owner}.{APEX}"), kind, 60, &[value]));
     }
     let mut writer = fixture.writer(&json!({"ownership": {"formerOwners": ["default"]}}));
-    // The zone is not read between these changes, which the guard would hold if they were takeovers.
+    // The zone is not read between these changes, so the cache must show that the address now belongs to mcdns.
+    // Otherwise the guard would hold each later change as a takeover of routed records.
     for address in ["A 192.0.2.1; a aws/weight=1", "A 192.0.2.2; b aws/weight=1", "A 192.0.2.3"] {
         let records = RoutedRecords::of(&name(APEX), &[&format!("shop 60 {address}")]).expect("records");
         assert_eq!(writer.step(&records, Scope::Names([name("shop.example.com")].into())).await.done, 1);

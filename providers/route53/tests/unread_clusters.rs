@@ -1,4 +1,5 @@
-//! A writer that has not read one of the clusters behind a published name.
+//! Tests publishing while one of the clusters behind a name cannot be read. Only targets that are known to be gone may
+//! be withdrawn, because the others may belong to that cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,7 +79,7 @@ async fn only_known_targets_are_withdrawn(
 
 #[tokio::test]
 async fn an_emptied_name_is_deleted_only_if_all_its_targets_are_known() {
-    let (_place, writer) = published(&Federation::service(THREE), policy("tiers=a+b"), &managed()).await;
+    let (_fixture, writer) = published(&Federation::service(THREE), policy("tiers=a+b"), &managed()).await;
     for (targets, is_deleted) in [(&["52.0.0.1"][..], false), (&["52.0.0.1", "52.0.0.2"], true)] {
         let plan = writer.zone.preview(&Lost { targets, is_withdrawn: true }, Timestamp(0)).await.expect("a plan");
         let changes = plan.changes.iter().chain(plan.held.iter().flat_map(|held| &held.changes));
