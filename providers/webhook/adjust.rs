@@ -52,7 +52,8 @@ impl Webhook {
         Ok(())
     }
 
-    /// Translates a name, or some of its types, into the form that the provider gave it.
+    /// Returns a name's record sets as the provider has adjusted them. `name` may have only some of the types that were
+    /// sent for adjustment.
     pub(crate) fn translate_name(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         name.routed_sets()?;
         let (wanted, owner) = (valid_sets(name), &name.wanted.owner);
@@ -103,7 +104,7 @@ fn valid_sets(name: &RoutedName) -> Group {
 
 /// Extracts the adjusted form of `wanted`, which is a subset of the `requested` sets.
 fn adjusted_part(wanted: &Group, requested: &Group, adjusted: &Group) -> Result<Translation, Unpublishable> {
-    // A provider may change the type within a family, as from CNAME to an alias.
+    // A provider may convert between A, AAAA and CNAME (one `type_family`), as when it turns a CNAME into an alias.
     let matches = |set: &RecordSet, new: &RecordSet| {
         let is_converted = requested.sets_of(new.record_type).next().is_none();
         new.record_type == set.record_type

@@ -1,4 +1,8 @@
 //! Applies a batch of changes, and isolates those that the provider refuses.
+//!
+//! A webhook provider may answer HTTP 500 both during an outage and for a record that it rejects. A change that fails
+//! while other writes succeed becomes a *suspect*: it is sent alone from then on, and its next failure counts as a
+//! refusal. A *mark* is a TXT ownership record.
 
 mod confirm;
 mod overlap;
@@ -90,7 +94,7 @@ impl Webhook {
             match response {
                 Ok(()) => self.record_success(&sent),
                 Err(WriteError::Ambiguous(message)) => self.bisect(batch, sent, message, &mut report).await?,
-                // Changes that were not sent did not cause the refusal.
+                // Only the changes that were sent can have caused a refusal. If there was just one, it is the cause.
                 Err(WriteError::Definite(PublishError::Refused { group: None, words: message })) if sent.len() == 1 => {
                     set_all(&mut report, &sent, &Outcome::Refused(message));
                 }
@@ -222,9 +226,10 @@ impl Webhook {
             return Ok(());
         }
         if let Some(error) = stopped {
-            // The provider itself may have stopped working since the last part that succeeded.
-            let doubtful = suspects.drain(certain..).map(|(change, _)| change);
-            let left: Vec<Change> = doubtful.chain(pending.into_iter().flatten()).collect();
+            // Changes that failed after the last success may have met an outage, so defer them instead of refusing
+            // them.
+            let unproven = suspects.drain(certain..).map(|(change, _)| change);
+            let left: Vec<Change> = unproven.chain(pending.into_iter().flatten()).collect();
             set_all(report, &left, &Outcome::Left(error));
         }
         let mut state = self.state();
@@ -283,7 +288,7 @@ impl Webhook {
             Err(
                 WriteError::Ambiguous(message) | WriteError::Definite(PublishError::Refused { words: message, .. }),
             ) => {
-                // The provider has accepted a write since these names failed.
+                // These names failed although the provider accepted another write, so an outage is not the cause.
                 let mut suspects = not_added;
                 if !is_intact {
                     suspects.extend(self.restore(batch, &by_name).await.unwrap_or_default());
@@ -323,7 +328,8 @@ impl Webhook {
         Snapshot { zone, by_key }
     }
 
-    /// The edits for a change, if it still applies.
+    /// Converts a change into edits of record sets. Returns an outcome instead if the change is invalid, or if the
+    /// stored records no longer match the plan.
     fn edits(&self, apex: &OwnerName, snapshot: &Snapshot, change: &Change) -> Result<NameEdits, Outcome> {
         let step = self.registry.step(apex, change.before(), change.after()).map_err(|why| Outcome::Refused(why.0))?;
         let owner = change.owner();
@@ -404,7 +410,7 @@ impl Webhook {
         Outcome::Done(zone.names.remove(owner).map(Box::new))
     }
 
-    /// Notes that the provider made these changes, so neither they nor the provider are at fault.
+    /// Records that the provider made these changes, so neither they nor the provider are at fault.
     fn record_success(&self, changes: &[Change]) {
         let mut state = self.state();
         state.failures = None;
@@ -468,7 +474,7 @@ fn set_all(report: &mut ApplyReport, changes: &[Change], outcome: &Outcome) {
     report.outcomes.extend(changes.iter().map(|change| (change.owner().clone(), outcome.clone())));
 }
 
-/// Two parts of nearly the same size; `None` for a single change.
+/// Splits changes into two halves. Returns no parts for a single change.
 fn halves(mut changes: Vec<Change>) -> Vec<Vec<Change>> {
     if changes.len() < 2 {
         return Vec::new();

@@ -1,4 +1,5 @@
-//! The names that a provider accepts: the domain filter of external-dns, as returned by the negotiation.
+//! The domain filter of external-dns: the names that a webhook provider accepts. The provider returns it from `GET /`,
+//! which the protocol calls the negotiation.
 //!
 //! An entry `example.org` matches that name and everything below it, `.example.org` only what is below. Exclusions take
 //! precedence. A filter has either lists or regular expressions, which match anywhere in the name.
@@ -50,7 +51,7 @@ struct RawFilter {
 impl Filter {
     /// Reads the body of the negotiation.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, String> {
-        // Serde would also read a struct from a list.
+        // Parse a map first to reject a JSON array, which serde would accept for a struct.
         let raw: Option<Map<String, Value>> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let raw = Value::Object(raw.unwrap_or_default());
         let raw: RawFilter = serde_json::from_value(raw).map_err(|error| error.to_string())?;

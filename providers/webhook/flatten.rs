@@ -1,9 +1,9 @@
 //! Implements `flattenFallbacks`. A region or availability zone name (a level) without addresses is normally a CNAME to
 //! a wider level. This module stores a copy of the target's addresses instead, with a TXT record that names the target.
 //!
-//! Many providers replace addresses by a CNAME in two steps, between which resolvers cache that the name does not exist.
-//! With copies, a failover changes no type. The planner still sees the CNAME, so its rules for unread members, linked
-//! sites and the order of changes apply as they are.
+//! Many providers replace addresses by a CNAME in two steps, between which resolvers cache that the name does not
+//! exist. With copies, a failover changes no record type. This wrapper presents each copy to the planner as the CNAME
+//! that it replaces, so planning works the same with and without the setting.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -64,7 +64,8 @@ impl Fallbacks {
         iter::successors(Some(name), |name| Some(&self.0.get(*name)?.target))
     }
 
-    /// The records to store. The CNAME stays if it leads to no owned addresses, because a copy could not follow them.
+    /// The records to store for a fallback: the addresses at the end of its chain, and the TXT record. If mcdns does
+    /// not own those addresses, it could not keep a copy up to date, so the CNAME is stored instead.
     fn stored(&self, Fallback { target, cname }: &Fallback, zone: &CurrentZone) -> Group {
         let copy = || {
             let end =
@@ -79,7 +80,7 @@ impl Fallbacks {
 
     /// The changes that bring outdated copies up to date.
     fn updates(&self, zone: &CurrentZone) -> impl Iterator<Item = Change> {
-        // A provider may add properties.
+        // Ignore properties that the provider has added to a stored set.
         let is_same = |(old, new): (&RecordSet, &RecordSet)| {
             RecordSet { properties: new.properties.clone(), ..old.clone() } == *new
                 && new.properties.iter().all(|(key, value)| old.properties.get(key) == Some(value))
@@ -156,7 +157,8 @@ fn show_cname(apex: &OwnerName, standing: &mut Standing) {
     }
 }
 
-/// The change with the stored records in place of the fallback that it replaces, if that is still there.
+/// The planner sees a copy as a CNAME. Returns the change with that CNAME in `before` replaced by the records that are
+/// really stored.
 fn with_stored_before(apex: &OwnerName, change: &Change, zone: &CurrentZone) -> Change {
     let mut change = change.clone();
     if let Change::Replace { before, .. } | Change::Delete { before, .. } = &mut change
@@ -215,7 +217,8 @@ impl Publisher for Flattening {
         Box::pin(async move {
             let mut zone = self.0.read(apex).await?;
             let fallbacks = Fallbacks::of(apex, &zone);
-            // Rewriting any name of the chain updates the copy, even if the planner may not change the copy's own name.
+            // Setting `legacy` makes the planner rewrite a name. Set it along the whole chain of an outdated copy: the
+            // planner may have to skip the copy's own name, and a rewrite of any target updates the copy too.
             for outdated in fallbacks.updates(&zone).collect::<Vec<_>>() {
                 for name in fallbacks.chain(outdated.owner()) {
                     if let Some(standing) = zone.names.get_mut(name).filter(|standing| is_owned(standing)) {

@@ -1,4 +1,7 @@
-//! The publishing lease of linked sites: TXT records that the coordinator writes ahead of its changes.
+//! Stores the publishing lease, which lets only one of several linked sites write to a zone, as TXT records.
+//!
+//! The webhook protocol has no conditional writes, so sites cannot compete for the lease. The site that is designated
+//! as *coordinator* holds it, and updates it before changing records.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +48,8 @@ impl Webhook {
 
     async fn write_lease(&self, apex: &OwnerName, listing: &Listing, swap: &Swap) -> Result<(), PublishError> {
         let name = record_name(&self.manager, apex).ok_or_else(|| no_record_name(apex))?;
-        // The filter may have been corrected since the last attempt.
+        // If the provider's cached domain filter excludes the lease's name, fetch it again: an operator may have
+        // corrected it.
         self.state().filter.take_if(|filter| !filter.matches(&name));
         let filter = self.negotiate().await?;
         if !filter.matches(&name) {
@@ -53,7 +57,7 @@ impl Webhook {
                 format!("linked sites need {name}; add it to the provider's domain filter ({})", filter.description());
             return Err(PublishError::Denied { words: message });
         }
-        // Providers differ in their lowest TTL.
+        // Leave the TTL to the provider, because providers have different minimums.
         let set = RecordSet { ttl: None, ..to_txt_parts(swap.after.as_bytes()) };
         let new = vec![to_endpoint(&name, &set, BTreeMap::new())];
         let changes = match self.lease_in(apex, listing) {
@@ -92,7 +96,8 @@ impl LeaseStore for Webhook {
                 return Err(PublishError::Conflict { words: "the lease has changed".to_owned() });
             }
             self.write_lease(apex, &listing, swap).await?;
-            // The first lease shows whether the provider can store one.
+            // Some providers store only one TXT value per name. If there was no valid lease before, read the new lease
+            // back to check that it is intact.
             let is_damaged = |value: &[u8]| LeaseRecord::parse(value).is_none();
             if before.as_deref().is_none_or(is_damaged)
                 && self.read_lease(apex).await?.as_deref().is_some_and(is_damaged)

@@ -1,7 +1,8 @@
 //! A publisher that uses the webhook protocol of external-dns, so that any of its webhook providers can be used.
 //!
 //! ```text
-//!   first      GET /                  media type, domain filter
+//!   Step       Request                Purpose
+//!   negotiate  GET /                  media type, domain filter
 //!   read       GET /records           all records, including the TXT ownership records
 //!   prepare    POST /adjustendpoints  how the provider will store the desired records
 //!   apply      GET /records           check that the records have not changed since the plan
@@ -55,8 +56,8 @@ use serde_json::Value;
 use settings::Settings;
 use wire::{Changes, Listing, MEDIA_TYPE, read_listing};
 
-/// The maximum number of groups in one call: with its ownership record, a group has about 500 octets, and providers
-/// expect bodies of a few megabytes.
+/// The maximum number of names in one call. With its ownership record, a name takes about 500 octets, and providers
+/// expect bodies of a few megabytes at most.
 const MAX_GROUPS: usize = 1000;
 
 /// Creates a publisher that uses a webhook provider. It connects on first use.
@@ -104,11 +105,12 @@ pub struct Webhook {
 struct State {
     /// The negotiated filter; forgotten when the provider fails, since it may restart with a different filter.
     filter: Option<Filter>,
-    /// Names as sent for adjustment, with the provider's response.
+    /// For each name, the sets that were sent to `/adjustendpoints`, and the provider's response.
     adjusted: BTreeMap<OwnerName, (Group, Result<Group, String>)>,
-    /// Names whose change fails while the provider makes others, with their wanted records.
+    /// The desired records of each name whose change failed while other writes succeeded. Such a change is retried
+    /// alone.
     suspect_changes: BTreeMap<OwnerName, Option<Group>>,
-    /// The new records of each name that failed their last trial.
+    /// For each name, the new records that the provider refused when they were last tested at a temporary name.
     rejected: BTreeMap<OwnerName, Vec<RecordSet>>,
     /// Number of consecutive batches that were answered with 500, and the time of the last.
     failures: Option<(u32, Instant)>,
@@ -188,7 +190,7 @@ impl Webhook {
                 "endpoints with invalid names are ignored"
             );
         }
-        self.note_listing(&listing);
+        self.detect_drift(&listing);
         Ok(listing)
     }
 
@@ -219,7 +221,7 @@ impl Webhook {
             return Err(PublishError::NoZone { apex: apex.clone(), words: filter.description() });
         }
         let zone = self.zone(apex, &self.listing().await?);
-        // The provider may adjust names differently by now.
+        // Drop the cached responses of `/adjustendpoints`, because the provider's configuration may have changed.
         self.state().adjusted.retain(|owner, _| !self.is_in(apex, owner));
         Ok(zone)
     }

@@ -22,7 +22,8 @@ const MAX_TIMEOUT: u64 = 3600;
 /// Default limit of a body in octets, that of external-dns: 32 MiB.
 const MAX_BODY: usize = 33_554_432;
 
-/// Help texts by key. The length is part of the released type; `settings_help` has all keys.
+/// The expected value of each key, for help texts. The array's length is part of the public API, so newer keys are only
+/// in `settings_help`.
 pub const HELP: [(&str, &str); 5] = [
     ("url", "where the provider listens, such as http://127.0.0.1:8888"),
     ("timeout", "a number of seconds, or a duration such as 1m"),
@@ -38,7 +39,7 @@ pub fn help() -> Vec<(&'static str, &'static str)> {
         .collect()
 }
 
-/// The section as written.
+/// The `webhook` section of the settings, before validation.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Section {

@@ -1,8 +1,8 @@
-//! Reads changes back, because 204 does not mean that they were made.
+//! Reads changes back from the webhook provider, because HTTP 204 does not prove that they were made.
 //!
-//! In external-dns 0.21, the Azure provider only logs failed writes. The RFC 2136 provider creates before it deletes, so
-//! the server ignores a CNAME that replaces addresses (RFC 2136 section 3.4.2.2), and the name ends up empty. When
-//! Cloudflare refuses a batch, its provider repeats the changes one by one, and the deletions first.
+//! In external-dns 0.21, the Azure provider only logs failed writes. The RFC 2136 provider creates before it deletes,
+//! so the server ignores a CNAME that replaces addresses (RFC 2136 section 3.4.2.2), and the name ends up empty. When
+//! Cloudflare refuses a batch, its provider repeats the changes one by one, starting with the deletions.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -18,7 +18,7 @@ use crate::{
 
 /// The edits of a call, by the name that they change.
 pub(super) type Edits = BTreeMap<OwnerName, NameEdits>;
-/// Only the data is compared: a provider may change TTLs and properties without announcing it.
+/// The data of each stored record set. TTLs and properties are left out, because a provider may change them silently.
 type Contents = BTreeMap<SetKey, Content>;
 
 impl Webhook {
@@ -69,7 +69,8 @@ fn drop_applied(edits: &mut Edits, stored: &Contents) {
     });
 }
 
-/// The new records that do not exist, and the deleted ownership records of records that still do.
+/// The endpoints to create after a partly applied call: new records that are still missing, and ownership records that
+/// were deleted although the name's old records remain.
 fn missing(owner: &OwnerName, edits: &NameEdits, stored: &Contents) -> Vec<Endpoint> {
     let remains = edits.iter().any(|(key, edit)| key.0 == *owner && edit.after.is_none() && stored.contains_key(key));
     let mut absent: Vec<_> = edits.iter().filter(|(key, _)| !stored.contains_key(key)).collect();
@@ -94,7 +95,8 @@ fn lost(owner: &OwnerName, edits: &NameEdits, stored: &Contents) -> Vec<Endpoint
     markers.iter().filter(|_| !records.is_empty()).chain(&records).filter_map(|(_, edit)| edit.before.clone()).collect()
 }
 
-/// A provider may list each record as an endpoint of its own.
+/// Extracts the data of the edited names from a listing. Endpoints of the same set are merged, because a provider may
+/// list each record separately.
 fn contents(listing: Listing, edited: &HashSet<OwnerName>) -> Contents {
     let mut names = BTreeMap::<_, Vec<_>>::new();
     for (owner, set, _) in listing.sets.into_iter().filter(|(owner, ..)| edited.contains(owner)) {

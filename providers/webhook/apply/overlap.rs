@@ -15,8 +15,9 @@ use super::{
 };
 use crate::Webhook;
 
-/// An edit that is completed once the provider lists any of the new records.
+/// An edit whose deletion of old records waits for the second call, which is made once the provider lists a new record.
 struct Postponed<'a> {
+    /// Whether the edited set is a TXT ownership record.
     is_mark: bool,
     key: &'a SetKey,
     edit: &'a Edit,

@@ -1,8 +1,8 @@
 //! Distinguishes refused records from a provider outage. Both result in HTTP 500 or, at Azure, 204.
 //!
-//! If a batch has no change that works, a harmless write decides: it raises the TTL of an ownership record, and lowers
-//! it again. Without this evidence, a refused failover would be retried every few seconds, which can exhaust the
-//! provider's rate limit.
+//! If every change of a batch fails, a harmless test write shows whether the provider is up: the TTL of an ownership
+//! record is raised and lowered again. Without this test, a refused failover would be taken for an outage and retried
+//! every few seconds, which can exhaust the provider's rate limit.
 
 use mcdns_dns::Ttl;
 use mcdns_plan::{Change, Ownership};
@@ -14,12 +14,12 @@ use crate::{
     wire::{Changes, Endpoint},
 };
 
-/// Added to the TTL. The result is above the minimum of common providers.
+/// The seconds that the test write adds to the TTL. The sum is above the minimum TTL of common providers.
 const RAISE: Ttl = 600;
 
 impl Webhook {
-    /// Marks changes that all failed with `error` as suspects, if the provider accepts a test write. Otherwise returns
-    /// the error.
+    /// Handles changes that all failed with `error`. If the provider accepts a test write, marks them as suspects,
+    /// which are retried one by one. Otherwise returns the error.
     ///
     /// The provider may only just have recovered, so each change gets one more attempt before it counts as refused.
     pub(super) async fn rule_out_outage(
@@ -35,7 +35,8 @@ impl Webhook {
         Ok(())
     }
 
-    /// True if the provider has stored a change to one of our ownership records, preferably of these names.
+    /// Makes the test write, and returns whether the provider stored it. Prefers an ownership record of the changed
+    /// names.
     async fn accepts_writes(&self, batch: &Batch, changes: &[Change]) -> Result<bool, PublishError> {
         let snapshot = self.snapshot(&batch.apex, self.begin_request(batch).await?);
         let changed = changes.iter().filter_map(Change::before);

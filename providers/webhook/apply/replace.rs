@@ -1,8 +1,8 @@
 //! Replaces records that cannot coexist with their replacements: a CNAME or alias excludes other records, and a second
 //! TXT record can invalidate the first (RFC 7208 section 3.2).
 //!
-//! The deletion and the creation share a call, so no part of that call may be refused: external-dns would repeat the
-//! deletions first. It therefore has only replacements that succeeded at a temporary name (see [`super::trial`]).
+//! The deletion and the creation must share a call. If part of that call is refused, external-dns may still apply the
+//! deletions, and leave the name empty. So the new records are first tested at a temporary name (see [`super::trial`]).
 //! [`Webhook::restore`] repairs a call that fails nevertheless.
 
 use mcdns_dns::{OwnerName, RecordType};
@@ -36,7 +36,8 @@ impl Webhook {
             let candidates: Vec<_> = group.iter().map(|name| candidate(snapshot, name)).collect();
             if let Some(rejected) = self.run_trials(batch, &candidates).await? {
                 accepted.retain(|(owner, _)| !rejected.names.contains(owner));
-                // A provider with atomic calls rejects all names if any is invalid.
+                // A provider with atomic calls rejects all names if any is invalid. So blame the rejected names only if
+                // others were accepted, or if there was just one.
                 if group.len() == 1 || !accepted.is_empty() {
                     sent.not_added.extend(rejected.names);
                 }

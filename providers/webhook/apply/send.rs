@@ -20,7 +20,8 @@ pub(super) struct SendResult {
 }
 
 impl Webhook {
-    /// Sends the edits of these names. Addresses are sent first, so that a failover does not wait for trial writes.
+    /// Sends the edits of these names. Replacements of CNAME, alias and TXT records come last, because they are first
+    /// tested at a temporary name, and a failover of addresses must not wait for that.
     pub(super) async fn send(
         &self,
         batch: &Batch,
@@ -50,8 +51,8 @@ impl SendResult {
         }
     }
 
-    /// Whether to continue. A provider may have applied part of a call that it refused, and the failover of those names
-    /// must not wait.
+    /// Whether the provider is still responding, so that the remaining calls should be made. That includes a refusal:
+    /// the provider may have applied part of the refused call, and the changes of those names must be completed.
     pub(super) fn is_reachable(&self) -> bool {
         matches!(
             self.response,

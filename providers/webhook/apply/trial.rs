@@ -1,12 +1,14 @@
 //! Finds out at a temporary name whether the provider accepts new records, before the old ones are deleted.
 //!
-//! If it does not, the old records get the same trial. If it refuses those as well, the cause is not the new records
-//! but, for example, a full zone or a rule about names. That must not hold up a failover, so they count as accepted.
-//! A retry of rejected records skips this second trial, which would double its cost.
+//! If the provider refuses the new records in this *trial*, the old records are tried at a temporary name too. If it
+//! refuses both, the cause is not the new records but, for example, a full zone or a rule about names. The replacement
+//! then goes ahead, so that a failover is not blocked. When the same new records fail again later, the old records are
+//! not tried again.
 //!
-//! A temporary name is `mcdns-trial-MANAGER-OWNER-new` or `-old`, with two hashes. It lies below the real name, where
-//! the provider's filters are most likely to allow it, and has no underscore, because BIND refuses addresses at such
-//! names. The manager's hash serves as an ownership record, so that the next write removes whatever a crash has left.
+//! The temporary label is `mcdns-trial-MANAGER-OWNER-new` or `-old`, where `MANAGER` is a hash of this installation's
+//! ID and `OWNER` a hash of the real name. The label is placed below the real name, where the provider's filters are
+//! most likely to allow it. It has no underscore, because BIND refuses addresses at such names. After a crash, the next
+//! write recognises leftover names by `MANAGER`, and deletes them.
 
 use std::iter;
 
@@ -120,8 +122,8 @@ impl Webhook {
         }
     }
 
-    /// The name below `owner`, or below its nearest ancestor that allows one. `None` if the provider's filter excludes
-    /// it.
+    /// Builds the temporary name below `owner`, or below an ancestor if `owner` is a wildcard or too long. `None` if
+    /// the provider's domain filter excludes the result.
     fn trial_name(&self, apex: &OwnerName, owner: &OwnerName, role: &str) -> Option<OwnerName> {
         let label = format!("{}{}-{role}", self.trial_prefix(), hash(owner.as_wire()));
         let parents = iter::successors(Some(owner.clone()), OwnerName::parent);

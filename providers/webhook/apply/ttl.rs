@@ -1,7 +1,8 @@
 //! Lowers a TTL in a call of its own, after the data has changed.
 //!
-//! A provider may delete the old records before it refuses the TTL of the new ones. It has accepted the old TTL, so a
-//! failover that keeps it is safe, and a refused change of the TTL alone deletes nothing.
+//! If the new TTL is below a provider's minimum, the provider may delete the old records and then refuse the new ones.
+//! So the data is changed first with the old TTL, which is known to be accepted. If the provider then refuses to change
+//! only the TTL, nothing is deleted.
 
 use mcdns_dns::Ttl;
 use mcdns_plan::{Change, Group, RecordSet, type_family};
@@ -14,14 +15,14 @@ use crate::Webhook;
 const AUTOMATIC: Ttl = 1;
 
 impl Webhook {
-    /// Applies a batch with the old TTLs where that is safer, and then lowers those.
+    /// Applies a batch. Changes that both replace data and lower a TTL are made in two steps.
     pub(super) async fn apply_ttls_last(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
-        let interim: Vec<_> = batch.changes.iter().map(with_old_ttls).collect();
-        let pairs = || batch.changes.iter().zip(&interim);
-        let first = pairs().map(|(change, interim)| interim.as_ref().unwrap_or(change).clone());
+        let first_step: Vec<_> = batch.changes.iter().map(with_old_ttls).collect();
+        let pairs = || batch.changes.iter().zip(&first_step);
+        let first = pairs().map(|(change, first_step)| first_step.as_ref().unwrap_or(change).clone());
         let mut report = self.apply_changes(batch, first.collect()).await?;
         let mut rest = Vec::new();
-        for (change, _) in pairs().filter(|(_, interim)| interim.is_some()) {
+        for (change, _) in pairs().filter(|(_, first_step)| first_step.is_some()) {
             if let Change::Replace { after, reason, .. } = change.clone()
                 && let Some(Outcome::Done(Some(before))) = report.outcomes.get(change.owner())
             {
@@ -51,10 +52,10 @@ fn with_old_ttls(change: &Change) -> Option<Change> {
         let ttl = set.ttl.map(|new| old.filter(|old| *old > new || *old == AUTOMATIC).unwrap_or(new));
         RecordSet { ttl, ..set.clone() }
     };
-    let interim = Group::new(after.owner().clone(), after.sets().iter().map(with_old_ttl));
-    (interim != *after && interim != before.group).then(|| Change::Replace {
+    let first_step = Group::new(after.owner().clone(), after.sets().iter().map(with_old_ttl));
+    (first_step != *after && first_step != before.group).then(|| Change::Replace {
         before: before.clone(),
-        after: interim,
+        after: first_step,
         reason: reason.clone(),
     })
 }

@@ -1,4 +1,5 @@
-//! Outages and refusals at external-dns's providers for Azure and Cloudflare, which use the same status code for both.
+//! Tests that an outage is distinguished from a refused record, with fakes of external-dns's Azure and Cloudflare
+//! providers. Each uses one status code for both. Only a refused name may be *quarantined*: retried after a long delay.
 
 use mcdns_model::Timestamp;
 use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
@@ -21,7 +22,7 @@ fn two_names(record: &str) -> Wishes {
     Wishes::of(&apex, &[&format!("api 60 {record}"), &format!("www 60 {record}")]).expect("records")
 }
 
-/// The clock does not advance, so a quarantine would never end.
+/// The clock does not advance in this test, so a name that was wrongly quarantined would never be published.
 #[rstest]
 #[case::address("A 192.0.2.1", "A 192.0.2.2")]
 #[case::cname("CNAME old.test.", "CNAME new.test.")]

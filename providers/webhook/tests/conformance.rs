@@ -23,7 +23,8 @@ struct WebhookSubject {
 impl WebhookSubject {
     async fn new(behaviour: Behaviour) -> Self {
         let apex = OwnerName::parse("example.com").expect("a name");
-        // Only one run needs a large zone. The other tests adjusted endpoints.
+        // The suite runs with and without adjusted endpoints. To save time, only the run without them uses a large
+        // zone.
         let many = if behaviour.adjusts { 1_000 } else { 10_000 };
         Self { apex, provider: FakeProvider::start(behaviour).await, many }
     }

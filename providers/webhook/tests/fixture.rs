@@ -5,7 +5,7 @@
 //! * Headers must match the protocol exactly.
 //! * Invalid data is refused: a CNAME with other records, malformed values, and names that are not normalized.
 //!
-//! With a [`Cloud`], it writes as that provider of external-dns 0.21 does instead.
+//! If a [`Cloud`] is set, writes instead behave like those of that cloud's provider in external-dns 0.21.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -74,7 +74,7 @@ pub(crate) struct FakeProvider {
 #[derive(Default)]
 struct Inner {
     behaviour: Behaviour,
-    /// Endpoints without labels, as they were written. Every change copies the map.
+    /// The endpoints as they were written. Each is in an `Arc`, because every change copies the map.
     store: BTreeMap<SetKey, Arc<Value>>,
     calls: usize,
     changes: usize,
@@ -83,7 +83,7 @@ struct Inner {
     refused: BTreeSet<String>,
     /// Calls of `POST /records` since `outage` was set.
     writes: usize,
-    /// The writes for which its back end is unavailable.
+    /// The values of `writes` at which a write fails because of a simulated back end outage.
     outage: Range<usize>,
     /// Stores only the first target of each endpoint.
     truncates: bool,

@@ -16,7 +16,7 @@ const LEVELS: [&str; 3] = ["web.shop.f.svc", "web.shop.f.svc.us", "web.shop.f.sv
 const ONE: &str = "192.0.2.1";
 const TWO: &str = "192.0.2.2 2001:db8::2";
 
-/// The addresses of each level; an empty one falls back.
+/// The addresses of each name in `LEVELS`. A name without addresses falls back to the name before it.
 type State = [&'static str; 3];
 
 fn apex() -> OwnerName {
@@ -89,7 +89,8 @@ async fn a_copy_catches_up_after_any_failed_call(#[values(Fault::Fails, Fault::C
         change(&mut zone, from, from).await;
         provider.fail(call, fault);
         let mut step = change(&mut zone, from, to).await;
-        // A 429 does not invalidate the cache, so the first retry only finds out that a part was written.
+        // After HTTP 429, the publishing loop assumes that nothing was written. Its first retry only discovers that
+        // earlier calls of the batch took effect, so a second retry is needed.
         for _ in 0..=usize::from(fault == Fault::Throttled) {
             step = zone.converge(&desired(to), Scope::Names(step.again), Timestamp(0)).await;
             assert_eq!(step.error, None, "call {call}");

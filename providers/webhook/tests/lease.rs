@@ -1,4 +1,6 @@
 //! Tests the publishing lease at a provider without conditional writes. The conformance suite covers takeovers.
+//!
+//! At such a provider, the lease belongs to the linked site that is designated as *coordinator*.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -47,7 +49,7 @@ async fn the_lease_precedes_changes_and_is_not_renewed() {
 }
 
 #[tokio::test]
-async fn a_provider_that_cannot_store_the_lease_is_published_to_with_caution() {
+async fn publishing_continues_with_an_error_if_the_provider_cannot_store_the_lease() {
     for (filter, truncates, remedy) in [
         ("svc.example.com", false, "_mcdns-lease-6754af96.example.com; add it to the provider's domain filter"),
         ("example.com", true, "several TXT values"),

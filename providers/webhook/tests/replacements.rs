@@ -9,7 +9,7 @@ use super::{
     fixture::{Behaviour, FakeProvider, Fault},
 };
 
-/// With the hashes of `prod` and `www.example.com`.
+/// The start of the temporary label, with the hashes of the owner ID `prod` and the name `www.example.com`.
 const TRIAL: &str = "mcdns-trial-6754af96-57563462";
 
 async fn start(behaviour: Behaviour, records: &[&str]) -> (FakeProvider, PublishedZone) {
