@@ -1,4 +1,4 @@
-//! Derives the records of an answer from the services of a name.
+//! Builds the DNS answer to a query from SkyDNS services. A service is the JSON value of one etcd key.
 
 use std::{collections::HashSet, hash::Hash, net::IpAddr};
 
@@ -37,7 +37,7 @@ struct AnswerBuilder<'a, 'r> {
     now: u64,
     elsewhere: &'r mut dyn Elsewhere,
     records: &'r mut Records,
-    /// Whether a value that belongs in the answer is invalid.
+    /// Whether an invalid etcd value was found for the name. If the answer has no records, it is then SERVFAIL.
     unreadable: bool,
 }
 
@@ -83,8 +83,8 @@ pub(crate) fn answer(
         Err(NameError) => Verdict::NxDomain,
         Ok(()) if records.mark(part) != start => Verdict::Positive,
         Ok(()) if unreadable => Verdict::Failure,
-        // NODATA even if the step limit ended the search early: after SERVFAIL, the client would retry at the same
-        // cost.
+        // The number of keys that one query may visit is limited. Even if that limit ended the search early, answer
+        // NODATA: after SERVFAIL, the client would retry at the same cost.
         Ok(()) => Verdict::NoData,
     }
 }
@@ -105,7 +105,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         service.ttl(self.keys, self.zone.limits(), self.now)
     }
 
-    /// For types that are never stored: only whether the name exists matters.
+    /// Handles a query type that SkyDNS cannot store: the answer is NODATA if the name exists, and otherwise NXDOMAIN.
     fn check_exists(&mut self, name: &[u8]) -> LookupResult {
         let names = self.zone.names();
         let apex_match = name == names.apex.as_wire() && exists(self.keys, names.apex_dns.as_wire());
@@ -192,7 +192,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let after_cname = self.records.mark(part);
         if target.is_at_or_below(&self.zone.names().apex) {
             chain.push(target);
-            // A name that does not exist leads to nothing, like one without records.
+            // Treat a target that does not exist like a target without records.
             let _ = next(self, chain);
             chain.pop();
             if self.records.mark(part) == after_cname {
@@ -359,7 +359,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     fn addresses_of(&mut self, target: &OwnerName) {
         if !target.is_at_or_below(&self.zone.names().apex) {
             for record_type in [RecordType::A, RecordType::AAAA] {
-                // Records that an alias leads to are not repeated.
+                // The other zone adds its records directly to the additional section.
                 self.elsewhere.look_up(target.as_wire(), record_type, Part::Additional, self.records);
             }
             return;
@@ -417,7 +417,7 @@ impl Weights {
     }
 }
 
-/// The items seen so far.
+/// A set for removing duplicate records. The first few items are kept in a vector, which avoids hashing.
 struct Seen<T> {
     few: Vec<T>,
     many: HashSet<T>,
@@ -490,7 +490,7 @@ fn push_text(out: &mut Vec<u8>, text: &[u8]) {
     }
 }
 
-/// Value of three digits modulo 256, as computed by Go's library.
+/// Decodes the digits of a `\DDD` escape. Values above 255 wrap around, as in the DNS library of CoreDNS.
 fn decimal(first: u8, tail: &[u8]) -> Option<u8> {
     let [second, third, ..] = *tail else { return None };
     let digits = [first, second, third];

@@ -1,4 +1,5 @@
-//! Names as keys: the labels from right to left, joined by `/`, after a prefix.
+//! Converts between DNS names and SkyDNS keys in etcd. A key is a prefix followed by the labels from right to left,
+//! joined by `/`. A name with several targets (record values) has one key for each, with an additional label.
 //!
 //! ```text
 //!   www.example.org  ──►  /skydns/org/example/www                     the name itself: a CNAME, a PTR
@@ -25,7 +26,7 @@ const MAX_LABELS: usize = 127;
 const FNV_32: (u32, u32) = (0x811c_9dc5, 0x0100_0193);
 const FNV_64: (u64, u64) = (0xcbf2_9ce4_8422_2325, 0x0000_0100_0000_01b3);
 
-/// The start of all keys of an installation; normalised, without a trailing slash.
+/// The common prefix of all SkyDNS keys, such as `/skydns`; normalised, without a trailing slash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix(Box<[u8]>);
 
@@ -35,7 +36,7 @@ pub enum KeyError {
     /// The key does not start with the configured prefix.
     #[error("the key does not start with the prefix")]
     OutsidePrefix,
-    /// Its parts are not valid labels.
+    /// The segments of the key are not valid DNS labels.
     #[error("the key does not form a valid name")]
     NoName(#[source] NameError),
 }
@@ -49,7 +50,7 @@ pub struct Target<'a> {
     pub target: &'a str,
     /// The cluster of the target; empty if that does not matter.
     pub cluster: &'a str,
-    /// The manager that the key belongs to: keys of two managers never collide.
+    /// Identifies the mcdns installation that writes the key, so that two installations use different keys.
     pub manager: &'a str,
 }
 
@@ -58,7 +59,7 @@ pub struct Target<'a> {
 pub(crate) struct Path {
     /// The whole name as a key.
     pub(crate) octets: Vec<u8>,
-    /// Length of the part before the first wildcard (from the right of the name), if there is one.
+    /// If the name has a wildcard label, the length of the part of `octets` before the first wildcard.
     pub(crate) cut: Option<usize>,
 }
 
@@ -103,7 +104,7 @@ impl Prefix {
         Some(key)
     }
 
-    /// The range that contains exactly a manager's targets of a name: first key and exclusive end.
+    /// Returns the key range (first key and exclusive end) of the targets that `manager` has written for a name.
     pub fn targets(&self, name: &OwnerName, manager: &str) -> Option<(Vec<u8>, Vec<u8>)> {
         let mut from = self.key(name)?;
         from.push(b'/');
@@ -124,8 +125,9 @@ impl Prefix {
         OwnerName::parse(&parts.join(".")).map_err(KeyError::NoName)
     }
 
-    /// Returns the owner name of a key's record, without the label for the target. In mcdns that label starts with `=`,
-    /// external-dns counts it in `targetstrip`, and Federation v1 uses a hash of the target.
+    /// Returns the owner name of a key's record, by removing the additional label that identifies the target. Each
+    /// writer marks that label differently: mcdns starts it with `=`, external-dns sets `targetstrip`, and Federation
+    /// v1 uses a hash of the target.
     pub fn owner(&self, key: &[u8], service: &Service) -> Result<OwnerName, KeyError> {
         let name = self.name(key)?;
         if is_target_label(name.labels().next().unwrap_or_default()) {
@@ -163,7 +165,7 @@ impl Prefix {
 }
 
 impl Path {
-    /// True if a key matches the path label by label; it may be longer.
+    /// Whether `key` is at or below this path. A wildcard in the path matches any one label.
     pub(crate) fn matches(&self, key: &[u8]) -> bool {
         let mut parts = key.split(|octet| *octet == b'/');
         let queried = self.octets.split(|octet| *octet == b'/');
@@ -172,8 +174,9 @@ impl Path {
 }
 
 impl Target<'_> {
-    /// `=`, which no host name contains, 8 hexadecimal digits for the manager and 16 for the rest: 64 bits, so that two
-    /// targets of one name do not collide (with 1,000 targets, once in 10^13).
+    /// Returns the additional label that gives this target its own key: `=`, which no host name contains, a 32-bit hash
+    /// of the manager, and a 64-bit hash of the other fields, in hexadecimal. With 1,000 targets for one name, the
+    /// chance of a collision is about 1 in 10^13.
     pub fn label(&self) -> String {
         let (mut hash, prime) = FNV_64;
         let record_type = self.record_type.0.to_be_bytes();

@@ -1,4 +1,4 @@
-//! Finds the services that answer for a name.
+//! Finds the SkyDNS services (the JSON values of etcd keys) that answer a query. There are three kinds of lookup:
 //!
 //! ```text
 //!   ordinary:  everything below the name's key; if there is nothing, the key itself
@@ -7,7 +7,9 @@
 //!              filtered to the keys that match the question label by label
 //! ```
 //!
-//! So keys below a name answer for it too, unless `group` excludes them, and a key is hidden by others below it.
+//! So the answer for a name includes its subdomains, and the name's own key is ignored if there are keys below it.
+//! Services can limit this with their `group` field: only the group of the shortest key answers, together with the
+//! services that have no group.
 
 use std::sync::Arc;
 
@@ -81,7 +83,7 @@ pub(crate) fn services<'a>(
     let (included, wanted) = kinds(record_type);
     let walk = Walk::new(keys, name, scope)?;
     let group_filter = walk.clone().select_group(included, records);
-    // Readable services count as an answer, even if they have nothing of the type.
+    // Invalid values cause SERVFAIL only if the name has no valid service, even one of another record type.
     let unreadable = group_filter.is_none() && walk.clone().any(Kinds::UNREADABLE, records);
     Some(Services { walk, wanted, group_filter: group_filter.unwrap_or(GroupFilter::All), unreadable })
 }
@@ -92,7 +94,8 @@ pub(crate) fn exists(keys: &Keys, name: &[u8]) -> bool {
 }
 
 impl<'a> Services<'a> {
-    /// Returns the next service; `None` after the last, or once the answer is full or the step limit is reached.
+    /// Returns the next service; `None` after the last, or once the answer is full or the query has visited too many
+    /// keys.
     pub(crate) fn next(&mut self, records: &mut Records) -> Option<Service<'a>> {
         let Self { wanted, group_filter, .. } = *self;
         let should_enter = |sum: &Summary| sum.kinds.intersects(wanted) && group_filter.may_be_in(sum.groups);
@@ -124,8 +127,8 @@ impl<'a> Walk<'a> {
         Some(Self { path, range, below: None, exact: Some(exact) })
     }
 
-    /// The next key that matches the path. Parts of the store may be skipped if `should_enter` rejects their summary;
-    /// all other keys are returned.
+    /// Returns the next key that matches the path. Each subtree of the store has a summary of its contents, and may be
+    /// skipped if `should_enter` returns false for that summary.
     fn next(&mut self, records: &mut Records, should_enter: impl Fn(&Summary) -> bool) -> Option<&'a StoredKey> {
         loop {
             let stored = match (self.exact.take(), &mut self.below) {
@@ -168,10 +171,10 @@ impl<'a> Walk<'a> {
             }
         };
         let (mut group, mut hash, mut depth) = (&*first.group, group_hash(&first.group), first.depth);
-        // Two groups have shortest keys of the same length.
+        // Set if the shortest keys are in different groups, in which case no group is excluded.
         let mut disagree = false;
         loop {
-            // Longer keys do not matter, nor do equally long ones unless they are of another group.
+            // A subtree can change the result only if it has a shorter key, or an equally short key of another group.
             let decides = |sum: &Summary| match sum.least_depth().cmp(&depth) {
                 std::cmp::Ordering::Less => true,
                 std::cmp::Ordering::Equal => !disagree && hash != GROUPLESS && sum.groups.has_another(hash),
@@ -218,8 +221,8 @@ const fn kinds(record_type: RecordType) -> (Kinds, Kinds) {
         RecordType::AAAA => (Kinds::HOST, Kinds::V6.and(Kinds::ALIAS)),
         RecordType::TXT => (Kinds::HOST.and(Kinds::TEXT), Kinds::TEXT.and(Kinds::ALIAS)),
         RecordType::MX => (Kinds::HOST, Kinds::MAIL),
-        // All hosts, because weights are shares of the total, a name server that is not an address is reported, and a
-        // CNAME or PTR has a key of its own.
+        // The other types need every service with a host: SRV weights are shares of the total, a name server that is
+        // not an address must be detected, and CNAME and PTR read only one key.
         _ => (Kinds::HOST, Kinds::HOST),
     }
 }
@@ -228,7 +231,7 @@ impl Service<'_> {
     /// The smaller of the service's own TTL and the time that its lease has left.
     pub(crate) fn ttl(&self, keys: &Keys, limits: LeaseLimits, now: u64) -> Ttl {
         let end = if self.stored.lease == 0 { None } else { keys.lease_end(self.stored.lease) };
-        // An expired lease counts as one that cannot be read: its keys are about to be deleted.
+        // Ignore an expired lease, because etcd is about to delete its keys.
         let remaining = end.and_then(|end| end.checked_sub(now)).filter(|remaining| *remaining > 0);
         let remaining = remaining
             .map(|remaining| u32::try_from(remaining).unwrap_or(u32::MAX).max(limits.least).min(limits.greatest));
@@ -378,7 +381,7 @@ mod tests {
         }
     }
 
-    /// Which of the services (number of slashes in the key, and group) are kept.
+    /// Stores services, each given as key depth and group, and returns the indexes of those that a lookup finds.
     fn kept(services: &[(usize, &str)]) -> Vec<usize> {
         let mut keys = Keys::new(Prefix::new("p"));
         let mut list = Vec::new();

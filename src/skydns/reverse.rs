@@ -18,9 +18,9 @@ pub struct NetworkError {
     most: u32,
 }
 
-/// The zones that contain the reverse names of a network's addresses, and no others: one if the prefix length falls on
-/// a label boundary, up to 128 if it does not (a `/25` has 128 of one address each), as CoreDNS maps networks to zones.
-/// `None` if the text is not an address followed by a length.
+/// Returns the reverse zones that cover exactly a network in CIDR notation, as CoreDNS does. That is one zone if the
+/// prefix length falls on a label boundary, and otherwise up to 128 (a `/25` has one zone for each address). Returns
+/// `None` if the text is not in CIDR notation.
 ///
 /// # Errors
 ///
@@ -28,7 +28,7 @@ pub struct NetworkError {
 pub fn reverse_zones(text: &str) -> Option<Result<Vec<OwnerName>, NetworkError>> {
     let (address, length) = text.split_once('/')?;
     let address: IpAddr = address.parse().ok()?;
-    // As a 128-bit number, left-aligned.
+    // Represent both families as a left-aligned 128-bit number.
     let (octets, most, bits, suffix) = match address {
         IpAddr::V4(address) => (u128::from(address.to_bits()) << 96, 32, OCTET, "in-addr.arpa"),
         IpAddr::V6(address) => (address.to_bits(), 128, NIBBLE, "ip6.arpa"),

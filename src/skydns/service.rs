@@ -1,4 +1,4 @@
-//! The value of a key: one service, as JSON.
+//! Encodes and decodes a SkyDNS service: the JSON value of one etcd key, which describes a DNS record.
 //!
 //! Accepts the same JSON as Go's `encoding/json` does for CoreDNS: member names in any case, unknown ones ignored,
 //! `null` ignored, whole numbers only, and invalid UTF-8 replaced. When written, members with default values are
@@ -43,7 +43,8 @@ pub struct Service {
     /// Number of labels to remove from the left of a name that is made from the key.
     #[serde(skip_serializing_if = "is_default")]
     pub targetstrip: i64,
-    /// If a name has other names below it, only services of one group answer together.
+    /// A query also returns the services of subdomains. Setting a group limits the answer to services of the same
+    /// group, and those without a group.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub group: String,
     /// The owner of the key. Used by external-dns; ignored by CoreDNS.
@@ -121,7 +122,7 @@ impl<'de> Visitor<'de> for ServiceVisitor {
                 "ttl" => replace(&mut service.ttl, map.next_value()?),
                 "targetstrip" => replace(&mut service.targetstrip, map.next_value()?),
                 "group" => replace(&mut service.group, map.next_value()?),
-                // CoreDNS ignores these members, so their values cannot be wrong.
+                // CoreDNS ignores `owner` and `cluster`, so a wrong type there must not make the service invalid.
                 "owner" => {
                     let Lenient(owner) = map.next_value()?;
                     replace(&mut service.owner, owner);

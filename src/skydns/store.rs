@@ -18,7 +18,7 @@ use crate::{
     tree::{Summarize, Tree},
 };
 
-/// Used for priority 0.
+/// The SRV priority or MX preference of a service that sets none.
 const DEFAULT_PRIORITY: u16 = 10;
 
 /// etcd's revision counter, over all keys.
@@ -42,7 +42,7 @@ struct LeaseExpiry(u64);
 /// An error in a key or its value. The key is still stored, because an unreadable value differs from a missing key.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Fault {
-    /// The key does not belong to a name, so it cannot provide records that need one.
+    /// The key does not form a valid DNS name.
     #[error(transparent)]
     Key(#[from] KeyError),
     /// The value is not a valid service.
@@ -82,7 +82,8 @@ pub(crate) struct ParsedService {
     pub(crate) ttl: u32,
     pub(crate) strip: i64,
     pub(crate) group: Box<str>,
-    /// The key as a name, and the same with labels stripped; `None` if it does not form one.
+    /// `name` is the key as a DNS name, and `target` is that name without its first `strip` labels. Both are `None` if
+    /// the key does not form a valid name.
     pub(crate) name: Option<OwnerName>,
     pub(crate) target: Option<OwnerName>,
     /// Number of slashes in the key.

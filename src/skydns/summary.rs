@@ -1,7 +1,8 @@
-//! Summaries of the record types and groups in a subtree of keys.
+//! Summarises a subtree of SkyDNS keys: which record types its services (the values) provide, and which values of the
+//! `group` field they have.
 //!
-//! The answer for a name covers all keys below it, but a query may need few of them: 100,000 addresses have no MX. Each
-//! node of the store therefore has a summary, which lets a lookup skip irrelevant subtrees.
+//! The answer for a name covers all keys below it, but a query may need few of them: an MX query need not visit 100,000
+//! address keys. Each node of the store therefore has a summary, which lets a lookup skip irrelevant subtrees.
 
 use crate::store::{Host, HostType, ParsedService};
 
@@ -14,8 +15,9 @@ pub(crate) struct Kinds(u8);
 pub(crate) struct Summary {
     pub(crate) kinds: Kinds,
     pub(crate) groups: Groups,
-    /// 65,535 minus the number of slashes in the shortest key. It is inverted so that the default, 0, is neutral.
-    height: u16,
+    /// 65,535 minus the number of slashes in the shortest key. Summaries are combined by taking the maximum, so the
+    /// default of 0 has no effect.
+    inverted_depth: u16,
 }
 
 /// The groups of several services.
@@ -94,8 +96,8 @@ impl Summary {
     pub(crate) fn of(entry: Option<&ParsedService>) -> Self {
         let kinds = Kinds::of(entry);
         let Some(entry) = entry else { return Self { kinds, ..Self::default() } };
-        let height = u16::MAX - u16::try_from(entry.depth).unwrap_or(u16::MAX);
-        Self { kinds, groups: Groups::One(group_hash(&entry.group)), height }
+        let inverted_depth = u16::MAX - u16::try_from(entry.depth).unwrap_or(u16::MAX);
+        Self { kinds, groups: Groups::One(group_hash(&entry.group)), inverted_depth }
     }
 
     pub(crate) fn join(self, other: Self) -> Self {
@@ -104,12 +106,16 @@ impl Summary {
             (one, other) if one == other => one,
             _ => Groups::Several,
         };
-        Self { kinds: self.kinds.and(other.kinds), groups, height: self.height.max(other.height) }
+        Self {
+            kinds: self.kinds.and(other.kinds),
+            groups,
+            inverted_depth: self.inverted_depth.max(other.inverted_depth),
+        }
     }
 
     /// The smallest number of slashes in any key; at most 65,535.
     pub(crate) fn least_depth(self) -> usize {
-        usize::from(u16::MAX - self.height)
+        usize::from(u16::MAX - self.inverted_depth)
     }
 }
 

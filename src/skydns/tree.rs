@@ -38,7 +38,7 @@ pub(crate) struct Tree<K, V: Summarize> {
     length: usize,
 }
 
-/// A position in the order of keys, from which to continue.
+/// An iterator over the entries in key order, which can skip subtrees.
 #[derive(Clone)]
 pub(crate) struct Cursor<'a, K, V: Summarize> {
     /// The nodes that are still to be entered, the deepest last.
@@ -155,8 +155,8 @@ impl<K: Ord + Clone, V: Clone + Summarize> Tree<K, V> {
 }
 
 impl<'a, K, V: Summarize> Cursor<'a, K, V> {
-    /// The next key and its value, in order. Nodes whose summary `should_enter` rejects may be skipped; if it accepts
-    /// one, all its keys are returned, wanted or not.
+    /// Returns the next entry. A subtree may be skipped if `should_enter` returns false for its summary. Individual
+    /// entries are not filtered, so the caller must still check each.
     pub(crate) fn next(&mut self, should_enter: impl Fn(&V::Sum) -> bool) -> Option<(&'a K, &'a V)> {
         loop {
             if let Some((key, value)) = self.leaf.next() {
@@ -218,7 +218,7 @@ impl<K: Ord + Clone, V: Clone + Summarize> Node<K, V> {
                 let child = &mut children[at];
                 let (before, split) = Self::insert(&mut child.node, key, value);
                 match (&before, &split) {
-                    // The most frequent case, which needs to look at no other value.
+                    // A new key without a split is the common case: extend the summary instead of recomputing it.
                     (None, None) => child.sum = V::join(child.sum, added),
                     (Some(before), _) if before.sum() == added => {}
                     _ => child.sum = child.node.sum(),
@@ -284,7 +284,7 @@ fn join<K: Ord + Clone, V: Clone + Summarize>(children: &mut Vec<Child<K, V>>, l
     match (Arc::make_mut(&mut left.node), Arc::unwrap_or_clone(right.node)) {
         (Node::Leaf(pairs), Node::Leaf(more)) => pairs.extend(more),
         (Node::Inner(pairs), Node::Inner(more)) => pairs.extend(more),
-        // All leaves have the same depth.
+        // A leaf is never the sibling of an inner node, because all leaves have the same depth.
         _ => {}
     }
     left.sum = V::join(left.sum, right.sum);
@@ -314,7 +314,7 @@ mod tests {
         TestRunner::default().new_rng().random_iter()
     }
 
-    /// The kinds that are present, as a set of 64 bits.
+    /// In these tests, the kind of a value is its remainder modulo 64, and a summary is a bit set of kinds.
     impl Summarize for u64 {
         type Sum = Self;
 
@@ -360,7 +360,7 @@ mod tests {
             if index % 500 == 0 {
                 assert_eq!(contents(&tree), map.iter().map(|(key, value)| (*key, *value)).collect::<Vec<_>>());
                 assert!(sums_are_right(&tree.root));
-                // All keys, and all of one kind.
+                // Check a cursor without a filter, and a cursor for values of kind 7.
                 for kinds in [u64::MAX, 1 << 7] {
                     let mut from = Vec::new();
                     let mut cursor = tree.from(&key);
@@ -390,7 +390,7 @@ mod tests {
             let mut cursor = tree.from(&1_000);
             std::iter::from_fn(move || cursor.next(|sum| sum & (1 << 7) != 0)).count()
         };
-        // The leaf where it starts, and the one that has the key.
+        // The cursor visits only two leaves: the leaf where it starts, and the leaf with key 70,000.
         assert!(visited(&tree) <= 2 * WIDTH);
         tree.remove(&70_000);
         assert!(visited(&tree) <= WIDTH);

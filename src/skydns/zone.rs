@@ -22,7 +22,7 @@ pub struct LeaseLimits {
     pub greatest: u32,
 }
 
-/// A zone at a given moment. A clone shares everything but its names.
+/// An immutable snapshot of a zone. Clones share the keys.
 #[derive(Debug, Clone)]
 pub struct SkyDnsZone {
     names: Arc<Names>,
@@ -36,7 +36,8 @@ pub struct SkyDnsZone {
 #[derive(Debug)]
 pub(crate) struct Names {
     pub(crate) apex: OwnerName,
-    /// Where addresses of the apex and its name servers are kept.
+    /// By CoreDNS convention, the addresses of the apex are stored under `apex.dns.ZONE`, and those of the name servers
+    /// under `ns.dns.ZONE`.
     pub(crate) apex_dns: OwnerName,
     pub(crate) ns_dns: OwnerName,
     hostmaster: OwnerName,
@@ -88,7 +89,7 @@ impl SkyDnsZone {
         Self { names: Arc::clone(&self.names), soa, keys: Some(keys), limits: self.limits }
     }
 
-    /// The keys that it is answered from; `None` if they have not been read yet.
+    /// Returns the keys of the zone; `None` if they have not been read from etcd yet.
     pub fn keys(&self) -> Option<&Keys> {
         self.keys.as_ref()
     }

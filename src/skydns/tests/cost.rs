@@ -1,4 +1,4 @@
-//! The cost of a question for a name with very many keys below it.
+//! Tests that a query visits few keys, even if its name has very many keys below it. Each visited key is one step.
 
 use mcdns_core::{
     answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, QueryName, Records, Verdict},
@@ -31,7 +31,7 @@ fn many_keys(extra_fields: &str) -> Keys {
     keys
 }
 
-/// The verdict, the number of records, and the number of steps.
+/// Runs a query, and returns its outcome, the number of answer records, and the number of steps.
 fn query(keys: &Keys, qname: &str, record_type: RecordType) -> (Verdict, usize, usize) {
     let apex: OwnerName = "example.org".parse().expect("a name");
     let zone = SkyDnsZone::new(&apex, keys.clone(), Serial(1), LeaseLimits::default()).expect("a zone");

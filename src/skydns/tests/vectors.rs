@@ -52,7 +52,7 @@ fn name(text: &str) -> OwnerName {
     text.parse().unwrap_or_else(|error| unreachable!("{text}: {error}"))
 }
 
-/// `0xN` becomes N zeros.
+/// Expands the shorthand for long texts in `vectors.txt`: `0xN` stands for N zeros.
 fn expand(text: &str) -> String {
     let mut words = text.split("0x");
     let mut out = words.next().unwrap_or_default().to_owned();
@@ -146,7 +146,7 @@ fn run_query(set: &mut Set, index: usize) -> (String, Vec<String>, Vec<String>) 
     };
     let zone = SkyDnsZone::new(apex, set.keys.clone(), Serial(7), LeaseLimits::default()).expect("a zone");
     let mut query = QueryName::new();
-    // With the case of the question; look-ups use lower case.
+    // Encode the name by hand to preserve its case, so that case-insensitive lookup is tested.
     let wire: Vec<u8> = row.qname.trim_end_matches('.').split('.').fold(Vec::new(), |mut wire, label| {
         wire.push(u8::try_from(label.len()).expect("a label"));
         wire.extend_from_slice(label.as_bytes());
