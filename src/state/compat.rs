@@ -14,7 +14,7 @@ use crate::{Chain, History, HistoryLimits, Serials, StateDirectory, StateError, 
 pub struct Recovered {
     /// Every object as last observed, sorted by key.
     pub objects: Vec<(ObjectKey, Arc<Object>)>,
-    /// Notes by key.
+    /// Small JSON values that components saved with `record_note`, by key.
     pub notes: BTreeMap<String, serde_json::Value>,
     /// Serials of zones; writes its changes to disk by itself.
     pub serials: Arc<Serials>,

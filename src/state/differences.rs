@@ -1,7 +1,8 @@
-//! Differences of zones, so that secondaries can continue with incremental transfers (RFC 1995) after a restart.
+//! Stores the differences between consecutive versions of each zone, so that secondaries can continue with incremental
+//! transfers (IXFR, RFC 1995) after a restart.
 //!
-//! Each line is one difference, with the digest of the zone that it led to. The files are a ring by size, like the
-//! change history; a damaged or missing line leaves a gap, and only the differences after it are used.
+//! Each line is one difference, with the digest of the resulting zone. The oldest file is deleted when the size limit
+//! is reached. A damaged or missing line leaves a gap, and only the differences after the gap are used.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -21,8 +22,8 @@ pub(crate) const KIND: SegmentKind =
 pub(crate) const MAX_DISK: u64 = 32 << 20;
 /// How many of the last differences are read at the start.
 pub(crate) const MAX_READ: usize = 20_000;
-/// Largest difference that is written, by its size when sent, in octets. A larger one is a reload of a zone, and its
-/// line, several times as long, would push out all others.
+/// Maximum wire size of a stored difference, in octets. Larger differences come from reloading a whole zone, and
+/// storing them would evict the rest of the history.
 const MAX_OCTETS: usize = 2 << 20;
 
 /// One published change of a zone.
@@ -33,14 +34,14 @@ pub struct Published {
     pub difference: Arc<ZoneDifference>,
     /// Digest of what the zone holds afterwards.
     pub digest: u128,
-    /// True if this difference starts a new chain, even if its serial continues the previous chain.
+    /// True if the earlier differences of the zone must be discarded, even if the serials are consecutive.
     pub begins: bool,
 }
 
 /// The consecutive differences of one zone, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chain {
-    /// Each starts where the one before ended.
+    /// Each difference starts at the serial at which the previous difference ended.
     pub differences: Vec<Arc<ZoneDifference>>,
     /// Digest of the zone at the end.
     pub digest: u128,

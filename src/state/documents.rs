@@ -1,4 +1,5 @@
-//! Per-zone text files that are replaced atomically. Callers define the formats and handle corruption.
+//! Stores *documents*: per-zone text files in the state directory, such as dynamic records and DNSSEC keys. They are
+//! replaced atomically. Callers define the formats and handle corruption.
 
 use std::{fs::File, io, path::PathBuf, sync::PoisonError};
 
@@ -25,7 +26,7 @@ impl StateDirectory {
         }
     }
 
-    /// Replaces a document atomically, and waits for the disk. Fails once the directory has been released.
+    /// Replaces a document atomically, and waits for the disk. Fails after shutdown has released the directory's lock.
     pub fn write_document(&self, kind: &str, apex: &OwnerName, text: &str) -> io::Result<()> {
         let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner);
         lock.as_ref().ok_or_else(|| io::Error::other("the state directory has been released"))?;

@@ -45,7 +45,8 @@ pub(crate) fn recover(
         Ok((file, summary)) => {
             if !summary.undamaged {
                 let copy = aside_path(path);
-                // The copy is only for inspection, and a partial copy would waste the space that the repair needs.
+                // The copy is only for inspection. If copying fails, as on a full disk, remove the partial copy to
+                // leave room for rewriting the file.
                 let _ = fs::copy(path, &copy).inspect_err(|_| drop(fs::remove_file(&copy)));
             }
             Recovery::Read(file, summary)
@@ -87,8 +88,8 @@ fn aside_path(path: &Path) -> PathBuf {
     (1..MAX_SET_ASIDE).map(numbered).find(|path| !path.exists()).unwrap_or_else(|| numbered(MAX_SET_ASIDE))
 }
 
-/// Creates or replaces a file durably and atomically, so that a crash or a full disk never leaves one that looks
-/// damaged. Returns it with its length.
+/// Creates or replaces a file durably and atomically, so that a crash or a full disk never leaves a partial file.
+/// Returns the open file and its length.
 pub(crate) fn replace(path: &Path, format: Format, lines: &[u8]) -> io::Result<(File, u64)> {
     let length = (format.header(0).len() + lines.len()) as u64;
     Ok((replace_with(path, &[&format.header(length), lines])?, length))

@@ -1,4 +1,4 @@
-//! Digests as hexadecimal digits, since most JSON readers do not support numbers of more than 64 bits.
+//! Serialises 128-bit digests as hexadecimal strings, because most JSON readers support only 64-bit numbers.
 
 use serde::{Deserialize, Deserializer, Serializer, de};
 

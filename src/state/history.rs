@@ -1,8 +1,8 @@
 //! The change history: when and why the records of each owner name changed.
 //!
-//! A ring in memory, bounded by count and by size, with an index by owner name. It works without a state directory;
-//! with one, every change also goes to segment files ([`crate::segments`]) from which the ring is filled at the next
-//! start. The first computation after a start is not a change, and callers do not record it.
+//! The history is a ring buffer in memory, bounded by count and size, and indexed by owner name. If there is a state
+//! directory, each change is also appended to log files ([`crate::segments`]), which refill the buffer after a restart.
+//! Callers do not record the initial computation of the zones at startup.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -22,9 +22,9 @@ pub(crate) const KIND: SegmentKind =
 /// One change of one name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// When it was computed.
+    /// When the change was computed.
     pub at: Timestamp,
-    /// The generation that it belongs to.
+    /// The generation of the engine's output that introduced the change.
     pub generation: u64,
     /// Zone of the name.
     pub apex: OwnerName,
@@ -52,7 +52,7 @@ pub struct HistoryLimits {
 }
 
 impl Default for HistoryLimits {
-    /// 10,000 changes are some hours of a busy federation; the sizes hold about twice as many usual ones.
+    /// 10,000 changes cover some hours of a busy installation. The size limits fit about twice as many typical changes.
     fn default() -> Self {
         Self { changes: 10_000, memory: 8 << 20, disk: 16 << 20 }
     }
@@ -177,7 +177,7 @@ fn size_of_change(change: &Change) -> usize {
     size_of::<Change>() + 128 + names + change.reason.len() + data.sum::<usize>()
 }
 
-/// RRsets as `["A", 180, ["c0000201"]]`: RDATA as hexadecimal digits takes half as much as lists of numbers.
+/// Serialises an RRset as `["A", 180, ["c0000201"]]`. Hexadecimal RDATA takes half the space of a list of numbers.
 pub(crate) mod compact {
     use super::{Deserialize, Deserializer, RecordType, Rrset, Serializer, Ttl, de};
 

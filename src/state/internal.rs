@@ -12,7 +12,7 @@ use crate::{Chain, History, Serials};
 pub struct Recovered {
     /// Every object as last observed, sorted by key.
     pub objects: Vec<(ObjectKey, Arc<Object>)>,
-    /// Notes by key.
+    /// Small JSON values that components saved with `record_note`, by key.
     pub notes: BTreeMap<String, serde_json::Value>,
     /// Serials of zones; writes its changes to disk by itself.
     pub serials: Arc<Serials>,
@@ -23,7 +23,7 @@ pub struct Recovered {
 }
 
 impl Recovered {
-    /// True if there was a Domain or a cluster.
+    /// Whether the recovered objects include a Domain or a KubeFedCluster.
     pub fn has_federation(&self) -> bool {
         self.objects.iter().any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster))
     }

@@ -1,4 +1,5 @@
-//! The state directory: data that must survive a restart.
+//! The state directory: data that must survive a restart. An *observation* is the latest state of an object that a
+//! source has read. A *note* is a small JSON value that a component saves under a key.
 //!
 //! ```text
 //!   StateDirectory::recover ──► Recovered { objects, notes, serials, history, differences }
@@ -83,7 +84,7 @@ pub use status::{Area, Problem, StateStatus};
 /// has to act.
 #[derive(Debug, Error)]
 pub enum StateError {
-    /// It does not exist and cannot be created.
+    /// The directory does not exist and cannot be created.
     #[error("the state directory {} cannot be created", path.display())]
     Create {
         /// The directory.
@@ -91,7 +92,7 @@ pub enum StateError {
         /// The I/O error.
         source: io::Error,
     },
-    /// Another process uses it.
+    /// Another process holds the directory's lock.
     #[error("the state directory {} is in use by {}", path.display(), holder_name(*holder))]
     Locked {
         /// The directory.
@@ -153,8 +154,8 @@ impl StateDirectory {
         let mut warnings = Vec::new();
         let (mut files, known) = ObservationFiles::recover(path, &mut warnings);
         if !files.is_newer {
-            // Create the journal first: if other files exist without it, it is reported as lost. The writer reports a
-            // failure.
+            // Create the journal before any other file, or the next start could report it as missing. If this fails,
+            // the writer thread retries and reports the error.
             let _ = files.prepare();
         }
         let (segments, changes) = Segments::recover(history::KIND, path, limits.disk, limits.changes, &mut warnings);
@@ -244,7 +245,7 @@ impl StateDirectory {
         true
     }
 
-    /// Serial and digest of the copy of a zone, without reading the rest of it; none if there is no copy.
+    /// Reads only the serial and digest of the stored copy of a zone; `None` if there is no copy.
     pub fn zone_mark(&self, apex: &OwnerName) -> Option<(Serial, u128)> {
         zones::serial_and_digest(&zones::path(&self.path, apex))
     }
@@ -276,7 +277,7 @@ impl StateDirectory {
         &self.path
     }
 
-    /// Waits until all that was recorded is on disk; fails as soon as an attempt does.
+    /// Waits until all queued changes are on disk. Fails at the first write error, or after `timeout`.
     pub fn flush(&self, timeout: Duration) -> Result<(), StateError> {
         if let Some(reason) = self.queue.refusal() {
             return Err(StateError::NotWritten { path: self.path.clone(), reason: reason.to_owned() });

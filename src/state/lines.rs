@@ -1,4 +1,5 @@
-//! The format of every file here except the copies of zones: lines of `crc32-hex SPACE json`, the first one a header.
+//! The line format of the journal, checkpoint, history and serial files. Each line is `crc32-hex SPACE json`, and the
+//! first line is a header.
 //!
 //! A checksum per line limits damage: the lines around a corrupt line are still used. Text keeps the
 //! files readable with `less` in an emergency. The header states how long the file is at least, which reveals the loss
@@ -30,8 +31,8 @@ struct Header {
     format: String,
     /// Which version of that kind.
     version: u32,
-    /// Octets that were durable at some time, as a string of fixed width so that it can be updated in place. Earlier
-    /// releases neither write nor read it.
+    /// A lower bound for the file's length, updated after each sync. It is a fixed-width string, so that it can be
+    /// overwritten in place. Earlier releases neither write nor read it.
     #[serde(default)]
     length: serde_json::Value,
 }
@@ -54,8 +55,8 @@ impl Format {
         line
     }
 
-    /// Records in the header that `length` octets are durable, unless the header is damaged or has no room for that.
-    /// An outdated length is still a lower bound, so this needs no sync and may fail.
+    /// Updates the length in the header, unless the header is damaged or is from a release without that field. An
+    /// outdated length is still a valid lower bound, so the write is not synced and errors are ignored.
     pub(crate) fn record_length(self, file: &File, length: u64) {
         let header = self.header(length);
         let mut old = vec![0; header.len()];
@@ -122,11 +123,11 @@ pub(crate) struct ReadSummary {
 /// Why a file was not read.
 #[derive(Debug)]
 pub(crate) enum ReadError {
-    /// It could not be read at all.
+    /// An I/O error occurred.
     Unreadable(io::Error),
-    /// Its content is unusable.
+    /// The file is empty, damaged or of another kind.
     Unusable(String),
-    /// It has this version of the format, which only a newer release knows.
+    /// A newer release wrote the file, in this format version.
     Newer(u32),
 }
 
@@ -192,7 +193,8 @@ pub(crate) fn read_lines(
     Ok(ReadSummary { length, ends_with_newline, undamaged })
 }
 
-/// The intact lines within a damaged one, each with its position: the loss of a line end joins its neighbours.
+/// Finds intact lines within a damaged line, and returns them with their offsets. A corrupted newline joins two lines
+/// that are otherwise valid.
 ///
 /// Text in a JSON string cannot pose as a line, because its quotes are escaped.
 fn salvage(raw: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {

@@ -18,7 +18,7 @@ pub(crate) fn acquire(directory: &Path) -> Result<File, StateError> {
     let path = directory.join(LOCK);
     let open_error = |source| StateError::Lock { path: path.clone(), source };
     let writable = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
-    // The state on a read-only disk is still useful, and a lock does not need to write.
+    // On a read-only disk, open the file read-only: the saved state is still useful, and locking needs no write access.
     let mut file = writable.or_else(|error| File::open(&path).map_err(|_| error)).map_err(open_error)?;
     match file.try_lock() {
         Ok(()) => {}

@@ -1,4 +1,5 @@
-//! Journal and checkpoint of observations and notes.
+//! The journal and checkpoint files. They store *observations*, the latest state of each object that a source has read,
+//! and *notes*, small JSON values that components save under a key.
 //!
 //! ```text
 //!   observations.checkpoint     everything up to some point, each key once
@@ -34,7 +35,7 @@ use crate::{
 };
 
 const FORMAT: Format = Format { name: "mcdns-observations", version: 1 };
-/// A journal below this size is never worth a new checkpoint, in octets.
+/// The size in octets that the journal must exceed before it is compacted into a checkpoint.
 const MIN_JOURNAL: u64 = 1 << 20;
 
 pub(crate) const CHECKPOINT: &str = "observations.checkpoint";
@@ -109,7 +110,7 @@ pub(crate) struct ObservationFiles {
     journal_lacks_newline: bool,
     /// True if a file has bad lines, which a new checkpoint gets rid of.
     damaged: bool,
-    /// True if a file has a newer format. The three belong together, so none may be written.
+    /// True if a newer release wrote any of the three files. They depend on each other, so none may then be written.
     pub(crate) is_newer: bool,
 }
 
@@ -147,7 +148,7 @@ impl ObservationFiles {
                 Recovery::Read(file, summary) => (Arc::new(file), summary),
                 found => {
                     files.is_newer |= matches!(found, Recovery::Newer);
-                    // Lines that were read before the disk failed must not be used.
+                    // The file is unusable, so discard any of its lines that were indexed before the error.
                     index.last.retain(|_, last| last.source != source);
                     continue;
                 }
@@ -209,7 +210,7 @@ impl ObservationFiles {
             (self.journal_torn, self.journal_lacks_newline) = (false, false);
         }
         if self.journal_torn {
-            // The file may have been opened while the disk was read-only.
+            // Reopen the journal, because the existing handle is read-only if the disk was read-only at startup.
             let journal = File::options().read(true).write(true).open(&path)?;
             journal.set_len(self.journal_length)?;
             self.journal = Some(Arc::new(journal));
@@ -244,17 +245,19 @@ impl ObservationFiles {
     pub(crate) fn roll_back(&mut self, length: u64) {
         self.journal_length = length;
         self.journal_torn = true;
-        // At once, so that a restart does not find a part of a refused write. `prepare` repeats it.
+        // Truncate now, so that a restart does not recover part of a failed write. If this fails, `prepare` retries.
         let _ = self.journal.as_ref().map(|journal| journal.set_len(length).and_then(|()| journal.sync_data()));
     }
 
-    /// True if the journal has become too long for its checkpoint, or if an old one is left over.
+    /// Whether a new checkpoint is needed: the journal has outgrown the checkpoint, a file is damaged, or an unfinished
+    /// checkpoint has left `journal-old` behind.
     pub(crate) fn wants_checkpoint(&self) -> bool {
         let is_long = self.journal_length > self.checkpoint_length.max(MIN_JOURNAL);
         !self.is_newer && (self.damaged || self.old_journal.is_some() || is_long)
     }
 
-    /// Moves the journal out of the way, so that a checkpoint can be made of it while a new one grows.
+    /// Renames the journal to `journal-old` and starts a new journal. Returns the job that merges the old journal into
+    /// the checkpoint.
     pub(crate) fn rotate(&mut self) -> io::Result<CheckpointJob> {
         if self.old_journal.is_none() {
             let path = self.directory.join(JOURNAL);
@@ -281,7 +284,7 @@ impl ObservationFiles {
         Ok(())
     }
 
-    /// A checkpoint of everything.
+    /// Returns a job that merges all three files, including the current journal.
     fn checkpoint_job(&self) -> CheckpointJob {
         let sources = [&self.checkpoint, &self.old_journal, &self.journal].into_iter().flatten().cloned().collect();
         CheckpointJob { directory: self.directory.clone(), sources }
@@ -303,7 +306,7 @@ impl CheckpointJob {
 
     fn write(&self, temporary: &Path, stop: &AtomicBool) -> io::Result<u64> {
         let mut index = Index::default();
-        // Damage was reported when the program started; what cannot be read now is left out again.
+        // Damaged lines were reported at startup, so skip them silently here.
         let mut ignored = Vec::new();
         for (source, file) in self.sources.iter().enumerate() {
             match lines::read_lines(file, temporary, FORMAT, &mut ignored, |line| {

@@ -18,7 +18,7 @@ use crate::{
     lines::{self, Format},
 };
 
-/// Number of segments that the limit is divided into; one of them is deleted at a time.
+/// The size limit is divided among this many segment files.
 const SEGMENTS: u64 = 8;
 
 /// Names and format of the files.

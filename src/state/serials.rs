@@ -1,7 +1,8 @@
-//! Serials of zones that never go backwards (RFC 1982), however the program ended.
+//! Allocates SOA serials that never go backwards (RFC 1982), even after a crash.
 //!
-//! The disk has the highest serial that may have been served: 1,000 are reserved ahead, so that a change costs a write
-//! once in a thousand times. A clean shutdown writes the exact serial with the digest of the zone's content.
+//! For each zone, the disk holds a *reservation*: the highest serial that may be served. It is set 1,000 ahead, so only
+//! one change in a thousand needs a write. A clean shutdown replaces it with the exact serial and the digest of the
+//! zone's content.
 //!
 //! | at the start | serial |
 //! |---|---|
@@ -11,7 +12,7 @@
 //! | crash | one more than was reserved |
 //! | no file is intact | 100,000 more than Unix time and than any serial that is still known |
 //!
-//! A lost line could hide any reservation, so there are two files with the same content, and the higher serial counts.
+//! A damaged line could lose a reservation, so two files hold the same content, and the higher serial is used.
 
 use std::{
     collections::BTreeMap,
@@ -35,9 +36,10 @@ use crate::{
 
 const FORMAT: Format = Format { name: "mcdns-serials", version: 1 };
 pub(crate) const SERIALS: &str = "serials";
-/// Earlier releases do not write this file, so it may be missing or outdated.
+/// The redundant second file. Earlier releases do not write it, so it may be missing or outdated.
 const COPY: &str = "serials-copy";
-/// How far serials skip ahead if reservations may be lost: a hundred reservations, or a little more than a day.
+/// How far serials skip ahead if both files are lost. This equals a hundred reservations, or just over a day of Unix
+/// time.
 const LOSS_MARGIN: u32 = 100_000;
 /// How many serials are reserved with one write.
 const RESERVATION: u16 = 1000;
@@ -50,7 +52,7 @@ struct SerialEntry {
     apex: OwnerName,
     /// The highest serial that may have been served.
     reserved: Serial,
-    /// Digest of the content at a clean shutdown, where `reserved` is the serial itself.
+    /// The digest of the zone's content. Set only by a clean shutdown, which stores the exact serial in `reserved`.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "hex_digest")]
     digest: Option<u128>,
 }
@@ -122,7 +124,8 @@ impl Serials {
             }
         }
         let mut inner = Inner { table, files, status };
-        // After a loss, the files are rewritten only with the serials that skip ahead.
+        // Repair the files only if one was intact. Otherwise they are rewritten with the first new reservation, which
+        // includes `LOSS_MARGIN`.
         if any_intact && (is_damaged || contents.first() != contents.last()) {
             inner.files.iter_mut().for_each(|file| file.file = None);
             inner.write_files(&[]);
@@ -130,9 +133,9 @@ impl Serials {
         Self { inner: Mutex::new(inner) }
     }
 
-    /// The serial of a zone that this program starts to serve, with content of this digest.
+    /// Returns the initial serial for a zone whose content has this digest.
     ///
-    /// For a zone that is served already it is the serial that it has.
+    /// If the zone is already being served, returns its current serial.
     pub fn serial_at_start(&self, apex: &OwnerName, digest: u128, now_unix: u32) -> Serial {
         self.serials_at_start([(apex.clone(), digest)], now_unix)
             .first()
@@ -157,7 +160,7 @@ impl Serials {
         serials
     }
 
-    /// The serial of the zone after one more published change; none for a zone that was never started.
+    /// Increments and returns the serial of a zone; `None` if the zone has no initial serial yet.
     ///
     /// Returns after the reservation that covers it is on disk. If the disk fails, the serial is returned anyway so
     /// that serving continues, the state directory reports the problem, and the next change tries again.
@@ -181,7 +184,8 @@ impl Serials {
         let mut reservations = Vec::new();
         for (apex, serial, digest) in served {
             let zone = inner.table.zones.entry(apex.clone()).or_default();
-            // Without a digest, the other process has begun to serve: it may have given out all that it reserved.
+            // A stored entry without a digest means that the other process served the zone. It may have used every
+            // serial that it reserved, so continue from its reservation.
             let reserved = zone.reserved.filter(|reserved| zone.digest.is_none() && serial < *reserved);
             (zone.current, zone.digest, zone.written) = (Some(reserved.unwrap_or(serial)), digest, false);
             reservations.extend(inner.table.reserve(&apex));
@@ -200,14 +204,14 @@ impl Serials {
         self.inner().table.zones.get(apex).and_then(|zone| zone.current.or(zone.reserved))
     }
 
-    /// Continues after a higher serial that the zone got from elsewhere, and returns its successor.
+    /// Raises the zone's serial to one more than `serial`, which was not allocated here, and returns the new serial.
     #[doc(hidden)]
     pub fn skip_past(&self, apex: &OwnerName, serial: Serial) -> Serial {
         self.inner().table.zones.entry(apex.clone()).or_default().current = Some(serial);
         self.advance(apex).unwrap_or(serial.next())
     }
 
-    /// Notes the digest of the zone at its current serial, which a clean shutdown writes. [`Serials::advance`] forgets
+    /// Records the digest of the zone at its current serial, for a clean shutdown to store. [`Serials::advance`] clears
     /// it.
     pub fn note_digest(&self, apex: &OwnerName, digest: u128) {
         if let Some(zone) = self.inner().table.zones.get_mut(apex).filter(|zone| zone.current.is_some()) {
@@ -238,14 +242,14 @@ impl Inner {
         }
     }
 
-    /// True if all files are up to date.
+    /// Writes reservations to both files. Returns false if either write fails.
     fn write_files(&mut self, reservations: &[SerialEntry]) -> bool {
         let mut good = true;
         for file in &mut self.files {
-            // After a failure the file may lack anything, so all of it is written.
+            // After a failed write the file's content is unknown, so rewrite it instead of appending.
             let written = if file.is_ready() { file.append(reservations) } else { file.rewrite(&self.table.entries()) };
             if let Err(error) = written {
-                // A restart must not take a partial line for damage.
+                // Truncate any partial line, so that the next start does not report damage.
                 let _ = file.file.take().map(|opened| opened.set_len(file.length));
                 self.status.record_failure(Area::Serials, &file.path, &error);
                 good = false;
@@ -330,7 +334,7 @@ impl SerialTable {
         Some(SerialEntry { apex: apex.clone(), reserved, digest: None })
     }
 
-    /// Notes that a reservation could not be written.
+    /// Records that a reservation could not be written.
     fn mark_unwritten(&mut self, apex: &OwnerName) {
         if let Some(zone) = self.zones.get_mut(apex) {
             zone.written = false;
@@ -356,7 +360,7 @@ impl SerialTable {
     }
 }
 
-/// The file, appended to until it is rewritten.
+/// One of the two files that store the reservations.
 #[derive(Debug)]
 struct SerialFile {
     path: PathBuf,
@@ -486,7 +490,7 @@ mod tests {
         serials.note_digest(&apex(), 2);
         serials.finish().expect("written");
         assert_eq!(open(directory.path()).serial_at_start(&apex(), 2, NOW + 99), Serial(NOW + 1));
-        // That run did not end cleanly, so nothing is known about what it served.
+        // The previous line started a run without shutting it down, so the next run skips its whole reservation.
         assert_eq!(open(directory.path()).serial_at_start(&apex(), 2, NOW + 99), Serial(NOW + 1002));
     }
 
@@ -548,7 +552,7 @@ mod tests {
     #[test]
     fn without_an_intact_file_serials_skip_past_the_last_published_one() {
         let directory = tempfile::tempdir().expect("a directory");
-        // A date is far ahead of Unix time.
+        // A serial in the form YYYYMMDDnn, which is far ahead of Unix time.
         let published = Serial(2_026_010_100);
         let serials = Serials::recover(directory.path(), [(apex(), published)], Arc::default(), &mut Vec::new());
         assert!(serials.serial_at_start(&apex(), 1, NOW) > published.advance(RESERVATION));

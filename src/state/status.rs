@@ -16,17 +16,17 @@ use crate::StateWarning;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Area {
-    /// Journal of observations and notes.
+    /// The journal: recent changes of objects and other saved values.
     Journal,
-    /// Checkpoint of observations and notes.
+    /// The checkpoint, into which the journal is compacted.
     Checkpoint,
     /// Change history.
     History,
     /// Serials of zones.
     Serials,
-    /// Differences of zones.
+    /// The IXFR history of zones.
     Differences,
-    /// Copies of zones.
+    /// The copies of zones from master files.
     Zones,
 }
 
@@ -63,7 +63,7 @@ pub struct Problem {
 pub struct StateStatus {
     /// The current problems.
     pub problems: Vec<Problem>,
-    /// Changes waiting to be written (objects, notes and history).
+    /// The number of changes waiting to be written.
     pub waiting: usize,
     /// Changes that were dropped because too many were waiting; they are missing on disk.
     pub dropped: u64,
@@ -88,12 +88,13 @@ impl StateStatus {
 #[derive(Debug, Default)]
 pub(crate) struct StatusTracker {
     problems: Mutex<Vec<Problem>>,
-    /// Read warnings and when each was found. A repair does not restore lost data, so they are never removed.
+    /// Warnings about files that could not be read, and when each was found. They are never removed, because repairing
+    /// a file does not restore its lost data.
     warnings: Mutex<Vec<(StateWarning, Timestamp)>>,
 }
 
 impl StatusTracker {
-    /// Notes that a part cannot be written; logged only once.
+    /// Records a write failure. Only the first of consecutive failures in an area is logged.
     pub(crate) fn record_failure(&self, area: Area, path: &Path, error: &io::Error) {
         let reason = error.to_string();
         let mut problems = self.lock();
@@ -106,7 +107,7 @@ impl StatusTracker {
         problems.sort_by_key(|problem| problem.area);
     }
 
-    /// Notes that a part can be written; logged if it could not be before.
+    /// Records a successful write, and logs the recovery if the area was failing.
     pub(crate) fn record_success(&self, area: Area) {
         let mut problems = self.lock();
         let before = problems.len();

@@ -1,9 +1,9 @@
-//! The writer thread and its queue.
+//! The thread that writes the state directory, and its queue. The queue holds objects, notes (small JSON values saved
+//! under a key), change history entries and IXFR differences.
 //!
-//! The queue holds one state per key, so a burst of changes of one object is one line, and it can never hold more than
-//! there are objects. A change is on disk (and synced) within a second while the disk
-//! works; while it does not, it stays in the queue and is tried again after 1, 2, 4 … 60 seconds. Only a
-//! [transaction](Queue::commit) makes its caller wait, and it is tried once.
+//! Only the latest state of each object is queued, so a burst of changes to one object becomes one journal line. A
+//! change is normally synced within a second. After a write error it stays queued, and is retried after 1, 2, 4 … 60
+//! seconds. Only a [transaction](Queue::commit) makes its caller wait, and it is not retried.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -34,18 +34,18 @@ use crate::{
 const BATCH_DELAY: Duration = Duration::from_millis(200);
 /// Maximum queued objects while the disk fails. A queued deletion takes about 200 octets.
 const MAX_WAITING: usize = 1 << 20;
-/// Changes of names that may wait while the disk fails.
+/// Maximum number of queued change history entries.
 const MAX_WAITING_CHANGES: usize = 50_000;
-/// Differences of zones that may wait while the disk fails: as many as are worth keeping.
+/// Maximum number of queued IXFR differences.
 const MAX_WAITING_DIFFERENCES: usize = 1000;
 /// Octets that are handed to the disk at once.
 const CHUNK: usize = 256 << 10;
 /// Delays after failed writes and checkpoints.
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_mins(1) };
 
-/// Why nothing is journalled.
+/// The error message if the journal has a newer format.
 const NEWER: &str = "a newer release wrote its observations, and they are left intact";
-/// Why nothing is written.
+/// The error message for a write after shutdown.
 const CLOSED: &str = "it is closed, because this process is stopping or handing over";
 
 /// Journal lines, and where to report whether they are durable.
@@ -64,7 +64,7 @@ pub(crate) struct Queue {
     attempt_done: Condvar,
     /// Cancels a running checkpoint.
     stop: AtomicBool,
-    /// True if the journal must not be written; observations and notes are dropped.
+    /// True if a newer release wrote the journal. It must not be changed, so objects and notes are dropped.
     is_newer: bool,
     pub(crate) status: Arc<StatusTracker>,
 }
@@ -157,7 +157,7 @@ impl Queue {
         });
     }
 
-    /// Why observations and notes that are added now would be dropped.
+    /// Returns the reason if the queue does not accept objects and notes.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
         self.is_newer.then_some(NEWER).or_else(|| self.lock().stop.then_some(CLOSED))
     }

@@ -1,5 +1,5 @@
-//! Copies of zones as they were last served, so that what changed in a master file while the program was down is known
-//! as a difference (RFC 1995) at the next start.
+//! Stores a copy of each zone as it was last served. If its master file changes while mcdns is down, the next start
+//! compares the two to compute an incremental transfer (RFC 1995).
 //!
 //! ```text
 //!   ; mcdns-zone 1 2026112101 0f3c…      version, serial, digest
@@ -7,9 +7,9 @@
 //!   example.com. 3600 IN SOA …           a master file
 //! ```
 //!
-//! A copy is a master file and not lines of JSON: nothing else is read as fast, and a zone may have a million names.
-//! The digest shows whether it is complete: a copy with any damage is not used. A new copy is written to a temporary
-//! file and then renamed. The copy of a zone that is no longer served stays, in case the zone is served again.
+//! A copy uses master file format rather than JSON lines, because that is faster to read and a zone may have a million
+//! names. A copy that does not match its digest is not used. A new copy is written to a temporary file and then
+//! renamed. The copy of a zone that is no longer served is kept, in case the zone is served again.
 
 use std::{
     fmt,
@@ -28,11 +28,11 @@ use crate::{StateWarning, files, lines::ReadError};
 
 /// How the first line begins, up to the serial.
 const HEADER: &str = "; mcdns-zone 1 ";
-/// The line with the checksum, before that is known.
+/// A placeholder for the checksum line, which is overwritten once the rest of the file is written.
 const NO_CHECKSUM: &str = "; 00000000\n";
-/// Limit for the first line, in octets: the above, a serial and a digest.
+/// Maximum length of the first line in octets: `HEADER`, a serial and a digest.
 const HEADER_OCTETS: u64 = 80;
-/// Longest file name made from the name of a zone: 255 octets, less the ending while it is written.
+/// Maximum length of a file name. It leaves room for a temporary suffix within the usual limit of 255 octets.
 const LONGEST_NAME: usize = 240;
 
 /// Where the copy of a zone is.
@@ -51,7 +51,8 @@ pub(crate) fn path_of_kind(directory: &Path, kind: &str, apex: &OwnerName) -> Pa
         }
     }
     if name.len() > LONGEST_NAME {
-        // Two zones with the same file name replace each other's copy; the apex shows whose it is.
+        // Shorten the name and add a hash. If two zones still collide, they overwrite each other's copy, and reading
+        // rejects a copy with the wrong apex.
         let hash = crc32fast::hash(apex.as_wire());
         name.truncate(LONGEST_NAME - 9);
         name.extend(format!("~{hash:08x}").chars());
@@ -96,13 +97,14 @@ fn checksum_line(checksum: crc32fast::Hasher) -> String {
     format!("; {:08x}\n", checksum.finalize())
 }
 
-/// Checks all copies without parsing them. Otherwise damage would show only when a copy is needed, and too late to
-/// write it again.
+/// Verifies the checksums of all copies at startup, while a damaged copy can still be rewritten. Otherwise damage would
+/// be found only when the copy is needed.
 pub(crate) fn verify_all(directory: &Path, warnings: &mut Vec<StateWarning>) {
     let is_copy = |name: &str| name.starts_with("zone-") && !name.contains(".damaged-");
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
-        // The temporary file of an interrupted write looks like the copy of a zone below `new.`; `read` checks those.
+        // Skip files that end in `.new`, which may be left by an interrupted write. The copy of a zone under the TLD
+        // `new` is skipped too, and is checked when it is read.
         if entry.file_name().to_str().is_some_and(is_copy)
             && path.extension().is_none_or(|suffix| suffix != "new")
             && let Err(refusal) = verify(&path)
@@ -117,7 +119,7 @@ fn verify(path: &Path) -> Result<(), ReadError> {
     let mut second = Vec::new();
     io::Read::take(&mut input, 4096).read_until(b'\n', &mut second)?;
     if str::from_utf8(&second).is_ok_and(|line| !line.starts_with(';') && line.contains(" IN SOA ")) {
-        // An earlier release wrote it, and only its digest protects it.
+        // Copies from earlier releases have no checksum line. Their digest is checked when they are read.
         return Ok(());
     }
     let mut checksum = crc32fast::Hasher::new();
@@ -130,7 +132,7 @@ fn verify(path: &Path) -> Result<(), ReadError> {
     if second == checksum_line(checksum).as_bytes() { Ok(()) } else { Err(refusal("is damaged")) }
 }
 
-/// The first line, which is valid, and the rest of the file.
+/// Validates the first line, and returns it with a reader for the rest of the file.
 fn read_head(path: &Path) -> Result<(String, BufReader<File>), ReadError> {
     if !fs::metadata(path)?.is_file() {
         return Err(refusal("is not a regular file"));
@@ -236,8 +238,8 @@ mod tests {
 
     #[test]
     fn a_zone_copy_round_trips() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let state = state(folder.path());
+        let dir = tempfile::tempdir().expect("a directory");
+        let state = state(dir.path());
         for apex in ["example.com", ".", "a\\/b.example"] {
             let zone = zone(apex, RECORDS);
             let digest = zone_digest(&zone);
@@ -249,16 +251,16 @@ mod tests {
             assert_eq!((zone_digest(&copy), copied, warnings.len()), (digest, digest, 0));
             assert_eq!((copy.soa(), copy.node_count()), (zone.soa(), zone.node_count()));
         }
-        assert!(folder.path().join("zone-example.com").is_file());
-        assert!(folder.path().join("zone-a%2fb.example").is_file());
+        assert!(dir.path().join("zone-example.com").is_file());
+        assert!(dir.path().join("zone-a%2fb.example").is_file());
     }
 
     #[test]
     fn damage_anywhere_is_noticed_and_set_aside() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let state = state(folder.path());
+        let dir = tempfile::tempdir().expect("a directory");
+        let state = state(dir.path());
         let zone = zone("example.com", RECORDS);
-        let path = folder.path().join("zone-example.com");
+        let path = dir.path().join("zone-example.com");
         assert!(state.write_zone(&zone, zone_digest(&zone)));
         let original = fs::read(&path).expect("read");
         let cut = original.len() / 2;
@@ -276,14 +278,14 @@ mod tests {
 
     #[test]
     fn damage_is_reported_at_the_start_although_no_copy_is_needed() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (zone, path) = (zone("example.com", RECORDS), folder.path().join("zone-example.com"));
+        let dir = tempfile::tempdir().expect("a directory");
+        let (zone, path) = (zone("example.com", RECORDS), dir.path().join("zone-example.com"));
         write(&path, &zone, zone_digest(&zone)).expect("written");
         let original = fs::read(&path).expect("read");
         let reports = |content: &[u8]| {
             fs::write(&path, content).expect("written");
             let mut warnings = Vec::new();
-            verify_all(folder.path(), &mut warnings);
+            verify_all(dir.path(), &mut warnings);
             warnings.len()
         };
         assert_eq!(reports(&original), 0);
@@ -296,10 +298,10 @@ mod tests {
 
     #[test]
     fn a_copy_of_a_newer_format_is_neither_moved_nor_replaced() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (zone, path) = (zone("example.com", RECORDS), folder.path().join("zone-example.com"));
+        let dir = tempfile::tempdir().expect("a directory");
+        let (zone, path) = (zone("example.com", RECORDS), dir.path().join("zone-example.com"));
         fs::write(&path, "; mcdns-zone 2\n").expect("written");
-        let state = state(folder.path());
+        let state = state(dir.path());
         assert!(state.read_zone(zone.apex(), &mut Vec::new()).is_none() && !state.write_zone(&zone, 1));
         assert!(matches!(&state.warnings()[..], [one] if one.reason.contains("newer")), "{:?}", state.warnings());
         assert_eq!(fs::read_to_string(&path).expect("read"), "; mcdns-zone 2\n");
@@ -307,11 +309,11 @@ mod tests {
 
     #[test]
     fn a_copy_that_cannot_be_written_is_a_problem_until_it_can() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let state = state(folder.path());
+        let dir = tempfile::tempdir().expect("a directory");
+        let state = state(dir.path());
         let zone = zone("example.com", RECORDS);
-        let obstacle = folder.path().join("zone-example.com.new");
-        fs::create_dir(&obstacle).expect("a folder");
+        let obstacle = dir.path().join("zone-example.com.new");
+        fs::create_dir(&obstacle).expect("a directory");
         assert!(!state.write_zone(&zone, 1));
         let areas = |state: &StateDirectory| {
             state.status().problems.iter().map(|problem| problem.area).filter(|area| *area == Area::Zones).count()

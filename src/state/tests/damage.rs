@@ -107,7 +107,7 @@ fn any_damage_is_reported_and_only_damaged_lines_are_lost() {
             ["serials", "serials-copy"].iter().all(|name| matches!(damages.get(name), Some(Damage::Delete)));
         prop_assert!(serial > served || has_no_trace, "{serial} after {served}");
 
-        // The repair loses nothing either.
+        // Opening the directory has repaired it. A second restart must recover the same items.
         state.flush(TIMEOUT).expect("flushed");
         drop(state);
         let (_state, again, _) = open(directory.path());

@@ -23,7 +23,7 @@ use serde::Deserialize;
 
 /// Generous enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_mins(1);
-/// Files of observations, in the order in which they are read.
+/// The checkpoint and the journals, in the order in which they are read.
 const OBSERVATIONS: [&str; 3] = ["observations.checkpoint", "observations.journal-old", "observations.journal"];
 const HISTORY: &str = "history-00000001";
 const DIFFERENCES: &str = "differences-00000001";
@@ -32,7 +32,7 @@ const SERIALS: &str = "serials";
 const FIRST: u32 = 1_700_000_000;
 const LATER: u32 = 1_800_000_000;
 
-/// A line of the files of observations.
+/// A line of the checkpoint or a journal: an object, or a JSON value saved under a key (a note).
 #[derive(Deserialize)]
 enum Line {
     #[serde(rename = "object")]
@@ -97,7 +97,7 @@ fn only_damaged_lines_are_lost() {
         let serial = recovered.serials.serial_at_start(&apex(), 7, LATER);
         assert!(serial >= served, "{serial} after {served}");
 
-        // Damage is reported; whole lines may have been appended.
+        // Any damage must cause a warning. Appending a copy of a valid line does not count as damage.
         let is_sound = |(name, content): (&String, &Vec<u8>)| {
             let count = content.split_inclusive(|octet| *octet == b'\n').count();
             content.len() >= original[name].len() && undamaged(&original[name], content).len() + 1 == count
@@ -147,7 +147,8 @@ fn write_all() -> (Files, Serial) {
         recovered.serials.note_digest(&apex(), 7);
         state.shutdown().expect("a clean shutdown");
         drop(state);
-        // All three have the same format. The next run starts with a journal that has only its header.
+        // Keep this run's journal to serve as the checkpoint or the old journal, which have the same format. The next
+        // run starts with an empty journal.
         if run < 2 {
             let (journal, kept) = (path.join(OBSERVATIONS[2]), path.join(format!("kept-{name}")));
             fs::rename(&journal, kept).expect("renamed");
