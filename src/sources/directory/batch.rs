@@ -8,8 +8,8 @@ use mcdns_model::{Observation, check::Diagnostic};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FileBatch {
-    /// The changed objects, sorted by key. The first batch has all objects, and deletions for recovered objects that no
-    /// longer exist.
+    /// The changed objects, sorted by key. The first batch has all objects, and deletions for objects that were saved
+    /// before the restart and no longer exist.
     pub observations: Vec<Observation>,
     /// All current problems, sorted; not only new ones.
     pub findings: Vec<Diagnostic>,
@@ -19,6 +19,7 @@ pub struct FileBatch {
     pub complete: bool,
     /// True while the directory itself cannot be read, so that all objects are stale.
     pub lost: bool,
-    /// The files and folders that have been unusable since the start, and of which no object was recovered.
+    /// The paths whose content is entirely unknown: they have been unreadable or invalid since startup, and the state
+    /// directory has no objects from them.
     pub unread: Vec<String>,
 }

@@ -38,7 +38,7 @@ pub(crate) fn open(path: &Path, allow_inherited_pipe: bool) -> io::Result<File> 
 
 fn read_to_end(file: File) -> io::Result<Vec<u8>> {
     let mut octets = Vec::with_capacity(usize::try_from(file.metadata()?.len().min(MAX_FILE)).unwrap_or_default());
-    // A pipe has no size, and a file can grow.
+    // Limit the read too: the size check in `open` misses pipes, and files that have grown since.
     file.take(MAX_FILE + 1).read_to_end(&mut octets)?;
     if octets.len() as u64 > MAX_FILE { Err(too_large()) } else { Ok(octets) }
 }

@@ -1,4 +1,5 @@
-//! Watches a directory, and turns file system notifications into batches.
+//! Watches the directory of Kubernetes manifests, and turns file system notifications into batches of changed objects.
+//! Paths in strings are relative to that root directory, and the empty path is the root itself.
 //!
 //! A dedicated thread debounces notifications and scans only the affected paths. It also rescans all files every 30
 //! seconds, because notifications can be lost and network file systems send none. Without notifications it polls every
@@ -25,16 +26,16 @@ use super::{
     watches::{FileEvent, WatchMessage, Watches},
 };
 
-/// Longest pause within a burst.
+/// Notifications that are at most this far apart form a burst, and are handled together.
 const BURST_PAUSE: Duration = Duration::from_millis(1);
 /// Longest time to wait for a burst to end.
 const MAX_BURST: Duration = Duration::from_millis(10);
-/// Delay before a new file is read, because a writer may have opened it before its folder was watched.
+/// Delay before a new file is read, because a writer may have opened it before its directory was watched.
 const NEW_FILE_DELAY: Duration = Duration::from_millis(250);
 /// Polling interval while the directory is missing or notifications are unavailable.
 const POLL: Duration = Duration::from_secs(1);
-/// Folders can be created inside each other faster than they can be watched; at most this many levels are followed at a
-/// time.
+/// Subdirectories can appear while watches are being added, so listing and watching is repeated, at most this many
+/// times.
 const MAX_WATCH_ROUNDS: usize = 8;
 
 /// A handle to the thread that watches a directory or file. Dropping it stops the thread.
@@ -79,10 +80,10 @@ struct WatchLoop {
     deferred: BTreeMap<String, Instant>,
     /// `None` if there are no notifications.
     watches: Option<Watches>,
-    /// Folders by path, with their real paths, and the reverse.
-    folders: BTreeMap<String, PathBuf>,
+    /// The canonical path of each watched subdirectory by its relative path, and the reverse index.
+    dirs: BTreeMap<String, PathBuf>,
     by_real: BTreeMap<PathBuf, BTreeSet<String>>,
-    /// The resolution steps of each symlink by its path, and the reverse index.
+    /// For each symlink, the directory entries that its resolution passes through, and the reverse index.
     links: BTreeMap<String, Vec<Step>>,
     by_step: BTreeMap<Step, BTreeSet<String>>,
     next_rescan: Instant,
@@ -96,7 +97,7 @@ impl WatchLoop {
             pending,
             deferred: BTreeMap::new(),
             watches: None,
-            folders: BTreeMap::new(),
+            dirs: BTreeMap::new(),
             by_real: BTreeMap::new(),
             links: BTreeMap::new(),
             by_step: BTreeMap::new(),
@@ -171,15 +172,16 @@ impl WatchLoop {
         {
             self.fall_back_to_polling(&reason);
         }
-        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return };
-        for path in self.affected_paths(folder, name) {
+        let (Some(dir), Some(name)) = (path.parent(), path.file_name()) else { return };
+        for path in self.affected_paths(dir, name) {
             let known = format_of(&path).is_some()
-                || self.folders.contains_key(&path)
+                || self.dirs.contains_key(&path)
                 || self.links.contains_key(&path)
-                || self.directory.table.has_note(&path);
+                || self.directory.table.has_skip_finding(&path);
             let is_complete = matches!(file_event, FileEvent::Closed | FileEvent::MovedTo);
             if !known && is_complete && fs::symlink_metadata(self.full_path(&path)).is_ok_and(|file| file.is_file()) {
-                // The extension may be a mistake. Wait before reporting it, in case this is a temporary file.
+                // A file with an unsupported extension may be a misnamed manifest. Wait before reporting it, in case it
+                // is a temporary file.
                 self.deferred.insert(path, now + self.directory.options.quiet);
                 continue;
             }
@@ -192,8 +194,8 @@ impl WatchLoop {
                 FileEvent::Permissions if self.directory.table.is_stale(&path) => Some(PathState::Written),
                 FileEvent::Closed | FileEvent::Changing | FileEvent::Gone | FileEvent::Permissions => None,
             };
-            if is_replaced && self.folders.contains_key(&path) {
-                // The folder was replaced or removed, so the watches at and below it are obsolete.
+            if is_replaced && self.dirs.contains_key(&path) {
+                // The directory was replaced or removed, so the watches at and below it are obsolete.
                 self.register(&path, &Listing::default());
             }
             if path.is_empty() && file_event != FileEvent::Gone {
@@ -212,7 +214,8 @@ impl WatchLoop {
     fn on_created(&mut self, path: &str, now: Instant) -> Option<PathState> {
         let metadata = fs::symlink_metadata(self.full_path(path)).ok()?;
         if metadata.is_dir() {
-            // Not at once: its files may be half written, without any notification of that.
+            // A new directory was not watched, so its files may be half written. A deferred scan skips files that were
+            // modified recently.
             self.deferred.insert(path.to_owned(), now);
             return None;
         }
@@ -220,21 +223,22 @@ impl WatchLoop {
             return Some(PathState::Written);
         }
         if format_of(path).is_some() {
-            // A writer will write to it and close it; or it was written without a name (O_TMPFILE) and then linked.
+            // Normally a close event follows. A file that was written with `O_TMPFILE` and then linked has none, so
+            // also schedule a scan.
             self.deferred.insert(path.to_owned(), now + NEW_FILE_DELAY);
         }
         None
     }
 
-    /// The paths in the directory that refer to an entry of a real folder.
-    fn affected_paths(&self, folder: &Path, name: &OsStr) -> BTreeSet<String> {
+    /// Maps the subject of a notification to relative paths. With symlinks, several paths can lead to it.
+    fn affected_paths(&self, dir: &Path, name: &OsStr) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
-        if let (Some(folders), Some(name)) = (self.by_real.get(folder), name.to_str())
+        if let (Some(dirs), Some(name)) = (self.by_real.get(dir), name.to_str())
             && !name.starts_with('.')
         {
-            paths.extend(folders.iter().map(|folder| join(folder, name)));
+            paths.extend(dirs.iter().map(|dir| join(dir, name)));
         }
-        if let Some(through) = self.by_step.get(&(folder.to_owned(), name.to_owned())) {
+        if let Some(through) = self.by_step.get(&(dir.to_owned(), name.to_owned())) {
             paths.extend(through.iter().cloned());
         }
         paths
@@ -246,7 +250,7 @@ impl WatchLoop {
             self.scan_all(now);
         }
         if self.directory.lost.is_some() {
-            // Pending changes are found again once the directory is back.
+            // The root directory is unreadable. Drop the pending changes; a full scan follows when it returns.
             self.pending.take_due();
             self.pending.take_gone(now);
             self.deferred.clear();
@@ -299,7 +303,7 @@ impl WatchLoop {
         if self.directory.scanned {
             self.scan_path("", false, now);
         } else {
-            // Nothing is known yet, so nothing can disappear either.
+            // The first scan reads all files and applies deletions without waiting.
             self.watch_new("");
             let scan = self.directory.scan_metadata("");
             self.directory.apply_listing(&scan, "");
@@ -310,18 +314,19 @@ impl WatchLoop {
         }
     }
 
-    /// Checks `path` and everything below. If `complete`, a file at the path itself is read even if its stamp is
-    /// unchanged.
+    /// Scans `path` and everything below. `complete` means that a writer has just finished with `path`, so the file is
+    /// read even if its metadata is unchanged.
     fn scan_path(&mut self, path: &str, complete: bool, now: Instant) {
         self.watch_new(path);
         let mut scan = self.directory.scan_metadata(path);
         if complete
-            && let Some(stamp) = scan.found.files.get(path).copied()
-            && stamp.size > 0
+            && let Some(fingerprint) = scan.found.files.get(path).copied()
+            && fingerprint.size > 0
         {
-            scan.changed = vec![(path.to_owned(), stamp)];
+            scan.changed = vec![(path.to_owned(), fingerprint)];
         }
-        // A missing name may be a rename in progress, and a dangling link one that is being replaced.
+        // A path that has just become inaccessible may be in the middle of a rename or a symlink swap. Delay the
+        // report, as for a deletion.
         if complete && scan.found.inaccessible.contains_key(path) && !self.directory.table.is_stale(path) {
             self.pending.record(path, PathState::Gone, now);
             return;
@@ -329,7 +334,7 @@ impl WatchLoop {
         self.directory.apply_listing(&scan, path);
         let PathScan { changed, gone, .. } = scan;
         let mut ready = Vec::new();
-        for (file, stamp) in changed {
+        for (file, fingerprint) in changed {
             let itself = complete && file == path;
             if !itself && self.pending.is_being_written(&file) {
                 continue;
@@ -338,7 +343,7 @@ impl WatchLoop {
                 self.deferred.insert(file, now + NEW_FILE_DELAY);
                 continue;
             }
-            ready.push((file, stamp));
+            ready.push((file, fingerprint));
         }
         self.directory.read_all(&ready);
         for file in gone {
@@ -348,7 +353,7 @@ impl WatchLoop {
         }
     }
 
-    /// Watches folders at and below `path` until no new ones come up.
+    /// Watches directories at and below `path` until no new ones come up.
     fn watch_new(&mut self, path: &str) {
         for _ in 0..MAX_WATCH_ROUNDS {
             let found = walk::walk(&self.directory.root, path);
@@ -358,7 +363,7 @@ impl WatchLoop {
         }
     }
 
-    /// True if, judging by its time, the file may still be being written.
+    /// Whether the file was modified so recently that a writer may still have it open.
     fn is_recently_modified(&self, path: &str) -> bool {
         let age = if self.watches.is_some() { NEW_FILE_DELAY } else { POLL };
         let modified = fs::metadata(self.full_path(path)).and_then(|metadata| metadata.modified());
@@ -366,7 +371,7 @@ impl WatchLoop {
         modified.is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|since| since < age))
     }
 
-    /// Checks whether the directory is there; false if it is lost.
+    /// Returns whether the root directory is readable, and records and logs any change of that state.
     fn find_root(&mut self, now: Instant) -> bool {
         match self.directory.check_root() {
             Ok(()) => {
@@ -409,8 +414,8 @@ impl WatchLoop {
         let root = std::path::absolute(&self.directory.root).unwrap_or_else(|_| self.directory.root.clone());
         let named_root = if root.file_name().is_some() { Some(root) } else { fs::canonicalize(&root).ok() };
         let steps = named_root.as_ref().and_then(|root| {
-            let folder = fs::canonicalize(root.parent()?).ok()?;
-            Some(walk::steps(&folder, root.file_name()?))
+            let dir = fs::canonicalize(root.parent()?).ok()?;
+            Some(walk::steps(&dir, root.file_name()?))
         });
         if let Some(steps) = steps {
             self.unlink("");
@@ -418,22 +423,22 @@ impl WatchLoop {
         }
     }
 
-    /// Registers the folders and links at and below `path`; true if there are new folders to watch.
+    /// Registers the directories and links at and below `path`; true if there are new directories to watch.
     fn register(&mut self, path: &str, found: &Listing) -> bool {
         let below = |known: &&String| is_at_or_below(known, path);
         let near = (std::ops::Bound::Included(path.to_owned()), std::ops::Bound::Unbounded);
         let old: Vec<String> = self
-            .folders
+            .dirs
             .range(near.clone())
             .map(|(known, _)| known)
             .take_while(|known| known.starts_with(path))
             .filter(below)
             .cloned()
             .collect();
-        for folder in old {
-            let real = self.folders.get(&folder);
-            if found.folders.get(&folder).map(|found| &found.real) != real {
-                self.drop_folder(&folder);
+        for dir in old {
+            let real = self.dirs.get(&dir);
+            if found.dirs.get(&dir).map(|found| &found.real) != real {
+                self.drop_dir(&dir);
             }
         }
         let old: Vec<String> = self
@@ -456,21 +461,21 @@ impl WatchLoop {
             }
         }
         let mut new = false;
-        for (folder, at) in &found.folders {
-            if !self.folders.contains_key(folder) {
+        for (dir, at) in &found.dirs {
+            if !self.dirs.contains_key(dir) {
                 new = true;
-                self.folders.insert(folder.clone(), at.real.clone());
-                self.by_real.entry(at.real.clone()).or_default().insert(folder.clone());
+                self.dirs.insert(dir.clone(), at.real.clone());
+                self.by_real.entry(at.real.clone()).or_default().insert(dir.clone());
                 self.watch(&at.real);
             }
         }
         new
     }
 
-    fn drop_folder(&mut self, folder: &str) {
-        let Some(real) = self.folders.remove(folder) else { return };
+    fn drop_dir(&mut self, dir: &str) {
+        let Some(real) = self.dirs.remove(dir) else { return };
         if let Some(names) = self.by_real.get_mut(&real) {
-            names.remove(folder);
+            names.remove(dir);
             if names.is_empty() {
                 self.by_real.remove(&real);
             }
@@ -498,17 +503,17 @@ impl WatchLoop {
         }
     }
 
-    fn watch(&mut self, folder: &Path) {
+    fn watch(&mut self, dir: &Path) {
         if let Some(watches) = &mut self.watches
-            && let Err(reason) = watches.add(folder)
+            && let Err(reason) = watches.add(dir)
         {
             self.fall_back_to_polling(&reason);
         }
     }
 
-    fn unwatch(&mut self, folder: &Path) {
+    fn unwatch(&mut self, dir: &Path) {
         if let Some(watches) = &mut self.watches {
-            watches.remove(folder);
+            watches.remove(dir);
         }
     }
 

@@ -1,8 +1,8 @@
-//! A federation directory: Kubernetes objects as files.
+//! A source that reads Kubernetes manifests from a *federation directory*, which has this layout:
 //!
 //! ```text
 //!   DIR/host/**/*.yaml               objects of the host cluster
-//!   DIR/members/<cluster>/**/*.yaml  objects of that member; the folder alone makes it an observed member
+//!   DIR/members/<cluster>/**/*.yaml  objects of that member; even an empty directory adds the member
 //! ```
 //!
 //! `.yaml`, `.yml` and `.json` files are read; dot entries are skipped and links followed, so a mounted `ConfigMap`
@@ -65,7 +65,7 @@ use thiserror::Error;
 
 use self::{
     table::Table,
-    walk::{Listing, Stamp, format_of, join},
+    walk::{Fingerprint, Listing, format_of, join},
 };
 use crate::objects::{
     self, Context, DiscoveryResource, FileContent, FileError, FileObjects, SyntaxError, managed_selector, member_scope,
@@ -74,10 +74,10 @@ use crate::objects::{
 /// How often a file that changes while it is being read is reread.
 const MAX_READS: usize = 5;
 
-/// The placeholder path for recovered objects whose file is outside the directory.
+/// The placeholder path for objects from the state directory whose file is outside this directory.
 const OUTSIDE_PATH: &str = "(elsewhere)";
-/// A file that was changed less than this before it was read may change again without a new modification time: the
-/// system's clock for files advances in steps.
+/// File timestamps have a coarse resolution. A file that is read within this time of a write may change again without
+/// getting a new modification time.
 const CLOCK_STEP: Duration = Duration::from_millis(20);
 
 /// How a directory is read and followed.
@@ -110,7 +110,7 @@ impl Default for Options {
 /// Why a directory cannot be opened. Retrying helps once the directory is there.
 #[derive(Debug, Error)]
 pub enum OpenError {
-    /// It does not exist or cannot be read.
+    /// The path does not exist or cannot be read.
     #[error("{} cannot be read", path.display())]
     Unreadable {
         /// The path as given.
@@ -124,7 +124,7 @@ pub enum OpenError {
         /// The path as given.
         path: PathBuf,
     },
-    /// It has neither `host` nor `members`.
+    /// The directory contains neither `host` nor `members`.
     #[error("{} is not a federation directory: it has neither a folder `host` nor a folder `members`", path.display())]
     NoFederation {
         /// The path as given.
@@ -143,7 +143,8 @@ pub struct Directory {
     annotation_prefix: Option<Arc<str>>,
     inventories: Inventories,
     table: Table,
-    /// See [`FileBatch::unread`]. A file that appears later has no published names.
+    /// The paths whose content has been unknown since startup; see [`FileBatch::unread`]. Unreadable files that appear
+    /// later are not added, because no published name can have come from them.
     unread: Vec<String>,
     scanned: bool,
     lost: Option<String>,
@@ -152,12 +153,12 @@ pub struct Directory {
     watch_finding: Option<Diagnostic>,
 }
 
-/// The differences between the files on disk and the table.
+/// The differences between the files on disk and their last known state.
 #[derive(Debug, Default)]
 struct PathScan {
     found: Listing,
     /// Files that need to be read.
-    changed: Vec<(String, Stamp)>,
+    changed: Vec<(String, Fingerprint)>,
     /// Known files that are now missing or empty.
     gone: Vec<String>,
 }
@@ -187,7 +188,7 @@ impl Directory {
         }
     }
 
-    /// Also reads the objects that these sources need.
+    /// Also reads the kinds that the enabled discovery sources need.
     #[must_use]
     pub fn with_discovery(self, options: &DiscoveryOptions) -> Self {
         let inventories = Inventories::new(&options.inventories.system_namespace);
@@ -264,9 +265,9 @@ impl Directory {
         Some(self.batch(observations))
     }
 
-    /// Whether objects are known of a file at or below `path`.
+    /// Whether any known object comes from a file at or below `path`.
     fn has_objects_at(&self, path: &str) -> bool {
-        self.table.paths(path).iter().any(|known| member_of_folder(known).is_none() && self.table.has_objects(known))
+        self.table.paths(path).iter().any(|known| member_of_dir(known).is_none() && self.table.has_objects(known))
     }
 
     /// Returns the findings of the latest batch, sorted.
@@ -308,28 +309,28 @@ impl Directory {
         if has("host") || has("members") { Ok(()) } else { Err(OpenError::NoFederation { path: path() }) }
     }
 
-    /// Compares the metadata of the files at and below `path` with the table.
+    /// Finds the changed and removed files at and below `path`, by their metadata alone.
     fn scan_metadata(&self, path: &str) -> PathScan {
         let found = walk::walk(&self.root, path);
         let mut scan = PathScan { found, ..PathScan::default() };
-        for (file, stamp) in &scan.found.files {
+        for (file, fingerprint) in &scan.found.files {
             if scope_of(file).is_none() {
                 continue;
             }
             let known = self.table.file(file);
-            let was_empty = known.is_none_or(|known| known.stamp.is_none_or(|stamp| stamp.size == 0));
-            match known.and_then(|known| known.stamp) {
-                Some(same) if same == *stamp && !self.table.is_stale(file) => {}
-                _ if stamp.size == 0 && known.is_some() && !was_empty => scan.gone.push(file.clone()),
-                _ => scan.changed.push((file.clone(), *stamp)),
+            let was_empty = known.is_none_or(|known| known.fingerprint.is_none_or(|fingerprint| fingerprint.size == 0));
+            match known.and_then(|known| known.fingerprint) {
+                Some(same) if same == *fingerprint && !self.table.is_stale(file) => {}
+                _ if fingerprint.size == 0 && known.is_some() && !was_empty => scan.gone.push(file.clone()),
+                _ => scan.changed.push((file.clone(), *fingerprint)),
             }
         }
         for known in self.table.paths(path) {
             let inaccessible = || {
-                let folders = known.match_indices('/').map(|(at, _)| &known[..at]);
-                folders.chain(["", &known]).any(|path| scan.found.inaccessible.contains_key(path))
+                let dirs = known.match_indices('/').map(|(at, _)| &known[..at]);
+                dirs.chain(["", &known]).any(|path| scan.found.inaccessible.contains_key(path))
             };
-            let exists = scan.found.files.contains_key(&*known) || scan.found.folders.contains_key(&*known);
+            let exists = scan.found.files.contains_key(&*known) || scan.found.dirs.contains_key(&*known);
             if !exists && !inaccessible() {
                 scan.gone.push(known.to_string());
             }
@@ -337,23 +338,24 @@ impl Directory {
         scan
     }
 
-    /// Records the member folders, and the inaccessible and skipped paths, that a scan found.
+    /// Records the member directories, and the inaccessible and skipped paths, that a scan found.
     fn apply_listing(&mut self, scan: &PathScan, path: &str) {
         let found = &scan.found;
-        for folder in found.folders.keys() {
-            if let Some(cluster) = member_of_folder(folder) {
+        for dir in found.dirs.keys() {
+            if let Some(cluster) = member_of_dir(dir) {
                 let scope = member_scope(cluster);
                 if let Scope::Member(cluster) = &scope {
                     let key = ObjectKey::observed_member(cluster);
-                    let origin = Some(Origin { file: self.display_path(folder), line: 0 });
+                    let origin = Some(Origin { file: self.display_path(dir), line: 0 });
                     let object = Object { origin, ..Object::new(Resource::Member) };
                     let content = FileObjects { objects: vec![(key, Arc::new(object))], ..FileObjects::default() };
-                    self.table.replace(folder, None, content, Vec::new());
+                    self.table.replace(dir, None, content, Vec::new());
                 }
             }
         }
         for stale in self.table.stale_paths(path) {
-            // The stale mark of a file is updated when the file is read.
+            // Clear the errors of paths that are no longer inaccessible. The error of an existing file is cleared only
+            // when the file is read.
             if !found.inaccessible.contains_key(&stale) && !found.files.contains_key(&stale) {
                 self.table.clear_stale(&stale);
             }
@@ -362,27 +364,27 @@ impl Directory {
             let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
             self.table.set_stale(inaccessible, finding.help("make it readable; until then the last known state stays"));
         }
-        let mut notes = BTreeMap::new();
+        let mut skip_findings = BTreeMap::new();
         for (skipped, reason) in &found.skipped {
             let finding = Diagnostic::new(Reason::FileSkipped, format!("{reason}, and is left out"));
             let finding = finding.with_severity(Severity::Warning);
-            notes.insert(skipped.clone(), finding.at(&self.display_path(skipped), 0, 0));
+            skip_findings.insert(skipped.clone(), finding.at(&self.display_path(skipped), 0, 0));
         }
         for file in found.files.keys().filter(|file| scope_of(file).is_none()) {
             let finding = Diagnostic::new(Reason::StrayFile, "is directly in `members`, and is left out");
             let help = "move it into the folder of its cluster, members/<cluster>/";
-            notes.insert(file.clone(), finding.at(&self.display_path(file), 0, 0).help(help));
+            skip_findings.insert(file.clone(), finding.at(&self.display_path(file), 0, 0).help(help));
         }
         for other in &found.others {
             if let Some(finding) = strays::finding(&self.root, other) {
-                notes.insert(other.clone(), finding.at(&self.display_path(other), 0, 0));
+                skip_findings.insert(other.clone(), finding.at(&self.display_path(other), 0, 0));
             }
         }
-        self.table.set_notes(path, notes);
+        self.table.set_skip_findings(path, skip_findings);
     }
 
     /// Reads files, on several threads if that is worthwhile.
-    fn read_all(&mut self, files: &[(String, Stamp)]) {
+    fn read_all(&mut self, files: &[(String, Fingerprint)]) {
         let threads = self.options.threads.clamp(1, files.len().max(1));
         let interner = Mutex::default();
         if threads == 1 {
@@ -418,7 +420,7 @@ impl Directory {
     /// Reads and parses one file.
     fn read(&self, path: &str, interner: &Mutex<Interner>) -> ReadOutcome {
         let (Some(scope), Some(format)) = (scope_of(path), format_of(path)) else { return ReadOutcome::Gone };
-        let (stamp, text) = match read_file(&self.root.join(path)) {
+        let (fingerprint, text) = match read_file(&self.root.join(path)) {
             Ok(Some(read)) => read,
             Ok(None) => return ReadOutcome::Failed("is not a regular file".to_owned()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return ReadOutcome::Gone,
@@ -434,7 +436,7 @@ impl Directory {
                 interner.compact(key, object);
             }
         }
-        ReadOutcome::Done(stamp, content)
+        ReadOutcome::Done(fingerprint, content)
     }
 
     /// Applies the result of reading a file.
@@ -445,18 +447,20 @@ impl Directory {
                 let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(path), 0, 0);
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
-            ReadOutcome::Done(stamp, Ok(FileContent::Blank)) => self.apply_empty(path, stamp, "the file is empty"),
-            ReadOutcome::Done(stamp, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
-                self.apply_empty(path, stamp, "the file is empty except for comments");
+            ReadOutcome::Done(fingerprint, Ok(FileContent::Blank)) => {
+                self.apply_empty(path, fingerprint, "the file is empty")
             }
-            ReadOutcome::Done(stamp, Ok(FileContent::NoDocuments)) => {
-                self.replace(path, stamp, FileObjects::default(), Vec::new());
+            ReadOutcome::Done(fingerprint, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
+                self.apply_empty(path, fingerprint, "the file is empty except for comments");
             }
-            ReadOutcome::Done(stamp, Ok(FileContent::Objects(content, diagnostics))) => {
-                self.replace(path, stamp, content, diagnostics);
+            ReadOutcome::Done(fingerprint, Ok(FileContent::NoDocuments)) => {
+                self.replace(path, fingerprint, FileObjects::default(), Vec::new());
             }
-            ReadOutcome::Done(stamp, Err(FileError { error: SyntaxError { line, column, message }, help })) => {
-                self.table.set_stamp(path, stamp);
+            ReadOutcome::Done(fingerprint, Ok(FileContent::Objects(content, diagnostics))) => {
+                self.replace(path, fingerprint, content, diagnostics);
+            }
+            ReadOutcome::Done(fingerprint, Err(FileError { error: SyntaxError { line, column, message }, help })) => {
+                self.table.set_fingerprint(path, fingerprint);
                 let finding =
                     Diagnostic::new(Reason::InvalidDocument, message).at(&self.display_path(path), line, column);
                 self.table
@@ -465,21 +469,21 @@ impl Directory {
         }
     }
 
-    fn replace(&mut self, path: &str, stamp: Stamp, content: FileObjects, diagnostics: Vec<Diagnostic>) {
+    fn replace(&mut self, path: &str, fingerprint: Fingerprint, content: FileObjects, diagnostics: Vec<Diagnostic>) {
         self.table.clear_stale(path);
-        self.table.replace(path, Some(stamp), content, diagnostics);
+        self.table.replace(path, Some(fingerprint), content, diagnostics);
     }
 
-    /// Handles a file without documents. A command that failed leaves such a file, so its objects stay; an empty List,
-    /// or no file at all, says that there are none.
-    fn apply_empty(&mut self, path: &str, stamp: Stamp, message: &str) {
+    /// Handles a file without documents. A failed `kubectl get … > FILE` leaves such a file, so its previous objects
+    /// are kept. To delete them, the user writes an empty List or removes the file.
+    fn apply_empty(&mut self, path: &str, fingerprint: Fingerprint, message: &str) {
         const HELP: &str = "write it again, or delete it if nothing is intended";
         let finding = Diagnostic::new(Reason::EmptyFile, message).at(&self.display_path(path), 0, 0);
         if self.table.has_objects(path) {
-            self.table.set_stamp(path, stamp);
+            self.table.set_fingerprint(path, fingerprint);
             self.table.set_stale(path, finding.help(format!("{HELP}; until then its last good objects stay")));
         } else {
-            self.replace(path, stamp, FileObjects::default(), vec![finding.help(HELP)]);
+            self.replace(path, fingerprint, FileObjects::default(), vec![finding.help(HELP)]);
         }
     }
 
@@ -490,7 +494,7 @@ impl Directory {
         self.read_all(&scan.changed);
         for gone in &scan.gone {
             match scan.found.files.get(gone) {
-                Some(stamp) => self.apply_read(gone, ReadOutcome::Done(*stamp, Ok(FileContent::Blank))),
+                Some(fingerprint) => self.apply_read(gone, ReadOutcome::Done(*fingerprint, Ok(FileContent::Blank))),
                 None => self.table.remove(gone),
             }
         }
@@ -504,16 +508,17 @@ impl Directory {
 
 /// The result of reading a file.
 enum ReadOutcome {
-    /// It has disappeared in the meantime.
+    /// The file has disappeared since it was listed.
     Gone,
-    /// It cannot be read.
+    /// The file cannot be read, for this reason.
     Failed(String),
-    /// It was read.
-    Done(Stamp, Result<FileContent, FileError>),
+    /// The file was read; parsing may still have failed.
+    Done(Fingerprint, Result<FileContent, FileError>),
 }
 
-/// The complete file with a matching stamp; `None` if it is not a regular file.
-fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
+/// Returns the metadata fingerprint and the content of a file, and retries if the file changes during the read. Returns
+/// `None` if it is not a regular file.
+fn read_file(path: &Path) -> io::Result<Option<(Fingerprint, Vec<u8>)>> {
     let mut last = None;
     for _ in 0..MAX_READS {
         // Checked before opening, because opening a named pipe waits for its writer.
@@ -523,12 +528,12 @@ fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
         }
         let text = file::read(path)?;
         let now = fs::metadata(path)?;
-        let stamp = Stamp::of(&now);
-        let is_consistent = stamp == Stamp::of(&metadata) && stamp.size == text.len() as u64;
+        let fingerprint = Fingerprint::of(&now);
+        let is_consistent = fingerprint == Fingerprint::of(&metadata) && fingerprint.size == text.len() as u64;
         let just_now = now
             .modified()
             .is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|since| since < CLOCK_STEP));
-        last = Some((if just_now { stamp.uncertain() } else { stamp }, text));
+        last = Some((if just_now { fingerprint.uncertain() } else { fingerprint }, text));
         if is_consistent {
             break;
         }
@@ -546,7 +551,7 @@ fn scope_of(path: &str) -> Option<Scope> {
     }
 }
 
-/// The cluster whose folder this is.
-fn member_of_folder(path: &str) -> Option<&str> {
+/// Returns the cluster name if `path` is `members/<cluster>`.
+fn member_of_dir(path: &str) -> Option<&str> {
     path.strip_prefix("members/").filter(|cluster| !cluster.contains('/'))
 }

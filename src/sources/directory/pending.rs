@@ -10,26 +10,26 @@
 //!                      └────► due ──► (at rest)
 //! ```
 //!
-//! A path that is being written is not scanned, however long that takes, until its writer closes it. The quiet period
-//! restarts whenever any file disappears, so that a directory that is removed file by file is reported as lost before
-//! any of its objects is deleted.
+//! A path that is being written is not scanned until its writer closes it. A deletion takes effect only after a *quiet
+//! period* in which no further file disappears. So during an `rm -r` of the whole directory, the source sees that the
+//! directory is missing before it deletes any object.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
-/// The longest delay of a deletion by further deletions, in quiet periods.
+/// If files keep disappearing, a deletion takes effect after this many quiet periods anyway.
 const MAX_QUIET_PERIODS: u32 = 5;
 
 /// The state of a path, according to its latest event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PathState {
-    /// It was closed by a writer, renamed to, or linked, and so is complete.
+    /// The file is complete: a writer closed it, or it was renamed or linked into place.
     Written,
-    /// It was created or written to, and is not closed yet.
+    /// The file was created or written to, and is not closed yet.
     Changing,
-    /// It disappeared, or was found empty.
+    /// The file disappeared, or was found empty.
     Gone,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Pending {
     quiet: Duration,
     due: BTreeSet<String>,
     writing: BTreeSet<String>,
-    /// When each was first seen gone.
+    /// When each missing path first disappeared.
     gone: BTreeMap<String, Instant>,
     last_gone: Option<Instant>,
 }
@@ -87,7 +87,7 @@ impl Pending {
         self.writing.clear();
     }
 
-    /// Takes the paths that are complete.
+    /// Removes and returns the paths whose writers have finished.
     pub(crate) fn take_due(&mut self) -> BTreeSet<String> {
         std::mem::take(&mut self.due)
     }
@@ -112,7 +112,7 @@ impl Pending {
         expired
     }
 
-    /// When to check again if nothing happens before.
+    /// Returns when the next deletion is due.
     pub(crate) fn next(&self) -> Option<Instant> {
         let oldest = self.gone.values().min()?;
         let quiet_end = self.last_gone.map_or(*oldest, |last| last + self.quiet);

@@ -1,4 +1,5 @@
-//! Reports files and folders that are not read, but were probably meant to be.
+//! Reports files that the directory source ignores, but that the user probably meant it to read: for example, a
+//! manifest with the wrong extension, or outside `host/` and `members/`.
 
 use std::{fs, io::Read, path::Path};
 
@@ -12,7 +13,7 @@ use crate::objects::{RESOURCES, is_typo};
 
 /// How much of a file is searched for objects, in octets.
 const SEARCHED_OCTETS: u64 = 1 << 20;
-/// How many entries are searched in a top-level folder other than `host` and `members`.
+/// How many entries are searched in a top-level directory other than `host` and `members`.
 const SEARCHED_ENTRIES: usize = 100;
 /// Suffixes of documentation, backups, temporary files and disabled files.
 const IRRELEVANT: [&str; 9] = [".md", "~", ".bak", ".orig", ".old", ".new", ".tmp", ".swp", ".disabled"];
@@ -22,7 +23,7 @@ pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
     let full_path = root.join(path);
     let misplaced = |message: &str, help: &str| Some(Diagnostic::new(Reason::StrayFile, message).help(help));
     let is_top_level = !path.contains('/');
-    let suggestion = ["host", "members"].into_iter().find(|folder| is_typo(path, folder));
+    let suggestion = ["host", "members"].into_iter().find(|dir| is_typo(path, dir));
     if let Some(suggestion) = suggestion.filter(|_| is_top_level && full_path.is_dir()) {
         return misplaced("is not a folder that is read", &format!("did you mean `{suggestion}`?"));
     }
@@ -42,7 +43,7 @@ pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
     )
 }
 
-/// Reports a file such as `hosts.txt` in a directory for which no hosts file is in use.
+/// Reports a misnamed or unusable hosts file, such as `hosts.txt`. Call it only if no hosts file is in use.
 pub fn unused_hosts_file(directory: &Path) -> Option<Diagnostic> {
     let path = ["hosts", "Hosts", "HOSTS", "hosts.txt"]
         .map(|name| directory.join(name))
@@ -52,7 +53,7 @@ pub fn unused_hosts_file(directory: &Path) -> Option<Diagnostic> {
     Some(finding.at(&path.display().to_string().into(), 0, 0).help("make it a regular file named `hosts`"))
 }
 
-/// True if a file, or a file in a folder, seems to hold an object of a supported kind. The text need not be valid.
+/// True if a file, or a file in a directory, seems to hold an object of a supported kind. The text need not be valid.
 fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let is_irrelevant = name.starts_with('.')
@@ -62,8 +63,8 @@ fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     if is_irrelevant {
         return false;
     }
-    if let Ok(folder) = fs::read_dir(path) {
-        let mut paths: Vec<_> = folder.flatten().take(*entries).map(|entry| entry.path()).collect();
+    if let Ok(dir) = fs::read_dir(path) {
+        let mut paths: Vec<_> = dir.flatten().take(*entries).map(|entry| entry.path()).collect();
         paths.sort();
         return paths.iter().any(|path| *entries > 0 && holds_objects(path, entries));
     }

@@ -1,4 +1,4 @@
-//! An index of the objects in each file, which resolves duplicates and tracks changes.
+//! An index of the Kubernetes objects in each manifest file, which resolves duplicates and tracks changes.
 //!
 //! If an object is in several files, the first path, bytewise, takes precedence; when it is removed, the next one takes
 //! over. The cost of a change is proportional to the file that changed: files hold their objects, and an index holds
@@ -16,14 +16,14 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode, Retained, Severity},
 };
 
-use super::walk::{Stamp, is_at_or_below};
+use super::walk::{Fingerprint, is_at_or_below};
 use crate::objects::{FileObjects, duplicate};
 
-/// A file, or the folder of a member.
+/// A manifest file, or a `members/<cluster>` directory, which yields one object that represents the cluster.
 #[derive(Debug, Default)]
 pub(super) struct File {
-    /// `None` if the file has not been read yet.
-    pub(super) stamp: Option<Stamp>,
+    /// The file's metadata when it was last read; `None` if it has not been read yet.
+    pub(super) fingerprint: Option<Fingerprint>,
     /// Its last good objects, sorted by key.
     objects: Vec<(ObjectKey, Arc<Object>)>,
     ignored: BTreeMap<String, u64>,
@@ -33,22 +33,22 @@ pub(super) struct File {
 #[derive(Debug, Default)]
 pub(super) struct Table {
     files: BTreeMap<Arc<str>, File>,
-    /// For each object that is in one file: the hash of its key, and that file. Only the file has the key, so a lookup
-    /// checks each file with that hash.
+    /// For each object that is in exactly one file: the hash of its key, and the path of that file. To save memory the
+    /// key is not stored here, so a lookup searches each file listed under the hash.
     unique: HashTable<(u64, Arc<str>)>,
     hasher: RandomState,
     /// The files of each object that is in more than one.
     repeated: BTreeMap<ObjectKey, BTreeSet<Arc<str>>>,
     /// Findings about objects, by file.
     findings: BTreeMap<Arc<str>, Vec<Diagnostic>>,
-    /// Files and folders that could not be read or parsed, whose last objects stay.
+    /// Files and directories that could not be read or parsed, whose last objects stay.
     stale: BTreeMap<String, Diagnostic>,
-    /// Other findings about files and folders.
-    notes: BTreeMap<String, Diagnostic>,
+    /// Findings about paths that are skipped, such as misplaced files.
+    skip_findings: BTreeMap<String, Diagnostic>,
     ignored: BTreeMap<String, u64>,
     /// The previous state of changed objects.
     before: BTreeMap<ObjectKey, Option<Arc<Object>>>,
-    /// Set until the first batch, which lists all objects. New ones are then not noted in `before`.
+    /// True until the first batch is sent. That batch lists all objects, so `before` need not track new objects.
     pub(super) ignores_new: bool,
     /// True if findings or counts have changed.
     touched: bool,
@@ -78,7 +78,7 @@ impl Table {
     pub(super) fn replace(
         &mut self,
         path: &str,
-        stamp: Option<Stamp>,
+        fingerprint: Option<Fingerprint>,
         content: FileObjects,
         mut diagnostics: Vec<Diagnostic>,
     ) {
@@ -86,7 +86,7 @@ impl Table {
             Some((known, _)) => known.clone(),
             None => path.into(),
         };
-        // The file keeps its old objects until the end, because the index relies on them.
+        // Leave the old objects in `files` until the end of this function, because index lookups search them.
         let file = self.files.entry(path.clone()).or_default();
         let ignored = std::mem::take(&mut file.ignored);
         let mut kept: BTreeMap<_, _> = file.objects.iter().cloned().collect();
@@ -123,7 +123,7 @@ impl Table {
             diagnostic.note_retained(Retained::Object);
         }
         if !retained.is_empty() {
-            note_retained_objects(&retained, &content.invalid, &mut diagnostics);
+            mention_retained_objects(&retained, &content.invalid, &mut diagnostics);
             objects.extend(retained);
             objects.sort_by(|one, other| one.0.cmp(&other.0));
         }
@@ -135,7 +135,7 @@ impl Table {
                 self.findings.insert(path.clone(), diagnostics);
             }
         }
-        self.files.insert(path, File { stamp, objects, ignored: content.ignored });
+        self.files.insert(path, File { fingerprint, objects, ignored: content.ignored });
     }
 
     /// Removes a file with its objects and findings.
@@ -145,9 +145,9 @@ impl Table {
         self.clear_stale(path);
     }
 
-    /// Records that the file was checked and has not changed.
-    pub(super) fn set_stamp(&mut self, path: &str, stamp: Stamp) {
-        self.files.entry(path.into()).or_default().stamp = Some(stamp);
+    /// Updates the stored metadata of a file without changing its objects.
+    pub(super) fn set_fingerprint(&mut self, path: &str, fingerprint: Fingerprint) {
+        self.files.entry(path.into()).or_default().fingerprint = Some(fingerprint);
     }
 
     /// Records that `path` cannot be read or parsed now; its last objects stay.
@@ -178,32 +178,32 @@ impl Table {
         self.stale.keys().filter(|stale| is_at_or_below(stale, path)).cloned().collect()
     }
 
-    /// True if there is a note about `path`.
-    pub(super) fn has_note(&self, path: &str) -> bool {
-        self.notes.contains_key(path)
+    /// Whether `path` has been reported as skipped.
+    pub(super) fn has_skip_finding(&self, path: &str) -> bool {
+        self.skip_findings.contains_key(path)
     }
 
-    /// Replaces all notes at and below `path`.
-    pub(super) fn set_notes(&mut self, path: &str, notes: BTreeMap<String, Diagnostic>) {
+    /// Replaces the findings about skipped paths at and below `path`.
+    pub(super) fn set_skip_findings(&mut self, path: &str, skip_findings: BTreeMap<String, Diagnostic>) {
         let old: BTreeMap<String, Diagnostic> = self
-            .notes
+            .skip_findings
             .iter()
-            .filter(|(noted, _)| is_at_or_below(noted, path))
-            .map(|(noted, finding)| (noted.clone(), finding.clone()))
+            .filter(|(skipped, _)| is_at_or_below(skipped, path))
+            .map(|(skipped, finding)| (skipped.clone(), finding.clone()))
             .collect();
-        if old != notes {
-            self.notes.retain(|noted, _| !is_at_or_below(noted, path));
-            self.notes.extend(notes);
+        if old != skip_findings {
+            self.skip_findings.retain(|skipped, _| !is_at_or_below(skipped, path));
+            self.skip_findings.extend(skip_findings);
             self.touched = true;
         }
     }
 
-    /// True if every file and folder could be read and parsed.
+    /// True if every file and directory could be read and parsed.
     pub(super) fn is_complete(&self) -> bool {
         self.stale.is_empty()
     }
 
-    /// All objects that take effect.
+    /// Returns all objects. Of duplicates, only the copy in the first file is returned.
     pub(super) fn all(&self) -> Vec<Observation> {
         let mut all: Vec<_> = self.files.values().flat_map(|file| &file.objects).collect();
         // The sort is stable, so the first file of an object stays in front.
@@ -228,7 +228,7 @@ impl Table {
 
     /// All current problems, sorted.
     pub(super) fn findings(&self) -> Vec<Diagnostic> {
-        let about_files = self.stale.values().chain(self.notes.values()).cloned();
+        let about_files = self.stale.values().chain(self.skip_findings.values()).cloned();
         let mut findings: Vec<Diagnostic> = self.findings.values().flatten().cloned().chain(about_files).collect();
         for (key, paths) in &self.repeated {
             let mut objects = paths.iter().filter_map(|path| self.object(path, key));
@@ -262,7 +262,7 @@ impl Table {
 
     /// Remembers the state of `key` before it changes.
     fn remember(&mut self, key: &ObjectKey) {
-        // Findings name the line of the object that does not take effect.
+        // The finding about a duplicate has the line numbers of both copies, so a change of either can alter it.
         self.touched |= self.repeated.contains_key(key);
         let before = self.winner(key).map(|(_, object)| object.clone());
         self.before.entry(key.clone()).or_insert(before);
@@ -319,8 +319,8 @@ impl Table {
     }
 }
 
-/// Adds a note to each error that causes previous objects to be retained.
-fn note_retained_objects(
+/// Extends the message of each error that causes previous objects to be kept, so that the user knows of them.
+fn mention_retained_objects(
     retained: &[(ObjectKey, Arc<Object>)],
     invalid: &BTreeSet<ObjectKey>,
     findings: &mut [Diagnostic],

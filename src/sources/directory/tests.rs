@@ -10,21 +10,21 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// A federation directory in a temporary folder.
+/// A temporary directory of manifests, with `host/` and `members/`.
 struct Tree {
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Tree {
     fn new() -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        fs::create_dir_all(folder.path().join("fed/host")).expect("a folder");
-        fs::create_dir_all(folder.path().join("fed/members")).expect("a folder");
-        Self { folder }
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir_all(dir.path().join("fed/host")).expect("a directory");
+        fs::create_dir_all(dir.path().join("fed/members")).expect("a directory");
+        Self { dir }
     }
 
     fn root(&self) -> PathBuf {
-        self.folder.path().join("fed")
+        self.dir.path().join("fed")
     }
 
     fn path(&self, path: &str) -> PathBuf {
@@ -33,7 +33,7 @@ impl Tree {
 
     fn write(&self, path: &str, text: &str) {
         let path = self.path(path);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+        fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
         fs::write(path, text).expect("a file");
     }
 
@@ -62,7 +62,7 @@ fn changes(batch: &Batch) -> Vec<String> {
     batch.observations.iter().map(|observation| format!("{}{}", sign(observation), observation.key)).collect()
 }
 
-/// Findings as text, without the folder that changes with every run.
+/// Findings as text, without the directory that changes with every run.
 fn finding_texts(batch: &Batch, tree: &Tree) -> Vec<String> {
     let prefix = format!("{}/", tree.root().display());
     batch.findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect()
@@ -84,7 +84,7 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
     tree.write("members/c1/.hidden/web.yaml", &service("hidden", "192.0.2.9"));
     tree.write("members/c1/.hidden.yaml", &service("hidden", "192.0.2.9"));
     tree.write("members/c1/notes.txt", "apiVersion: [");
-    fs::create_dir(tree.path("members/c2")).expect("a folder");
+    fs::create_dir(tree.path("members/c2")).expect("a directory");
     let (mut directory, batch) = tree.open();
     assert_eq!(changes(&batch), ["+Domain fed/galactic", "+member c1", "+Service shop/web in c1", "+member c2"]);
     assert!(batch.findings.is_empty() && batch.complete && !batch.lost, "{batch:?}");
@@ -101,18 +101,18 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
 
 #[test]
 fn only_a_federation_directory_can_be_opened() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let open = |path: &Path| Directory::open(path, Options::default()).map(|_| ()).map_err(|error| error.to_string());
-    let missing = folder.path().join("missing");
+    let missing = dir.path().join("missing");
     assert_eq!(open(&missing), Err(format!("{} cannot be read", missing.display())));
     assert_eq!(
-        open(folder.path()),
+        open(dir.path()),
         Err(format!(
             "{} is not a federation directory: it has neither a folder `host` nor a folder `members`",
-            folder.path().display()
+            dir.path().display()
         ))
     );
-    let file = folder.path().join("file");
+    let file = dir.path().join("file");
     fs::write(&file, "").expect("a file");
     assert_eq!(open(&file), Err(format!("{} is not a directory", file.display())));
 }
@@ -121,7 +121,7 @@ fn only_a_federation_directory_can_be_opened() {
 fn the_first_path_wins_and_the_second_takes_over() {
     let tree = Tree::new();
     tree.write("host/b.yaml", &domain("galactic", "b.example"));
-    // Bytewise, `-` comes before `/`, and so the file before the folder.
+    // Paths are compared bytewise and `-` sorts before `/`, so `a-x.yaml` takes precedence over `a/x.yaml`.
     tree.write("host/a/x.yaml", &domain("galactic", "a.example"));
     tree.write("host/a-x.yaml", &domain("galactic", "a-x.example"));
     let (mut directory, batch) = tree.open();
@@ -246,12 +246,12 @@ fn unreadable_paths_keep_their_objects() {
     let (mut directory, _) = tree.open();
     fs::remove_file(tree.path("host/a.yaml")).expect("a file");
     symlink("a.yaml", tree.path("host/a.yaml")).expect("a link to itself");
-    fs::rename(tree.path("members/c1"), tree.path("members/.c1")).expect("a folder");
+    fs::rename(tree.path("members/c1"), tree.path("members/.c1")).expect("a directory");
     symlink("c1", tree.path("members/c1")).expect("a link to itself");
     let batch = directory.scan().expect("a scan");
     assert_eq!((changes(&batch), batch.complete, batch.findings.len()), (Vec::new(), false, 2));
     fs::remove_file(tree.path("members/c1")).expect("a link");
-    fs::rename(tree.path("members/.c1"), tree.path("members/c1")).expect("a folder");
+    fs::rename(tree.path("members/.c1"), tree.path("members/c1")).expect("a directory");
     fs::remove_file(tree.path("host/a.yaml")).expect("a link");
     let batch = directory.scan().expect("a scan");
     assert_eq!((changes(&batch), batch.complete), (vec!["-Domain fed/one".to_owned()], true));
@@ -291,7 +291,7 @@ fn recovered_objects_are_kept_for_invalid_files_and_deleted_for_missing_files() 
 
     tree.write("host/a.yaml", "kind: [");
     fs::remove_file(tree.path("host/b.yaml")).expect("a file");
-    fs::remove_dir_all(tree.path("members/c1")).expect("a folder");
+    fs::remove_dir_all(tree.path("members/c1")).expect("a directory");
     let mut directory = Directory::new(tree.root(), Options::default());
     directory.adopt(known);
     let batch = directory.scan().expect("a scan");
@@ -341,7 +341,7 @@ fn diagnostics_identify_invalid_objects() {
             "---\napiVersion: multiclusterdns.kubefed.io/v1alpha1\nkind: {kind}\nmetadata: {{name: a, namespace: b}}\n"
         )
     };
-    fs::create_dir(root.path().join("host")).expect("a folder");
+    fs::create_dir(root.path().join("host")).expect("a directory");
     fs::write(root.path().join("host/a.yaml"), ["Domain", "Domian"].map(object).concat()).expect("a file");
     let (directory, batch) = Directory::open(root.path(), Options::default()).expect("a federation");
     let diagnostics = directory.diagnostics();
@@ -429,12 +429,12 @@ fn links_that_multiply_paths_stop_only_their_own_cluster() {
         symlink("c2", tree.path(&format!("members/c{number}"))).expect("a link");
     }
     let (mut directory, batch) = tree.open();
-    assert_eq!(batch.findings, [], "members may share a folder");
+    assert_eq!(batch.findings, [], "members may share a directory");
     for depth in 0..30 {
-        let folder = tree.path(&format!("members/c1/{}", "d/".repeat(depth)));
-        fs::create_dir(folder.join("d")).expect("a folder");
+        let dir = tree.path(&format!("members/c1/{}", "d/".repeat(depth)));
+        fs::create_dir(dir.join("d")).expect("a directory");
         for link in ["a", "b"] {
-            symlink("d", folder.join(link)).expect("a link");
+            symlink("d", dir.join(link)).expect("a link");
         }
     }
     fs::remove_file(tree.path("members/c1/web.yaml")).expect("a file");

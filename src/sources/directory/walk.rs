@@ -1,7 +1,7 @@
-//! Lists the folders, files and symlinks of a directory, without reading the files.
+//! Lists the directories, files and symlinks of a directory, without reading the files.
 //!
 //! Paths here are relative to the directory, with `/`, and always UTF-8, so that they sort bytewise and print as the
-//! user would write them. Dot entries are skipped and links followed; a link back to a folder that contains it is
+//! user would write them. Dot entries are skipped and links followed; a link back to a directory that contains it is
 //! reported and not followed. An inaccessible path keeps its last known content.
 
 use std::{
@@ -14,18 +14,19 @@ use std::{
 
 use crate::objects::Format;
 
-/// Deepest nesting of folders.
+/// Deepest nesting of directories.
 const MAX_DEPTH: usize = 40;
-/// Most paths that may lead to one folder within `host` or within one member; links can multiply them at each level.
+/// Maximum number of paths to the same directory, within `host` or one member. Nested symlinks could otherwise make the
+/// number of paths grow exponentially.
 const MAX_PATHS: usize = 8;
-/// Most names in the folders of one walk.
+/// Maximum number of directory entries that one walk lists.
 const MAX_ENTRIES: usize = 250_000;
-/// Most links on the way to a file, as in Linux.
+/// Maximum number of symlinks that are followed to resolve one path, as in Linux.
 const MAX_LINKS: usize = 40;
 
-/// Identifies the state of a file: as long as the stamp is equal, the file was not written.
+/// The metadata by which changes of a file are detected without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Stamp {
+pub(crate) struct Fingerprint {
     device: u64,
     inode: u64,
     pub(super) size: u64,
@@ -33,7 +34,7 @@ pub(crate) struct Stamp {
     changed: (i64, i64),
 }
 
-impl Stamp {
+impl Fingerprint {
     pub(super) fn of(metadata: &fs::Metadata) -> Self {
         Self {
             device: metadata.dev(),
@@ -44,19 +45,19 @@ impl Stamp {
         }
     }
 
-    /// A stamp that equals no file's, so that the file is read again at the next check.
+    /// Returns a fingerprint that matches no file, so that the next scan reads the file again.
     pub(super) fn uncertain(self) -> Self {
         Self { changed: (0, 0), ..self }
     }
 }
 
-/// One step in resolving a symlink: a folder and a name in it. If that entry changes, the link's target may change.
+/// One step in resolving a symlink: a directory and a name in it. If that entry changes, the link's target may change.
 pub(crate) type Step = (PathBuf, OsString);
 
-/// A folder that a walk has entered.
+/// A directory that a walk has entered.
 #[derive(Debug, Default)]
-pub(super) struct Folder {
-    /// The path without links.
+pub(super) struct Dir {
+    /// The canonical path, with symlinks resolved.
     pub(super) real: PathBuf,
 }
 
@@ -64,9 +65,9 @@ pub(super) struct Folder {
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
     /// Files with a supported extension.
-    pub(crate) files: BTreeMap<String, Stamp>,
-    /// Folders, including the starting one.
-    pub(super) folders: BTreeMap<String, Folder>,
+    pub(crate) files: BTreeMap<String, Fingerprint>,
+    /// Directories, including the starting one.
+    pub(super) dirs: BTreeMap<String, Dir>,
     /// The resolution steps of each symlink, by its path.
     pub(super) links: BTreeMap<String, Vec<Step>>,
     /// Paths that could not be accessed, with the reason.
@@ -96,7 +97,7 @@ pub(crate) fn walk(root: &Path, path: &str) -> Listing {
         visits: HashMap::new(),
         exceeded_limit: None,
     };
-    // Folders above the path are included even if the walk starts further down.
+    // Record the ancestors of the starting path, so that a symlink back to any of them is detected as a loop.
     let mut parents = Vec::new();
     for (at, _) in path.match_indices('/') {
         parents.push(&path[..at]);
@@ -110,10 +111,10 @@ pub(crate) fn walk(root: &Path, path: &str) -> Listing {
     walk.found
 }
 
-/// Resolves `name` in a canonical `folder`. Returns a step for each symlink and for the final entry.
-pub(crate) fn steps(folder: &Path, name: &OsStr) -> Vec<Step> {
+/// Resolves `name` in a canonical `dir`. Returns a step for each symlink and for the final entry.
+pub(crate) fn steps(dir: &Path, name: &OsStr) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut current = folder.to_owned();
+    let mut current = dir.to_owned();
     let mut remaining: VecDeque<OsString> = [name.to_owned()].into();
     let mut links = 0;
     while let Some(part) = remaining.pop_front() {
@@ -148,13 +149,13 @@ pub(crate) fn steps(folder: &Path, name: &OsStr) -> Vec<Step> {
 struct Walk<'a> {
     root: &'a Path,
     found: Listing,
-    /// The folders that the walk is in, by device and inode.
+    /// The ancestors of the current path: device, inode and relative path.
     above: Vec<(u64, u64, String)>,
-    /// Names listed so far.
+    /// The number of directory entries listed so far.
     entries: usize,
-    /// How often each folder was entered within the current call of [`Walk::walk_with_limits`].
+    /// How often each directory was entered within the current call of [`Walk::walk_with_limits`].
     visits: HashMap<(u64, u64), usize>,
-    /// The limit that this call has exceeded.
+    /// The error message, if the current call of `walk_with_limits` has exceeded a limit.
     exceeded_limit: Option<String>,
 }
 
@@ -174,7 +175,7 @@ impl Walk<'_> {
             return;
         }
         self.found.files.extend(inner.files);
-        self.found.folders.extend(inner.folders);
+        self.found.dirs.extend(inner.dirs);
         self.found.links.extend(inner.links);
         self.found.inaccessible.extend(inner.inaccessible);
         self.found.skipped.extend(inner.skipped);
@@ -183,27 +184,27 @@ impl Walk<'_> {
 
     fn entry(&mut self, path: &str) {
         let full_path = self.full_path(path);
-        let is_main_folder = matches!(path, "host" | "members");
-        if !is_main_folder && !path.is_empty() && !path.contains('/') {
+        let is_main_dir = matches!(path, "host" | "members");
+        if !is_main_dir && !path.is_empty() && !path.contains('/') {
             return self.found.others.push(path.to_owned());
         }
         let is_link = fs::symlink_metadata(&full_path).is_ok_and(|metadata| metadata.is_symlink());
         if is_link {
-            let folder = full_path.parent().and_then(|parent| fs::canonicalize(parent).ok());
-            if let (Some(folder), Some(name)) = (folder, full_path.file_name()) {
-                self.found.links.insert(path.to_owned(), steps(&folder, name));
+            let dir = full_path.parent().and_then(|parent| fs::canonicalize(parent).ok());
+            if let (Some(dir), Some(name)) = (dir, full_path.file_name()) {
+                self.found.links.insert(path.to_owned(), steps(&dir, name));
             }
         }
         match fs::metadata(&full_path) {
-            Ok(metadata) if metadata.is_dir() => self.folder(path, &full_path, &metadata),
+            Ok(metadata) if metadata.is_dir() => self.dir(path, &full_path, &metadata),
             Ok(metadata) if format_of(path).is_some() => {
                 if metadata.is_file() {
-                    self.found.files.insert(path.to_owned(), Stamp::of(&metadata));
+                    self.found.files.insert(path.to_owned(), Fingerprint::of(&metadata));
                 } else {
                     self.found.skipped.insert(path.to_owned(), "is not a regular file".to_owned());
                 }
             }
-            Ok(_) if is_main_folder => {
+            Ok(_) if is_main_dir => {
                 self.found.inaccessible.insert(path.to_owned(), "is not a folder".to_owned());
             }
             Ok(_) => self.found.others.push(path.to_owned()),
@@ -217,7 +218,7 @@ impl Walk<'_> {
         }
     }
 
-    fn folder(&mut self, path: &str, full_path: &Path, metadata: &fs::Metadata) {
+    fn dir(&mut self, path: &str, full_path: &Path, metadata: &fs::Metadata) {
         let identity = (metadata.dev(), metadata.ino());
         if let Some((_, _, above)) = self.above.iter().find(|above| (above.0, above.1) == identity) {
             let above = if above.is_empty() { "the directory itself" } else { above };
@@ -244,7 +245,7 @@ impl Walk<'_> {
                 return;
             }
         };
-        self.found.folders.insert(path.to_owned(), Folder { real });
+        self.found.dirs.insert(path.to_owned(), Dir { real });
         let mut names = Vec::new();
         for entry in entries {
             self.entries += 1;
@@ -267,7 +268,7 @@ impl Walk<'_> {
             match name.to_str() {
                 _ if self.exceeded_limit.is_some() => break,
                 Some(name) if name.starts_with('.') => {}
-                // The limits of one cluster's folder do not affect the others.
+                // Walk each cluster separately, so that too many symlinks in one cluster do not hide the others.
                 Some(name) if matches!(path, "" | "members") => self.walk_with_limits(&join(path, name)),
                 Some(name) => self.entry(&join(path, name)),
                 None if path.is_empty() => {}
@@ -281,14 +282,14 @@ impl Walk<'_> {
     }
 }
 
-/// A name below a path.
+/// Appends a name to a relative path, which may be empty.
 pub(super) fn join(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}/{name}") }
 }
 
-/// True if `path` is `folder` or below it; everything is below the empty path.
-pub(super) fn is_at_or_below(path: &str, folder: &str) -> bool {
-    folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+/// True if `path` is `dir` or below it; everything is below the empty path.
+pub(super) fn is_at_or_below(path: &str, dir: &str) -> bool {
+    dir.is_empty() || path.strip_prefix(dir).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Describes a file system error for a finding.

@@ -1,8 +1,8 @@
-//! File system notifications for individual folders.
+//! File system notifications for individual directories.
 //!
-//! Folders are watched individually and by their real paths: the caller follows links and subfolders, because only it
-//! knows what belongs to the directory. The recursion of the notify crate misses folders that are reached through
-//! links, and folders that are created faster than it looks.
+//! Each directory is watched non-recursively, by its canonical path, and the caller adds subdirectories and symlink
+//! targets. The recursive mode of the `notify` crate is not used, because it misses directories that are reached
+//! through symlinks or created in quick succession.
 
 use std::{
     collections::BTreeMap,
@@ -15,20 +15,20 @@ use notify::{
     event::{AccessKind, AccessMode, ModifyKind, RenameMode},
 };
 
-/// An event for an entry of a watched folder.
+/// An event for an entry of a watched directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FileEvent {
-    /// A writer closed it.
+    /// A writer closed the file.
     Closed,
-    /// Another name was renamed to it.
+    /// The entry was renamed into place.
     MovedTo,
-    /// It was created: a file that is going to be written, a folder, a link.
+    /// A file, directory or symlink was created. A file may not have its content yet.
     Created,
-    /// It was written to.
+    /// The file was written to.
     Changing,
-    /// It was removed, or renamed to something else.
+    /// The entry was removed or renamed away.
     Gone,
-    /// Its permissions changed.
+    /// The entry's permissions or other metadata changed.
     Permissions,
 }
 
@@ -41,22 +41,23 @@ pub(crate) enum WatchMessage {
     Overflow,
     /// The watcher has failed.
     Error(String),
-    /// Stop following.
+    /// Asks the thread to stop.
     Stop,
 }
 
-/// Watched folders, each with a reference count.
+/// Watched directories, each with a reference count.
 #[derive(Debug)]
 pub(crate) struct Watches {
     watcher: RecommendedWatcher,
-    folders: BTreeMap<PathBuf, usize>,
+    dirs: BTreeMap<PathBuf, usize>,
 }
 
 impl Watches {
-    /// Only inotify reports that a writer has closed a file. On other systems, followers poll instead.
+    /// Whether notifications are used on this system. Only inotify reports that a writer has closed a file, so other
+    /// systems poll.
     pub(crate) const SUPPORTED: bool = cfg!(target_os = "linux");
 
-    /// Creates a watcher without folders, which sends its messages to `sender`.
+    /// Creates a watcher without directories, which sends its messages to `sender`.
     pub(crate) fn start(sender: Sender<WatchMessage>) -> Result<Self, String> {
         let handler = move |event: notify::Result<Event>| {
             for notification in notifications(event) {
@@ -65,47 +66,47 @@ impl Watches {
             }
         };
         let watcher = notify::recommended_watcher(handler).map_err(|error| describe(&error))?;
-        Ok(Self { watcher, folders: BTreeMap::new() })
+        Ok(Self { watcher, dirs: BTreeMap::new() })
     }
 
-    /// Adds a reference to the watch of `folder`. Fails if the system's limit on watches is reached.
-    pub(crate) fn add(&mut self, folder: &Path) -> Result<(), String> {
-        let references = self.folders.entry(folder.to_owned()).or_default();
+    /// Adds a reference to the watch of `dir`. Fails if the system's limit on watches is reached.
+    pub(crate) fn add(&mut self, dir: &Path) -> Result<(), String> {
+        let references = self.dirs.entry(dir.to_owned()).or_default();
         *references += 1;
-        if *references > 1 { Ok(()) } else { self.watch(folder) }
+        if *references > 1 { Ok(()) } else { self.watch(dir) }
     }
 
-    /// Removes a reference to the watch of `folder`.
-    pub(crate) fn remove(&mut self, folder: &Path) {
-        if let Some(references) = self.folders.get_mut(folder) {
+    /// Removes a reference to the watch of `dir`.
+    pub(crate) fn remove(&mut self, dir: &Path) {
+        if let Some(references) = self.dirs.get_mut(dir) {
             *references -= 1;
             if *references == 0 {
-                self.folders.remove(folder);
-                // The folder may already be gone, and its watch with it.
-                let _ = self.watcher.unwatch(folder);
+                self.dirs.remove(dir);
+                // The directory may already be gone, and its watch with it.
+                let _ = self.watcher.unwatch(dir);
             }
         }
     }
 
-    /// Watches a path again after its folder was replaced.
-    pub(crate) fn renew(&mut self, folder: &Path) -> Result<(), String> {
-        if !self.folders.contains_key(folder) {
+    /// Watches a path again after its directory was replaced.
+    pub(crate) fn renew(&mut self, dir: &Path) -> Result<(), String> {
+        if !self.dirs.contains_key(dir) {
             return Ok(());
         }
-        let _ = self.watcher.unwatch(folder);
-        self.watch(folder)
+        let _ = self.watcher.unwatch(dir);
+        self.watch(dir)
     }
 
     /// Watches everything again.
     pub(crate) fn renew_all(&mut self) -> Result<(), String> {
-        let folders: Vec<PathBuf> = self.folders.keys().cloned().collect();
-        folders.iter().try_for_each(|folder| self.watch(folder))
+        let dirs: Vec<PathBuf> = self.dirs.keys().cloned().collect();
+        dirs.iter().try_for_each(|dir| self.watch(dir))
     }
 
-    fn watch(&mut self, folder: &Path) -> Result<(), String> {
-        match self.watcher.watch(folder, RecursiveMode::NonRecursive) {
+    fn watch(&mut self, dir: &Path) -> Result<(), String> {
+        match self.watcher.watch(dir, RecursiveMode::NonRecursive) {
             Err(error) if matches!(error.kind, ErrorKind::MaxFilesWatch) => Err(describe(&error)),
-            // Unreadable folders are reported elsewhere; the next check of all files tries again.
+            // Unreadable directories are reported elsewhere; the next check of all files tries again.
             Ok(()) | Err(_) => Ok(()),
         }
     }
@@ -133,7 +134,7 @@ fn notifications(event: notify::Result<Event>) -> Vec<WatchMessage> {
         EventKind::Create(_) => FileEvent::Created,
         EventKind::Modify(ModifyKind::Data(_)) => FileEvent::Changing,
         EventKind::Modify(ModifyKind::Metadata(_)) => FileEvent::Permissions,
-        // Opening and reading, and events that only repeat both ends of a rename.
+        // Ignore opens, reads, and the combined rename event, which repeats the `From` and `To` events.
         _ => return Vec::new(),
     };
     event.paths.into_iter().map(|path| WatchMessage::Event(path, file_event)).collect()

@@ -20,12 +20,12 @@ use mcdns_model::{
 use super::{Reading, Signing, Versions, file_version};
 use crate::directory::file::{self, MAX_FILE};
 
-/// Checks that [`read`] can open the file. A directory passes, and gets a finding there.
+/// Checks that [`read`] can open the file. A directory is accepted here, because `read` reports it as a finding.
 pub fn ensure_readable(path: &Path) -> io::Result<()> {
     if path.is_dir() { Ok(()) } else { file::open(path, true).map(drop) }
 }
 
-/// Reads the zone in a master file. Without `apex` it is the owner of the SOA.
+/// Reads the zone in a master file. If `apex` is `None`, the owner name of the SOA record is the apex.
 pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
     read_with(path, apex, &Signing::new())
 }
@@ -58,7 +58,7 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
     let origin = stated.clone().or_else(|| guess.clone()).unwrap_or_else(OwnerName::root);
     let mut includes = Includes::new(path, octets.len(), versions);
     let (records, mut findings) = master::read(&text, &file, &origin, &mut |name, from| includes.load(name, from));
-    // The text is as large as the parsed records, and no longer needed.
+    // Free the text before assembling the zone, to lower peak memory use.
     drop(text);
     drop(octets);
     let Includes { mut versions, size_error, .. } = includes;
@@ -68,7 +68,7 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
         return refused(finding, versions);
     }
     let missing = match apex.cloned().or_else(|| assembly::apex_of(&records)) {
-        // The cause is reported already.
+        // A read error has been reported, so do not also report the missing SOA record.
         _ if records.is_empty() && findings.iter().any(|finding| finding.code == FindingCode::Unreadable) => None,
         Some(apex) if apex.is_root() && stated.is_none() => Some(
             Finding::new(FindingCode::ZoneSoa, "neither `$ORIGIN` nor the file name says which zone this is")
@@ -94,13 +94,14 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
 /// Loads the files that one master file includes.
 struct Includes<'a> {
     main: &'a Path,
-    /// The first name under which each file was read, so that the reader recognises it under any other.
+    /// Maps each file's canonical path to the name under which it was first read, so that the parser detects an include
+    /// loop even through different paths.
     names: BTreeMap<PathBuf, Arc<str>>,
     /// The total size of the files read so far.
     octets: u64,
     /// Set once the files together are too large.
     size_error: Option<Finding>,
-    /// Every path that was tried, including missing ones.
+    /// The metadata of every path that was tried, including missing files, so that a change triggers a reload.
     versions: Versions,
 }
 
@@ -110,7 +111,7 @@ impl<'a> Includes<'a> {
         Self { main, names, octets: octets as u64, size_error: None, versions }
     }
 
-    /// Searches the folder of the including file, that of the main file and, like BIND, the working directory.
+    /// Searches the directory of the including file, that of the main file and, like BIND, the working directory.
     fn load(&mut self, name: &str, from: &Arc<str>) -> Result<master::Included, String> {
         let sibling_of = |file: &Path| file.parent().unwrap_or(Path::new("")).join(name);
         let paths = [sibling_of(Path::new(&**from)), sibling_of(self.main), name.into()];
@@ -134,10 +135,11 @@ impl<'a> Includes<'a> {
     }
 }
 
-/// Canonicalises the folder of a path. A symlink to a file is not resolved, because includes are relative to the link.
+/// Canonicalises the directory of a path. A symlink to a file is not resolved, because includes are relative to the
+/// link.
 fn identity(path: &Path) -> PathBuf {
-    let folder = path.parent().and_then(|folder| fs::canonicalize(Path::new(".").join(folder)).ok());
-    folder.zip(path.file_name()).map_or_else(|| path.to_owned(), |(folder, name)| folder.join(name))
+    let dir = path.parent().and_then(|dir| fs::canonicalize(Path::new(".").join(dir)).ok());
+    dir.zip(path.file_name()).map_or_else(|| path.to_owned(), |(dir, name)| dir.join(name))
 }
 
 /// Decodes a master file. Octets that are not UTF-8 are escaped as `\DDD` (RFC 1035 section 5.1).
@@ -172,13 +174,13 @@ mod tests {
     const HEAD: &str = "@ 60 SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n";
 
     /// Writes the files and reads the first.
-    fn read_files(folder: &TempDir, files: &[(&str, &[u8])]) -> (Vec<String>, Vec<String>) {
+    fn read_files(dir: &TempDir, files: &[(&str, &[u8])]) -> (Vec<String>, Vec<String>) {
         for (name, octets) in files {
-            let path = folder.path().join(name);
-            fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+            let path = dir.path().join(name);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
             fs::write(path, octets).expect("a file");
         }
-        let Reading { zone, findings, .. } = read(&folder.path().join(files[0].0), None);
+        let Reading { zone, findings, .. } = read(&dir.path().join(files[0].0), None);
         let names = zone.iter().flat_map(assembly::ZoneContents::names).map(|(name, _)| name.to_string());
         (names.collect(), findings.into_iter().map(|finding| finding.message).collect())
     }
@@ -193,48 +195,48 @@ mod tests {
 
     #[test]
     fn utf_16_is_decoded_or_reported_as_invalid() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let wide = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
         let (main, more) = (wide(&format!("{HEAD}$INCLUDE more\r\n")), wide("www A 192.0.2.1\r\n"));
-        let (names, findings) = read_files(&folder, &[("example.com.zone", &main), ("more", &more)]);
+        let (names, findings) = read_files(&dir, &[("example.com.zone", &main), ("more", &more)]);
         assert_eq!((names.join(" ").as_str(), findings.len()), ("example.com www.example.com", 0));
-        let (names, findings) = read_files(&folder, &[("example.com.zone", &main[..main.len() - 1])]);
+        let (names, findings) = read_files(&dir, &[("example.com.zone", &main[..main.len() - 1])]);
         assert_eq!((names.len(), findings), (0, vec!["the text is not valid UTF-16".to_owned()]));
     }
 
     #[test]
     fn a_stated_apex_is_the_origin_whatever_the_file_is_called() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let text = b"example.com. 60 SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\nwww A 192.0.2.1\n";
         for name in ["export", "example.com.copy", "example.org.zone"] {
-            let (names, findings) = read_files(&folder, &[(name, text)]);
+            let (names, findings) = read_files(&dir, &[(name, text)]);
             assert_eq!((names.join(" ").as_str(), findings.len()), ("example.com www.example.com", 0), "{name}");
-            assert_eq!(read(&folder.path().join(name), None).guessed_apex, None);
+            assert_eq!(read(&dir.path().join(name), None).guessed_apex, None);
         }
     }
 
     #[test]
     fn a_file_that_includes_itself_under_other_paths_is_read_once() {
-        let folder = tempfile::tempdir().expect("a folder");
-        std::os::unix::fs::symlink("z", folder.path().join("link")).expect("a link");
+        let dir = tempfile::tempdir().expect("a directory");
+        std::os::unix::fs::symlink("z", dir.path().join("link")).expect("a link");
         let text = format!("{HEAD}{}$INCLUDE ../link/example.com\n", "$INCLUDE ../z/example.com\n".repeat(3));
-        let (names, findings) = read_files(&folder, &[("z/example.com", text.as_bytes())]);
+        let (names, findings) = read_files(&dir, &[("z/example.com", text.as_bytes())]);
         assert_eq!((names.len(), findings.len()), (1, 4));
         assert!(findings.iter().all(|message| message.ends_with("includes itself")), "{findings:?}");
     }
 
     #[test]
     fn an_include_is_also_found_relative_to_the_main_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let main = format!("{HEAD}$INCLUDE parts/a\n");
         let files = [("example.com", main.as_bytes()), ("parts/a", b"$INCLUDE parts/b"), ("parts/b", b"b TXT x")];
-        assert_eq!(read_files(&folder, &files), (vec!["example.com".into(), "b.example.com".into()], Vec::new()));
+        assert_eq!(read_files(&dir, &files), (vec!["example.com".into(), "b.example.com".into()], Vec::new()));
     }
 
     #[test]
     fn pipes_devices_and_huge_files_are_refused_unread() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (pipe, huge) = (folder.path().join("pipe"), folder.path().join("huge"));
+        let dir = tempfile::tempdir().expect("a directory");
+        let (pipe, huge) = (dir.path().join("pipe"), dir.path().join("huge"));
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
         fs::File::create(&huge).and_then(|file| file.set_len(MAX_FILE + 1)).expect("a sparse file");
         for (path, cause, names) in [
@@ -245,7 +247,7 @@ mod tests {
             assert!(ensure_readable(path).is_err_and(|error| error.to_string().contains(cause)));
             assert!(read(path, None).findings[0].message.contains(cause));
             let text = format!("{HEAD}$INCLUDE {}\n", path.display());
-            let (served, findings) = read_files(&folder, &[("example.com", text.as_bytes())]);
+            let (served, findings) = read_files(&dir, &[("example.com", text.as_bytes())]);
             assert!(matches!(&findings[..], [only] if only.contains(cause)), "{findings:?}");
             assert_eq!(served.len(), names);
         }

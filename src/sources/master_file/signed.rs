@@ -17,7 +17,7 @@ use crate::inputs::{OpenError, context};
 pub(crate) type Signing = BTreeMap<OwnerName, DnssecSettings>;
 
 impl Reading {
-    /// Refuses a signed zone that `is_signed_online` too, and reports expired signatures.
+    /// Rejects a presigned zone if online signing is also enabled for it, and otherwise reports expired signatures.
     pub(super) fn check_signatures(mut self, is_signed_online: bool, now: SystemTime) -> Self {
         let Some((seconds, record)) = self.zone.as_ref().and_then(ZoneContents::first_expiry) else { return self };
         let expiry = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds.into());
@@ -40,7 +40,8 @@ impl Reading {
     }
 }
 
-/// Fails if a file is refused because it is already signed. It is not known which key the parent zone trusts.
+/// Fails if online signing is enabled for a presigned file. mcdns cannot choose between the two sets of keys, because
+/// it does not know which the parent zone trusts.
 pub(crate) fn ensure_signable(findings: &[Diagnostic]) -> Result<(), OpenError> {
     let Some(finding) = findings.iter().find(|one| one.reason == Reason::AlreadySigned) else { return Ok(()) };
     Err(std::io::Error::other(finding.to_string())).map_err(context("a zone cannot be signed online"))

@@ -1,7 +1,7 @@
-//! The gRPC protocol of Nacos 2 and 3: JSON in a protobuf envelope.
+//! A client for the gRPC protocol of the Nacos service registry, versions 2 and 3: JSON in a protobuf envelope.
 //!
-//! A client opens one stream, which registers its connection and carries the server's requests. Its own requests are
-//! unary calls on the same connection.
+//! The client opens one bidirectional stream, which registers the connection and carries requests from the server.
+//! Requests from the client are unary calls on the same connection.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -25,10 +25,10 @@ use super::{Error, TIMEOUT};
 
 /// The size limit of a message in bytes, as in Nacos.
 const MAX_MESSAGE: usize = 10 << 20;
-/// The compression flag and the length of a gRPC message.
+/// The size of the header of a gRPC message: a compression flag and a 32-bit length.
 const PREFIX: usize = 5;
 const SUCCESS: i64 = 200;
-/// The error code for a connection whose stream the server has not processed yet.
+/// The error code that Nacos returns until it has registered the connection.
 const UNREGISTERED: i64 = 301;
 
 #[derive(Message)]
@@ -66,8 +66,9 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Connects to a server. The future must be polled while the client is used; it passes the name of each changed
-    /// service to `changed`, and ends with the connection.
+    /// Connects to a server, and returns the client and a future that drives the connection. The future must be polled
+    /// while the client is used. It calls `changed` with the name of each changed service, and completes when the
+    /// connection ends.
     pub(super) async fn connect<F: FnMut(String)>(
         server: &NacosServer,
         namespace: &str,
@@ -144,7 +145,8 @@ impl Client {
                     "NotifySubscriberResponse"
                 }
                 "ClientDetectionRequest" => "ClientDetectionResponse",
-                // It may name another server, but only the configured ones are contacted.
+                // The server asks the client to reconnect, and may suggest another server. Ignore the suggestion,
+                // because only configured servers are contacted.
                 "ConnectResetRequest" => return Err(Error::Closed),
                 _ => continue,
             };
@@ -170,7 +172,7 @@ impl Client {
     }
 }
 
-/// Reads the next message of a stream. `buffer` keeps what follows it.
+/// Reads the next message of a stream. Bytes received beyond that message stay in `buffer`.
 async fn receive(stream: &mut RecvStream, buffer: &mut Vec<u8>) -> Result<Payload, Error> {
     loop {
         if let Some(payload) = take_message(buffer)? {

@@ -1,6 +1,10 @@
-//! Polls the list of services, subscribes to each, and queries those that change.
+//! Tracks the services in a Nacos registry: polls their list, subscribes to each, and queries those that change.
 //!
-//! A push only says which service to query, so that no response can overtake a newer one.
+//! Nacos pushes a notification when a subscribed service changes. Its content is ignored and the service is queried
+//! instead, so that updates cannot be applied out of order.
+//!
+//! A restarted Nacos server knows no instances until they register again. Missing services, and instances that are
+//! missing after a reconnection, are therefore kept for a *grace period*.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,59 +34,59 @@ use super::{Error, client::Client, grace::Unconfirmed, login::login, service::Se
 const POLL: Duration = Duration::from_secs(2);
 /// How often a service is queried without a push, in case one was lost.
 const REFRESH: Duration = Duration::from_mins(1);
-/// When a failed login is repeated, if the server can be read without it.
+/// The delay before a failed login is retried, if the server allows reads without a login.
 const LOGIN_RETRY: Duration = Duration::from_mins(1);
 const RETRY: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(10) };
 const PAGE_SIZE: usize = 500;
-/// A longer list is not read.
+/// Maximum number of pages in the list of services. A longer list is an error.
 const MAX_PAGES: usize = 200;
 const CONCURRENT_QUERIES: usize = 16;
 
-/// The changes and the state of one entry of `sources.nacos`.
+/// An update from a `Follower`: the changed services, the findings and the state of the connection.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
-    /// The index of the entry.
+    /// The follower's index in the setting `sources.nacos`.
     pub(crate) entry: usize,
     pub(crate) observations: Vec<Observation>,
     pub(crate) findings: Vec<Diagnostic>,
     /// Whether the last attempt to read has succeeded.
     pub(crate) is_current: bool,
-    /// Whether, in addition, the instances of every service are known.
+    /// Whether that attempt has succeeded and the instances of every service are known.
     pub(crate) is_complete: bool,
 }
 
-/// Follows one entry of `sources.nacos`.
+/// Tracks the services of one entry of the setting `sources.nacos`.
 pub(crate) struct Follower {
     settings: NacosSettings,
     entry: usize,
     grace: watch::Receiver<Duration>,
     reports: mpsc::Sender<Report>,
-    /// By name in Nacos.
+    /// The known services, by their name in Nacos.
     services: BTreeMap<String, Service>,
     /// The findings about the last login and the last list of services.
     login_finding: Option<Diagnostic>,
     list_finding: Option<Diagnostic>,
-    /// The total time connected to a server. Grace periods use this clock.
-    read_time: Duration,
-    /// When `read_time` was last advanced on this connection.
+    /// The total time connected to a server. Grace periods are measured in this time, so they pause during outages.
+    connected_time: Duration,
+    /// When `connected_time` was last advanced on this connection.
     last_read: Option<Instant>,
-    /// The findings of the last report; `None` unless that was a success on this connection.
+    /// The findings in the last `Report`; `None` until a read has succeeded on the current connection.
     reported: Option<Vec<Diagnostic>>,
 }
 
 #[derive(Default)]
 struct Service {
-    /// As last reported.
+    /// The service as last sent to the engine.
     fact: Option<Arc<NacosFact>>,
     findings: Vec<Diagnostic>,
-    /// When it was last queried on this connection while listed; `None` if it needs a subscription.
+    /// When the service was last queried on this connection; `None` if the next query must subscribe first.
     queried: Option<Instant>,
-    /// Since when it is empty and not listed, in [`Follower::read_time`].
+    /// The [`Follower::connected_time`] when the service was first found both unlisted and without instances.
     missing_since: Option<Duration>,
     unconfirmed: Unconfirmed,
 }
 
-/// The instances of a service as last reported.
+/// Returns the instances last sent to the engine; none if an earlier release stored the service as empty.
 fn last_instances(fact: Option<&NacosFact>) -> &[NacosInstance] {
     fact.filter(|fact| fact.empty_since.is_none()).map_or(&[], |fact| &fact.instances)
 }
@@ -102,13 +106,14 @@ impl Follower {
             services: BTreeMap::new(),
             login_finding: None,
             list_finding: None,
-            read_time: Duration::ZERO,
+            connected_time: Duration::ZERO,
             last_read: None,
             reported: None,
         }
     }
 
-    /// Takes over an object from the state directory; false if it belongs to another entry or gives no name.
+    /// Restores a service from the state directory. Returns false if the object belongs to another follower, or its
+    /// name cannot be converted to a DNS label.
     pub(crate) fn recover(&mut self, key: &ObjectKey, object: &Object) -> bool {
         let Resource::Nacos(fact) = &object.resource else { return false };
         let is_own = self.key(&fact.name) == *key && fact.label.is_some();
@@ -157,11 +162,11 @@ impl Follower {
         self.last_read = None;
         for service in self.services.values_mut() {
             service.queried = None;
-            service.unconfirmed.reconnect(last_instances(service.fact.as_deref()), self.read_time);
+            service.unconfirmed.reconnect(last_instances(service.fact.as_deref()), self.connected_time);
         }
     }
 
-    /// Renews the token, and returns when to do so again. With authentication off, Nacos refuses logins but not reads.
+    /// Logs in for a new access token, and returns when to log in again.
     async fn authenticate(&mut self, server: &NacosServer, client: &mut Client) -> Result<Instant, Error> {
         let Some((user, password_file)) = &self.settings.user else { return Ok(Instant::now()) };
         match login(server, user, password_file).await {
@@ -169,7 +174,8 @@ impl Follower {
                 (client.token, self.login_finding) = (Some(token), None);
                 Ok(renewal)
             }
-            // An empty list may mean that the services are hidden from this client.
+            // With authentication off, Nacos refuses logins but allows reads, so continue if services can be listed. An
+            // empty list proves nothing, because the services may be hidden from this client.
             Err(error) if self.list(client).await.is_ok_and(|names| !names.is_empty()) => {
                 let finding = Diagnostic::new(Reason::NacosLoginFailed, format!("{server} is read, although {error}"));
                 let help =
@@ -213,10 +219,10 @@ impl Follower {
                     self.services.get(*name).is_some_and(|service| {
                         listed.contains(*name)
                             && service.queried.is_some_and(|at| at.elapsed() < REFRESH)
-                            && !service.unconfirmed.is_due(self.read_time, *self.grace.borrow())
+                            && !service.unconfirmed.is_due(self.connected_time, *self.grace.borrow())
                     })
                 };
-                // Paging can skip a service, so only a query shows that one is gone.
+                // Also query known services that the list lacks: pagination can skip a service that still exists.
                 due.extend(listed.iter().chain(self.services.keys()).filter(|name| !is_fresh(name)).cloned());
             }
             let this = &*self;
@@ -224,7 +230,7 @@ impl Follower {
             let results: Vec<_> = results.try_collect().await?;
             let removed = self.apply(results, &listed).await;
             for name in removed {
-                // If that fails, pushes for the name are ignored.
+                // A failure to unsubscribe is harmless, because pushes for unknown services are ignored.
                 _ = self.subscribe(&client, &name, false).await;
             }
         }
@@ -249,14 +255,15 @@ impl Follower {
         Err(Error::Invalid)
     }
 
-    /// Removes the services that give no DNS label, and notes one finding for all of them or for an empty list.
+    /// Removes from `listed` the services whose names cannot be converted to a DNS label. Sets `list_finding` if any
+    /// were removed, or if the list is empty.
     fn select(&mut self, listed: &mut BTreeSet<String>) {
         let lacks_label =
             |name: &String| !self.services.contains_key(name) && self.fact(name, Vec::new()).label.is_none();
         let skipped: Vec<_> = listed.extract_if(.., lacks_label).collect();
-        let is_of_dubbo = |name: &str| name.starts_with("providers:") || name.starts_with("consumers:");
-        let finding = if let Some(example) = skipped.iter().min_by_key(|name| is_of_dubbo(name)) {
-            let (severity, help) = if is_of_dubbo(example) {
+        let is_dubbo_interface = |name: &str| name.starts_with("providers:") || name.starts_with("consumers:");
+        let finding = if let Some(example) = skipped.iter().min_by_key(|name| is_dubbo_interface(name)) {
+            let (severity, help) = if is_dubbo_interface(example) {
                 (
                     Severity::Info,
                     "these are interfaces of Dubbo; an application that is registered by name gets DNS names",
@@ -274,7 +281,8 @@ impl Follower {
         self.list_finding = finding.map(|finding| finding.about(&self.settings));
     }
 
-    /// Reads a service, after subscribing to it if needed. The inner error concerns only this service.
+    /// Queries a service, after subscribing to it if needed. The outer error is a connection failure; the inner error
+    /// concerns only this service.
     async fn query(&self, client: &Client, name: String) -> Result<(String, Result<ServiceInfo, Error>), Error> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
@@ -309,19 +317,21 @@ impl Follower {
         request
     }
 
-    /// Reports what has changed, and returns the services that are forgotten. A service that is gone keeps its last
-    /// fact for the grace period, so that the deletion guard sees which names its deletion would remove.
+    /// Applies query results, sends the changes, and returns the names of deleted services. A service that has
+    /// disappeared keeps its last instances for the grace period, so that the deletion guard sees which DNS names its
+    /// deletion would remove.
     async fn apply(
         &mut self,
         results: Vec<(String, Result<ServiceInfo, Error>)>,
         listed: &BTreeSet<String>,
     ) -> Vec<String> {
-        // The connection may end at any await, and no change may be noted here without being sent.
+        // This future is cancelled when the connection ends. Reserve channel capacity before changing any state, so
+        // that no change is applied without being sent.
         let reports = self.reports.clone();
         let Ok(permit) = reports.reserve().await else { return Vec::new() };
         let (mut observations, mut removed, now) = (Vec::new(), Vec::new(), Instant::now());
-        self.read_time += now - self.last_read.replace(now).unwrap_or(now);
-        let (read_time, grace) = (self.read_time, *self.grace.borrow());
+        self.connected_time += now - self.last_read.replace(now).unwrap_or(now);
+        let (connected_time, grace) = (self.connected_time, *self.grace.borrow());
         for (name, result) in results {
             let (key, mut service) = (self.key(&name), self.services.remove(&name).unwrap_or_default());
             service.queried = (result.is_ok() && listed.contains(&name)).then_some(now);
@@ -330,7 +340,7 @@ impl Follower {
                     let (mut instances, findings) = info.instances();
                     service.findings = findings;
                     let (last, is_empty) = (last_instances(service.fact.as_deref()), instances.is_empty());
-                    let kept = service.unconfirmed.keep(last, &instances, read_time, grace);
+                    let kept = service.unconfirmed.keep(last, &instances, connected_time, grace);
                     let is_gone = is_empty && !last.is_empty() && !listed.contains(&name);
                     if !is_gone && !kept.is_empty() {
                         let message = "instances are missing since the reconnection; they stay for the grace period";
@@ -358,8 +368,8 @@ impl Follower {
                 }
             };
             service.missing_since =
-                (is_empty && !listed.contains(&name)).then(|| service.missing_since.unwrap_or(read_time));
-            if service.missing_since.is_some_and(|since| read_time.saturating_sub(since) > grace) {
+                (is_empty && !listed.contains(&name)).then(|| service.missing_since.unwrap_or(connected_time));
+            if service.missing_since.is_some_and(|since| connected_time.saturating_sub(since) > grace) {
                 observations.push(Observation { key, object: None });
                 removed.push(name);
             } else {

@@ -11,9 +11,10 @@ use std::{
 
 use mcdns_model::discovery::NacosInstance;
 
-/// The addresses of a service that this connection has not reported yet, each with the start of its grace period.
+/// The instance addresses that Nacos has not reported since the reconnection, each with the start of its grace period.
 ///
-/// Times count only while a server is read, so an outage does not use the period up and reconnections do not extend it.
+/// Times are measured as total time connected, so grace periods pause during an outage. A further reconnection does not
+/// restart them.
 #[derive(Default)]
 pub(super) struct Unconfirmed(BTreeMap<IpAddr, Duration>);
 
@@ -30,7 +31,8 @@ impl Unconfirmed {
         self.0.values().any(|since| now.saturating_sub(*since) >= grace)
     }
 
-    /// Confirms the `reported` instances, and returns those of `last` that are still in their grace period.
+    /// Ends the grace period of the instances that Nacos has `reported`. Returns the previously known instances
+    /// (`last`) that are still missing and within their grace period.
     pub(super) fn keep(
         &mut self,
         last: &[NacosInstance],

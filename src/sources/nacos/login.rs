@@ -1,4 +1,4 @@
-//! Exchanges a user name and a password for an access token.
+//! Logs in to Nacos over HTTP, which exchanges a user name and a password for an access token.
 
 use std::{fs::File, path::Path, time::Duration};
 
@@ -18,7 +18,7 @@ use tokio::{
 
 use super::{Error, TIMEOUT};
 
-/// Nacos 2 has only the second path, and Nacos 3.2 only the first.
+/// The login endpoints, tried in order. Nacos 3.2 has only the first, and Nacos 2 only the second.
 const PATHS: [&str; 2] = ["/nacos/v3/auth/user/login", "/nacos/v1/auth/login"];
 /// The size limit of a response in bytes.
 const MAX_RESPONSE: usize = 64 << 10;
@@ -57,7 +57,8 @@ pub(super) async fn login(server: &NacosServer, user: &str, password_file: &Path
     Err(Error::Login(reason))
 }
 
-/// Describes a response without a token. Only errors are quoted, because a success may hold a token in another form.
+/// Builds the error message for a response without a token. The body is included only for an error status, because a
+/// successful response may contain a token in an unknown format.
 fn refusal(status: StatusCode, body: &[u8], password: &str) -> String {
     let mut text = match serde_json::from_slice::<Value>(body) {
         Ok(json) => ["message", "data"].iter().filter_map(|key| json[key].as_str()).collect::<Vec<_>>().join(": "),

@@ -1,4 +1,4 @@
-//! Names the likely cause of a syntax error where the parser's message does not.
+//! Suggests fixes for common YAML and JSON syntax errors whose parser messages are unhelpful.
 
 use super::SyntaxError;
 

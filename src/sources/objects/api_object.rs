@@ -1,6 +1,6 @@
-//! Parses a single object from an API server. Unlike an object from a file, it has no file and line.
+//! Parses a single object from a Kubernetes API server. Unlike an object from a file, it has no file and line.
 //!
-//! Its kind is known from the request, and the server has already selected by label.
+//! The kind is known from the request, and the server has already applied the label selector.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::internal::RecoveredObjects;
 
-/// Ends the help of an invalid TrafficPolicy or Drain that has no valid version in its status.
+/// Appended to the help text for an invalid TrafficPolicy or Drain whose status has no earlier valid spec.
 const NO_VALID_VERSION: &str = "until then, a server that has read no valid version ignores this object";
 
 /// A parsed object with its findings.
@@ -35,17 +35,17 @@ pub(crate) struct ParsedObject {
     /// The trimmed object; `None` if it does not take effect because it is being deleted, has no useful content, or is
     /// invalid. For an invalid TrafficPolicy or Drain, it is the last valid version in its status.
     pub(crate) object: Option<Arc<Object>>,
-    /// Its auxiliary object, whether or not the object is valid.
+    /// A second resource parsed from the same object, such as its status. It is read even if the object is invalid.
     pub(crate) auxiliary: Option<Arc<Object>>,
-    /// True if the content of its auxiliary object is unknown, because that part is invalid.
+    /// True if the fields that `auxiliary` comes from are invalid, so that its content is unknown.
     pub(crate) has_invalid_auxiliary: bool,
-    /// An observation that the object was restored from a backup; only for objects of the host.
+    /// Set if an object in the host cluster has the label that marks a restore from a backup.
     pub(crate) restored: Option<Observation>,
     /// `metadata.uid`.
     pub(crate) uid: Option<Arc<str>>,
     /// `metadata.resourceVersion`; empty if there is none.
     pub(crate) resource_version: String,
-    /// True if its shape is invalid, so that its content is unknown.
+    /// True if the object could not be parsed, so that its content is unknown.
     pub(crate) is_invalid: bool,
     /// Findings about the object.
     pub(crate) findings: Vec<Diagnostic>,
@@ -164,8 +164,8 @@ fn misspelt_publish_label(kind: ResourceKind, meta: &wire::Meta<'_>) -> Option<F
     Some(error.help(format!("did you mean `{PUBLISH_LABEL}=true`?")))
 }
 
-/// Parses the version that the leader has last accepted, and returns it with its generation. It takes precedence over
-/// what a server has read itself, so that all servers agree.
+/// Parses the last valid spec, which the leader saves in the status, and returns it with its generation. Replicas fall
+/// back to this spec rather than to the last that they saw themselves, so that they all agree.
 fn last_valid(
     text: &str,
     resource: &ResourceType,
@@ -190,7 +190,8 @@ pub fn read_objects(
     }
 }
 
-/// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
+/// Parses one item of a list response from the host cluster, as a watch does: with its status, and ignoring unknown
+/// fields.
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
     let ParsedObject { key, object, auxiliary, restored, findings, .. } =
         parse_object(text, resource, &Scope::Host, false, None)?;
@@ -200,7 +201,8 @@ pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observati
     Ok((observations.filter(|one| one.object.is_some()).collect(), findings))
 }
 
-/// Returns `status.pools` of a record; nothing if it is invalid.
+/// Returns `status.pools` (the addresses in each cluster) of a ServiceDNSRecord or an IngressDNSRecord; nothing if the
+/// field is invalid.
 pub(crate) fn reported_pools(text: &str) -> Vec<ReportedPool> {
     if let Ok(Some(Resource::Pools(pools))) = status::pools(Node(text)) { pools } else { Vec::new() }
 }

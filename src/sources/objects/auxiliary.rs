@@ -32,9 +32,9 @@ pub(crate) struct Auxiliary {
 pub(super) enum ReadFrom {
     /// From files and API servers.
     Everywhere,
-    /// It is a status that the leader writes; a copy in a file is out of date.
+    /// From API servers only. Used for statuses that the leader writes, which would be out of date in a file.
     ApiServer,
-    /// From the API server, by a server that reads no member.
+    /// From the API server, and only if mcdns reads the host cluster without contacting member clusters.
     IfHostOnly,
 }
 

@@ -1,7 +1,7 @@
-//! Parses `namespaceRules` and `reserveServiceNames` of a Domain.
+//! Parses `namespaceRules` and `reserveServiceNames` of a Domain, which restrict the DNS names that namespaces may use.
 //!
-//! The parser never fails, because a Domain without this auxiliary object admits every name. Errors are stored in the
-//! result, and an invalid rule admits no name.
+//! A Domain without rules allows every name, so an invalid rule must not make parsing fail. Instead, the error is
+//! stored in the result, and the invalid rule allows no name.
 
 use std::collections::BTreeMap;
 
@@ -83,8 +83,8 @@ fn namespace_rules(list: Node<'_>, errors: &mut Vec<FieldError>) -> Vec<Namespac
     rules
 }
 
-/// Finds the fields that `kubectl apply` has sent and the Domain lacks. An API server drops what its CRD does not
-/// declare.
+/// Reports rule fields that are in kubectl's last-applied annotation but not in the stored Domain. This happens with an
+/// outdated CRD, because the API server prunes undeclared fields.
 pub(super) fn pruned(body: Node<'_>) -> Vec<FieldError> {
     #[derive(Deserialize)]
     struct Object {

@@ -27,8 +27,8 @@ impl<'a> Node<'a> {
         serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::from_serde(path, &error))
     }
 
-    /// Like [`Node::read`], but tracks the path only in a second pass, after an error. This compiles the parser twice,
-    /// so use it only for the kinds that clusters have by the thousand.
+    /// Like [`Node::read`], but faster: the field path is tracked only in a second pass, after an error. This doubles
+    /// the generated code for `T`, so use it only for kinds with thousands of objects.
     pub(super) fn read_fast<T: Deserialize<'a>>(self, path: &str) -> Result<T, FieldError> {
         serde_json::from_str(self.0).or_else(|_| self.read(path))
     }

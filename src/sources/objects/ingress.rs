@@ -65,7 +65,9 @@ struct Service {
 }
 
 impl Backend {
-    /// Returns the Services that it forwards to; `None` if it leaves the requests to other rules.
+    /// Returns the Services that this backend forwards to. The backend may instead name one of `actions`, which are
+    /// defined in AWS ALB annotations. Returns `None` for a redirect to the same host, whose requests other rules
+    /// serve.
     fn resolve(self, actions: &BTreeMap<&str, Option<HostBackends>>) -> Option<HostBackends> {
         let Service { name, port } =
             self.service.unwrap_or(Service { name: self.service_name, port: self.service_port });
@@ -73,7 +75,7 @@ impl Backend {
         if let Some(action) = name.as_deref().filter(|_| may_be_action).and_then(|name| actions.get(name)) {
             return action.clone();
         }
-        // A resource, such as a storage bucket, has no endpoints.
+        // A `resource` backend, such as a storage bucket, has no endpoints and always counts as ready.
         Some(HostBackends {
             allows_unready: name.is_none(),
             services: name.into_iter().collect(),
@@ -82,8 +84,8 @@ impl Backend {
     }
 }
 
-/// Returns the backends by the host of their rule. Rules without a host and the default backend have the empty host.
-/// The default backend is also behind each host whose paths do not match every request.
+/// Returns the backends of each host. The key `""` holds the default backend and the rules without a host. The default
+/// backend is also added to each host that has no catch-all path.
 pub(super) fn backends(
     body: Node<'_>,
     warnings: &mut Vec<FieldError>,

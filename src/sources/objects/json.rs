@@ -17,7 +17,7 @@ pub(super) fn documents(text: &str) -> Result<Vec<&str>, SyntaxError> {
 fn syntax_error(text: &str, error: &serde_json::Error) -> SyntaxError {
     let line_start: usize = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
     let read = text.get(..line_start + error.column()).unwrap_or_default();
-    // The parser recognises a trailing comma only in values that it builds.
+    // `serde_json` does not mention a trailing comma when it reads raw values, so detect that case here.
     let follows_comma = read.strip_suffix(['}', ']']).is_some_and(|before| before.trim_end().ends_with(','));
     let message = error.to_string();
     let message = if follows_comma && error.is_syntax() {
@@ -28,8 +28,8 @@ fn syntax_error(text: &str, error: &serde_json::Error) -> SyntaxError {
     SyntaxError { line: saturate(error.line()), column: saturate(error.column()), message: message.to_owned() }
 }
 
-/// The items of a file that is one flawless List, as kubectl writes it. This takes one pass over the text instead of
-/// four.
+/// A fast path for kubectl output: returns the items if the file is exactly one valid List. This takes one pass over
+/// the text instead of four.
 pub(super) fn plain_list(text: &str) -> Option<Vec<&str>> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -42,7 +42,7 @@ pub(super) fn plain_list(text: &str) -> Option<Vec<&str>> {
         items: Vec<&'a RawValue>,
     }
     let List { api_version, kind, items, .. } = serde_json::from_str(text).ok()?;
-    // Serde also reads a struct from an array.
+    // Check for `{`, because serde would also accept an array as the struct.
     let is_list = (api_version, kind) == ("v1", "List") && text.trim_start().starts_with('{');
     is_list.then(|| items.into_iter().map(RawValue::get).collect())
 }

@@ -1,4 +1,5 @@
-//! The resource table: every Kubernetes kind that is read by watches, from directories or by one-off commands.
+//! The table of Kubernetes kinds that mcdns reads, whether by watches, from files or in CLI commands. Each kind has a
+//! *row*, a `ResourceType`. The rows for optional discovery sources, such as Istio, are in `discovery/`.
 //!
 //! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
 
@@ -103,7 +104,8 @@ pub static RESOURCES: &[ResourceType] = &[
             shapes::DNS_ENDPOINT,
         )
     },
-    // Without its placement, a workload would count as placed everywhere.
+    // Keep reading a federated object while it is being deleted. Without its placement, the workload would count as
+    // placed in every cluster.
     ResourceType {
         read_while_terminating: true,
         ..row(
@@ -124,7 +126,7 @@ pub static RESOURCES: &[ResourceType] = &[
             shapes::FEDERATED,
         )
     },
-    // Without access to members, the record's own status is used instead.
+    // If mcdns reads only the host cluster, it takes addresses from the ServiceDNSRecord's status instead.
     ResourceType {
         watch: Watch::UnlessHostOnly,
         listing: Listing::Never,
@@ -180,7 +182,7 @@ pub static RESOURCES: &[ResourceType] = &[
 /// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
 #[derive(Debug)]
 pub struct ResourceType {
-    /// The released form of `resource_kind`; see [`ResourceType::kind_name`] for its Kubernetes name.
+    /// `resource_kind` as the type of the stable API; see [`ResourceType::kind_name`] for the Kubernetes name.
     #[cfg_attr(clippy, deprecated = "the program uses `resource_kind`")]
     #[allow(deprecated, reason = "a released field")]
     pub kind: crate::compat::Kind,
@@ -195,13 +197,13 @@ pub struct ResourceType {
     pub(super) selection: Option<Selection>,
     /// Names the watch of a discovery row in reports and metrics; empty in other rows.
     pub(crate) watch_name: &'static str,
-    /// The auxiliary object that is also parsed from each object.
+    /// How to parse a second resource from each object, such as the backends of an Ingress.
     pub(crate) auxiliary: Option<Auxiliary>,
     pub(crate) location: Location,
     pub(crate) role: Role,
     pub(super) watch: Watch,
     pub(super) listing: Listing,
-    /// The part of its objects that mcdns writes.
+    /// The part of these objects that mcdns writes, such as the status.
     pub(crate) written: Option<StandingKind>,
     /// Advice for when the API server lacks the resource; `None` if that needs no finding.
     pub(crate) install_help: Option<&'static str>,
@@ -228,18 +230,18 @@ pub(crate) enum Location {
     MemberClusterScoped,
 }
 
-/// What a resource contributes, which determines what waits for its first list. An API server that lacks a required
-/// resource is treated as not ready rather than as empty.
+/// Whether a kind defines DNS names or supplies their targets. This determines what must wait until the kind has been
+/// listed. An API server that lacks a required kind is treated as not ready rather than as empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     RequiredNames,
     OptionalNames,
     RequiredTargets,
     OptionalTargets,
-    /// Keeps traffic away from targets, so no name is served before it is listed. An installation may lack the resource
-    /// or the right to read it.
+    /// TrafficPolicy and Drain. They can remove targets from answers, so no name is served before they are listed. An
+    /// installation may lack their CRDs or the permission to read them.
     Traffic,
-    /// Gives discovered names or their targets. A cluster may lack the resource, which then delays nothing.
+    /// A kind that a discovery source reads. If a cluster does not have the kind, nothing waits for it.
     Discovery,
 }
 
@@ -251,7 +253,7 @@ pub(super) enum Watch {
     UnlessHostOnly,
 }
 
-/// Where one-off commands list a host resource.
+/// The namespaces in which CLI commands list a kind of the host cluster.
 #[derive(Debug)]
 pub(super) enum Listing {
     AllNamespaces,
@@ -298,7 +300,7 @@ const fn traffic_row(
     ResourceType { role: Role::Traffic, ..row(kind, plural, TRAFFIC_VERSIONS, parser, shape) }
 }
 
-/// Returns a row of discovery for a namespaced kind in members.
+/// Returns the row of a namespaced kind that a discovery source reads in member clusters.
 pub(super) const fn discovery_row(
     kind: ResourceKind,
     watch_name: &'static str,
@@ -322,12 +324,12 @@ impl ResourceType {
         self.resource_kind.as_str()
     }
 
-    /// Whether it is a TrafficPolicy or a Drain, which an installation need not have the CRD or the rights for.
+    /// Whether the kind is TrafficPolicy or Drain, for which an installation may lack the CRD or the permissions.
     pub fn is_traffic(&self) -> bool {
         self.role == Role::Traffic
     }
 
-    /// Whether it is a row of discovery.
+    /// Whether the kind is read for a discovery source.
     pub(crate) fn is_discovery(&self) -> bool {
         self.role == Role::Discovery
     }
@@ -340,7 +342,7 @@ impl ResourceType {
         }
     }
 
-    /// The names that its CRD in the host can have. The kinds of Argo CD and Karmada have none there.
+    /// Returns the possible names of this kind's CRD in the host cluster; none for the kinds of Argo CD and Karmada.
     pub(crate) fn host_crds(&self) -> BTreeSet<String> {
         let has_crd = self.is_in_host() && (!self.is_discovery() || self.produces(ResourceKind::FlomeshCluster));
         let versions = self.api_versions.iter().filter(|_| has_crd);
@@ -418,7 +420,7 @@ pub(super) fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
-/// The meaning of an `apiVersion` and a `kind`.
+/// The result of looking up an `apiVersion` and a `kind` in the table.
 pub(super) enum Recognised {
     /// A supported kind.
     Known(&'static ResourceType),
@@ -430,7 +432,7 @@ pub(super) enum Recognised {
     Unknown,
 }
 
-/// Kinds that no other group has.
+/// Kind names that no other project uses, so an unknown API group with one of them is a mistake.
 const UNIQUE_KINDS: [&str; 3] = ["ServiceDNSRecord", "IngressDNSRecord", "KubeFedCluster"];
 
 /// Finds the row for an object by group and kind.
@@ -455,7 +457,7 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_similar_group(row)) {
         return Recognised::Misspelt(format!("did you mean `{}`?", row.kind_name()));
     }
-    // A dump of the host has reports, which are never input.
+    // An export of the host cluster can contain `SiteReport` objects. Ignore them rather than report a misspelt kind.
     if ![DNS, TRAFFIC].contains(&group) || kind == mcdns_api::report::KIND {
         return Recognised::Unknown;
     }

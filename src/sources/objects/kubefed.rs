@@ -110,7 +110,8 @@ pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
 /// Parses a ServiceDNSRecord.
 pub(super) fn service_record(input: &mut Input<'_>) -> Parsed {
     let record: wire::WithSpec<wire::ServiceRecordSpec<'_>> = input.body.read_fast("")?;
-    // The schema requires `domainRef` inside `spec`, and no `spec`: a record without one refers to no Domain.
+    // The CRD requires `spec.domainRef`, but `spec` itself is optional. A record without `spec` is valid and refers to
+    // no Domain.
     let Some(spec) = record.spec else {
         return Ok(Some(Resource::ServiceRecord(Box::default())));
     };
@@ -156,7 +157,7 @@ pub(super) fn service_status(input: &mut Input<'_>) -> Parsed {
     )))
 }
 
-/// Parses a DNSEndpoint, unless mcdns has written it for a record at another site.
+/// Parses a DNSEndpoint. Skips those that mcdns has itself generated for the record objects of a linked site.
 pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
     if input.label(REMOTE_RECORD_LABEL).is_some() && RecordId::of_system_endpoint(input.name).is_some() {
         return Ok(None);
@@ -167,7 +168,7 @@ pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
         let item = item?;
         let mut routing = Routing { set_identifier: item.set_identifier.unwrap_or_default(), ..Routing::default() };
         for (position, property) in item.provider_specific.unwrap_or_default().into_iter().enumerate() {
-            // external-dns also uses the first property of a name.
+            // If a property is repeated, use the first value, as external-dns does.
             match routing.properties.entry(property.name.unwrap_or_default()) {
                 Entry::Vacant(entry) => _ = entry.insert(property.value.unwrap_or_default()),
                 Entry::Occupied(entry) => {

@@ -134,10 +134,10 @@ pub(crate) struct FileObjects {
     /// The objects, sorted by key, each once.
     pub(crate) objects: Vec<(ObjectKey, Arc<Object>)>,
 
-    /// Objects whose previous version, if any, should stay: invalid ones, which are left out, and those that lack
-    /// records because a field is misspelt.
+    /// The keys for which the caller should keep the previous version: invalid objects, which are not in `objects`, and
+    /// objects that define no DNS records because a field is misspelt.
     pub(crate) invalid: BTreeSet<ObjectKey>,
-    /// True if an invalid object could not be identified.
+    /// True if the key of some invalid object is unknown, so the caller cannot tell which objects were deleted.
     pub(crate) has_nameless: bool,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
     pub(crate) ignored: BTreeMap<String, u64>,
@@ -154,7 +154,7 @@ pub fn managed_selector() -> LabelSelector {
     }
 }
 
-/// Reads all objects of a file. As in kubectl, either format is accepted; `format` settles what is ambiguous.
+/// Reads all objects of a file. As in kubectl, both YAML and JSON are accepted; `format` is only a hint.
 pub(crate) fn read_file(
     octets: &[u8],
     format: Format,
@@ -178,7 +178,7 @@ pub(crate) fn read_file(
         Some(Err(error)) if format == Format::Json && matches!(first, '{' | '[') => Err(error.into()),
         _ => yaml::convert(&text),
     };
-    // Invalid octets do no harm in comments.
+    // Invalid UTF-8 is tolerated in YAML comments, but not in the data.
     let is_corrupted = || converted.as_ref().map_or(true, |yaml| yaml.json.contains(char::REPLACEMENT_CHARACTER));
     if let Some(error) = undecodable.filter(|_| is_corrupted()) {
         return Err(error.into());
@@ -197,7 +197,8 @@ pub(crate) fn read_file(
     ))
 }
 
-/// Returns the unparsed objects of a file that contains `word`; `None` if its syntax is wrong.
+/// Returns the objects of a file as untyped JSON; `None` on a syntax error. A file that does not contain `word` is not
+/// parsed, and yields no objects.
 pub(crate) fn raw_objects(octets: &[u8], word: &str) -> Option<Vec<serde_json::Value>> {
     let text = String::from_utf8_lossy(&transcode(octets).ok()?).into_owned();
     if !text.contains(word) {
@@ -248,7 +249,8 @@ fn newlines(text: &[u8]) -> usize {
     memchr::memchr_iter(b'\n', text).count()
 }
 
-/// The finding about `loser`, which has the same key as `winner` but comes after it.
+/// Reports that `loser` is ignored because the earlier object `winner` has the same key. Secondary resources of an
+/// object, such as its status, get no finding of their own.
 pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
     if key.kind.is_companion() {
         return None;

@@ -16,7 +16,7 @@ pub(super) fn check_key(key: &ObjectKey, name: &str) -> Result<(), FieldError> {
     }
 }
 
-/// Checks the name of an object. `what` says whose name it is.
+/// Checks the name of an object. `what` describes it in the error message, as in "the name of a record".
 pub(super) fn check_name(field: &str, name: &str, what: &str) -> Result<(), FieldError> {
     check(field, name, what, true)
 }
@@ -25,7 +25,7 @@ pub(super) fn check_namespace(field: &str, namespace: &str) -> Result<(), FieldE
     check(field, namespace, "a namespace", false)
 }
 
-/// Checks a label or, with `dots`, a subdomain of RFC 1123. Kubernetes does not limit the labels of a subdomain.
+/// Checks an RFC 1123 label or, with `dots`, a subdomain. Kubernetes limits only the total length of a subdomain.
 fn check(field: &str, text: &str, what: &str, dots: bool) -> Result<(), FieldError> {
     let longest = if dots { 253 } else { 63 };
     let is_allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';

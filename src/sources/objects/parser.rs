@@ -18,7 +18,7 @@ pub(super) struct Input<'a> {
     pub(super) name: &'a str,
     pub(super) meta: &'a wire::Meta<'a>,
     pub(super) body: Node<'a>,
-    /// Replaces the prefixes of external-dns.
+    /// A custom annotation prefix to read instead of the standard prefixes of external-dns.
     pub(super) annotation_prefix: Option<&'a str>,
     /// Collects invalid fields that can be ignored.
     pub(super) warnings: &'a mut Vec<FieldError>,

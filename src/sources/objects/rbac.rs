@@ -6,16 +6,16 @@ use mcdns_model::discovery::{DiscoveryOptions, SourceKind};
 
 use super::{discovery_resources, kinds::group_of};
 
-/// The name of the Argo CD inventory among those of the sources.
+/// The source name that stands for reading member clusters from Argo CD.
 const ARGO_CD: &str = "argocd";
 
 /// RBAC permissions: the resources, by API group, on which sources need `get`, `list` and `watch`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Rights {
-    /// In the host.
+    /// The permissions in the host cluster.
     pub host: BTreeMap<&'static str, BTreeSet<&'static str>>,
-    /// In each member.
+    /// The permissions in each member cluster.
     pub member: BTreeMap<&'static str, BTreeSet<&'static str>>,
     /// Whether the Namespace `kube-system` of each member is read, to recognise a cluster that is listed twice.
     pub identity: bool,

@@ -28,7 +28,8 @@ use super::{
 /// Deepest nesting of Lists.
 const MAX_LISTS: usize = 8;
 
-/// Reads documents, which are slices of the text of `lines`. `depth` counts the Lists around them.
+/// Reads the documents of a file. Each must be a slice of the text that `lines` was created from. `depth` is the number
+/// of enclosing Lists.
 pub(super) fn read_documents(
     documents: &[&str],
     depth: usize,
@@ -54,7 +55,7 @@ pub(super) fn read_documents(
     reader.finish()
 }
 
-/// The type of an element of a typed list (`ServiceList`) that does not state its own.
+/// The `apiVersion` and `kind` that the items of a typed list, such as a `ServiceList`, get by default.
 #[derive(Clone, Copy)]
 struct Inherited<'a> {
     api_version: &'a str,
@@ -238,7 +239,8 @@ impl Reader<'_> {
             Err(error) => return self.report_unidentified(kind, line, error),
         };
         let key = self.key(known, &meta);
-        // Checked first, because a misspelt label can be why the object is not selected.
+        // Check the metadata before applying the selector, because a misspelt label can be why the object is not
+        // selected.
         let mut warnings = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
         if !is_selected(known, selector, &meta) {
             warnings.extend(miscased_label(known, selector, &meta));
@@ -252,7 +254,8 @@ impl Reader<'_> {
         }
         let mut unknown = unknown_fields(shape, body, "").into_iter();
         let has_unknown = unknown.len() > 0;
-        // Without its misspelt field, a policy could send traffic to a standby, and a Drain could move every record.
+        // An unknown field makes a TrafficPolicy or a Drain invalid. Ignoring a misspelt field could send traffic to a
+        // standby cluster, or drain every record instead of a few.
         let misspelt = known.is_traffic().then(|| unknown.next()).flatten();
         let misspelt = misspelt.map(|error| FieldError { message: "is not a known field".to_owned(), ..error });
         warnings.extend(unknown);
@@ -262,7 +265,8 @@ impl Reader<'_> {
             self.report_unidentified(kind, line, FieldError::missing("metadata.name"));
         } else if let Err(error) = check_key(&key, name) {
             self.diagnostics.push(self.finding(line, error).with_subject(&key));
-            // Its previous version has another key.
+            // An invalid name cannot be matched with the object's previous version, so treat the object as
+            // unidentified.
             self.content.has_nameless = true;
         } else {
             let created = parser::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut warnings);
@@ -288,7 +292,8 @@ impl Reader<'_> {
                         views: super::views::annotated(key.kind, &meta, &mut warnings),
                         sharing: None,
                     };
-                    // Files need not have a valid spec for an Ingress or a Node.
+                    // Add the secondary resource, such as the backends of an Ingress. Errors are ignored, because an
+                    // Ingress or a Node in a file need not have a valid spec.
                     if let Some(auxiliary) = auxiliary
                         && let Ok(Some(resource)) = (auxiliary.parser)(body)
                     {
@@ -387,7 +392,7 @@ fn is_selected(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta
 /// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
 fn miscased_label(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> Option<FieldError> {
     let selector_name = if known.is_discovery() { "discovery" } else { "member" };
-    // That label has checks of its own.
+    // Skip the publish label, which `check_publish_label` covers.
     let requirements = selector.requirements.iter().filter(|one| !known.is_discovery() || one.key != PUBLISH_LABEL);
     requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
         let value = meta.labels.as_ref()?.value(&requirement.key)?;
@@ -398,7 +403,7 @@ fn miscased_label(known: &ResourceType, selector: &LabelSelector, meta: &wire::M
     })
 }
 
-/// True if a host object defines no records, or has an entry that defines none.
+/// Whether an IngressDNSRecord has no hosts, or a DNSEndpoint has no entries or an incomplete entry.
 fn lacks_records(resource: &Resource) -> bool {
     match resource {
         Resource::IngressRecord(record) => record.hosts.is_empty(),

@@ -1,4 +1,4 @@
-//! The fields of each kind, against which objects in files are checked.
+//! Lists the known fields of each Kubernetes kind, so that misspelt fields in manifest files can be reported.
 
 use Shape::{Any, Including, Only};
 
@@ -7,9 +7,9 @@ use Shape::{Any, Including, Only};
 pub(super) enum Shape {
     /// Not checked.
     Any,
-    /// Every other field is reported.
+    /// The complete list of fields. Any other field is reported.
     Only(&'static [(&'static str, Shape)]),
-    /// Kubernetes defines more fields and may add some, so only misspellings of these are reported.
+    /// A partial list of fields. Another field is reported only if it looks like a mistake for a listed field.
     Including(&'static [(&'static str, Shape)]),
 }
 
@@ -25,7 +25,7 @@ impl Shape {
         self.fields().iter().find(|(name, _)| *name == key).map(|(_, shape)| *shape)
     }
 
-    /// True for the fields that every object has, which make no useful suggestion.
+    /// Whether every object has this field. Such fields are omitted from "did you mean" suggestions.
     pub(super) fn is_common(name: &str) -> bool {
         ["apiVersion", "kind", "metadata", "status"].contains(&name)
     }
@@ -76,7 +76,7 @@ const CLUSTER_SPEC: Shape = Only(&[
     ("disabledTLSValidations", Any),
     ("proxyURL", Any),
     ("secretRef", Only(&[("name", Any)])),
-    // Of v1alpha1.
+    // Only v1alpha1 has this field.
     ("clusterRef", Any),
 ]);
 const CLUSTER_STATUS: Shape =
@@ -176,7 +176,7 @@ pub(super) const ENDPOINT_SLICE: Shape = object![
     ("endpoints", Including(&[("addresses", Any), ("conditions", Including(&[("ready", Any)]))]))
 ];
 
-/// An object of another project.
+/// A third-party kind, such as a route of Istio or Traefik.
 pub(super) const FOREIGN: Shape = Including(&[("spec", Any), ("status", Any)]);
 
 pub(super) const NODE: Shape = object![("spec", Any), ("status", Any)];

@@ -1,4 +1,5 @@
-//! Parses the annotation `mcdns.io/version`, which orders the copies of an object at linked sites.
+//! Parses the annotation `mcdns.io/version` into a `Stamp`: a version number and a content hash. Linked sites compare
+//! stamps to decide whose copy of a shared object is the newest.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,15 +11,16 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use super::{field::Node, wire};
 
-/// Returns the stamp of an object. An invalid one counts as missing, and the leader of a linked site replaces it.
+/// Returns the stamp of an object and the time of its last edit. An invalid annotation counts as missing, so the site's
+/// leader replaces it.
 pub(super) fn annotated(meta: &wire::Meta<'_>, metadata: Node<'_>) -> Option<Arc<Sharing>> {
     let stamp: Stamp = serde_json::from_str(meta.annotations.as_ref()?.stamp.as_ref()?).ok()?;
-    // Reject a version at the end of the range, which no later edit could exceed.
+    // Reject a version near `i64::MAX`, because no later edit could get a higher number.
     (stamp.next_version() < i64::MAX)
         .then(|| Arc::new(Sharing { stamp: Some(stamp), edited: last_edit(metadata), ..Sharing::default() }))
 }
 
-/// Returns when a manager of the spec last wrote the object.
+/// Returns the time of the latest write to anything but the metadata and the status, from `managedFields`.
 fn last_edit(metadata: Node<'_>) -> Option<Timestamp> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]

@@ -22,7 +22,7 @@ fn yaml_value(text: &str) -> Value {
     serde_json::from_str(&yaml::convert(text).expect("good syntax").json).expect("one JSON value")
 }
 
-/// The only fact of a valid text.
+/// Asserts that there is exactly one object and no finding, and returns the `Debug` form of its content.
 fn fact(content: &Content) -> String {
     assert!(content.findings.is_empty(), "{:#?}", content.findings);
     assert_eq!(content.objects.len(), 1, "{content:#?}");
@@ -243,7 +243,7 @@ fn unselected_terminating_and_empty_input_is_skipped() {
     }
 }
 
-// This status case is tested here because the engine never sees such a Service.
+// The engine's tests cannot cover this case, because the parser drops the Service.
 #[test]
 fn a_service_without_the_managed_label_is_ignored() {
     let status = "status: {loadBalancer: {ingress: [{ip: 10.20.30.1}]}}\n";
@@ -524,7 +524,7 @@ fn syntax_errors_have_line_and_column() {
     assert!(read(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is accepted");
 }
 
-/// Go's library decides what `kubectl get` prints without quotes and what `kubectl apply` takes for a string.
+/// Unquoted YAML scalars must get the same types as in the Go library that kubectl uses.
 #[test]
 fn plain_scalars_resolve_as_in_kubernetes() {
     let read = |scalar: &str| yaml_value(&format!("a: {scalar}"))["a"].take();
@@ -632,7 +632,7 @@ fn large_yaml_files_are_read() {
     assert_eq!(member(&comments).objects.len(), 1);
 }
 
-/// kubectl reads one Node from each of these.
+/// Each input is an unusual way to write one Node, which kubectl accepts.
 #[test]
 fn input_that_kubectl_accepts_is_read_with_either_extension() {
     let json = r#"{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}"#;

@@ -23,7 +23,8 @@ pub(super) fn annotated(
 ) -> Option<NonZeroU32> {
     use ResourceKind as Kind;
     let is_label = meta.labels.as_ref().is_some_and(|labels| labels.value(TTL_ANNOTATION).is_some());
-    // Slices inherit the labels of their Service.
+    // Warn if the annotation was written as a label. EndpointSlices are exempt, because they inherit the labels of
+    // their Service.
     if is_label && kind.is_discovered() && kind.reported_name().is_some() {
         let field = format!("metadata.labels[{TTL_ANNOTATION}]");
         warnings.push(

@@ -1,5 +1,5 @@
-//! Finds fields that an object's kind does not have. An API server refuses or drops them; in a file they are misspelt
-//! settings that nothing would act on.
+//! Finds unknown fields in Kubernetes manifests. An API server would reject or prune them, but in a file a misspelt
+//! field would otherwise be ignored silently.
 
 use std::fmt;
 
@@ -18,7 +18,8 @@ use super::{
 /// Most unknown fields that are reported for one object.
 const MAX_UNKNOWN: usize = 100;
 
-/// Returns a warning for each field that `shape` rules out. `path` is the position of `node` in its object.
+/// Returns a warning for each unknown field. `shape` lists the known fields, and `path` is the position of `node` in
+/// its object.
 pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<FieldError> {
     let mut found = Vec::new();
     let walk = Walk { shape, parent: Shape::Any, path: Path::Root(path), found: &mut found };
@@ -27,11 +28,12 @@ pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<Fi
     found
 }
 
-/// True if `word` differs from `known` only in case and in a letter or two. Unlike [`suggestion`], this is strict
-/// enough to conclude that a word which could be valid is not.
+/// Whether `word` is a misspelling of `known`: it differs only in case and in a letter or two. This is stricter than
+/// [`suggestion`], so it can be used where other words may be valid too.
 pub(crate) fn is_typo(word: &str, known: &str) -> bool {
     let edits = if known.len() < 8 { 1 } else { 2 };
-    // Each letter that `known` lacks takes an edit. That rules out the valid fields of every endpoint cheaply.
+    // Computing the edit distance for every field is slow. First compare the sets of letters: each letter that `known`
+    // lacks needs at least one edit.
     let letters = |text: &str| text.bytes().filter(u8::is_ascii).fold(0_u32, |set, octet| set | 1 << (octet % 32));
     word != known
         && word.len().abs_diff(known.len()) <= edits
@@ -39,7 +41,7 @@ pub(crate) fn is_typo(word: &str, known: &str) -> bool {
         && strsim::osa_distance(&word.to_ascii_lowercase(), &known.to_ascii_lowercase()) <= edits
 }
 
-/// The position of a value. It becomes text only for a warning.
+/// The path of a field, which is formatted only if a warning needs it.
 enum Path<'a> {
     Root(&'a str),
     Key(&'a Self, &'a str),

@@ -8,7 +8,7 @@ use mcdns_model::{
 
 use super::{field::FieldError, wire};
 
-/// Returns the views that an object is confined to. The engine checks the names, because it knows the views.
+/// Returns the split-horizon views that an object is limited to. The engine checks later that those views exist.
 pub(super) fn annotated(
     kind: ResourceKind,
     meta: &wire::Meta<'_>,

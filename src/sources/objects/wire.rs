@@ -1,4 +1,4 @@
-//! Serde types for the fields that mcdns uses; everything else is skipped during parsing and never stored.
+//! Serde types for the fields of Kubernetes objects that mcdns uses. All other fields are skipped during parsing.
 //!
 //! Strings are borrowed from the text of the file if they have no escapes. Kubernetes does not distinguish `null` from
 //! absent, so every field is an [`Option`]; required fields are checked by the parsers.
@@ -17,7 +17,7 @@ use serde::{
 };
 use serde_json::Value;
 
-/// A string, and nothing that merely looks like one: `true` and `300` without quotes are refused.
+/// A string that borrows from the input if possible. Booleans and numbers, such as an unquoted `300`, are rejected.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Text<'a>(pub(super) Cow<'a, str>);
 
@@ -209,7 +209,7 @@ impl<'de> Deserialize<'de> for Annotations {
     }
 }
 
-/// Converts a value that lacks its quotes in a file, which must not make the whole object invalid.
+/// Converts any JSON value to a string, so that an unquoted annotation value does not make the object invalid.
 fn any_as_text(value: Option<serde_json::Value>) -> Option<String> {
     value.map(|value| value.as_str().map_or_else(|| value.to_string(), Into::into))
 }

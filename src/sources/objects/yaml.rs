@@ -1,4 +1,4 @@
-//! Converts YAML to JSON, and notes the line of each object.
+//! Converts YAML to JSON, and records the line number of each object.
 //!
 //! Kubernetes converts YAML to JSON without knowing any types, and only then reads fields: an unquoted `true` is a
 //! boolean even if a string belongs there, and the API server refuses it. The same is done here, so that exactly what
@@ -23,8 +23,8 @@ use super::{FileError, SyntaxError};
 
 /// Deepest nesting of lists and maps; the schemas in Kubernetes' own definitions need about 30.
 const MAX_DEPTH: usize = 100;
-/// Anchors and aliases may copy this many octets, plus [`COPIES_PER_OCTET`] for each octet of the file, up to
-/// [`MAX_COPIES`].
+/// Limits alias expansion, against "billion laughs" input. Anchors and aliases may copy this many octets, plus
+/// [`COPIES_PER_OCTET`] for each octet of the file, up to [`MAX_COPIES`].
 const FREE_COPIES: usize = 1 << 20;
 const COPIES_PER_OCTET: usize = 20;
 const MAX_COPIES: usize = 32 << 20;
@@ -54,7 +54,7 @@ pub(super) fn convert(text: &str) -> Result<Converted, FileError> {
             (Event::StreamEnd, _) => return Ok(converter.out),
             (Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd, _) => {}
             (event, span) => {
-                converter.note_line(&span.start);
+                converter.record_line(&span.start);
                 converter.value(event, &span.start, 0, false)?;
                 converter.out.json.push('\n');
             }
@@ -68,7 +68,7 @@ struct Converter<'t> {
     out: Converted,
     /// The JSON of each anchored value.
     anchors: HashMap<usize, String>,
-    /// Octets copied so far.
+    /// Octets copied for anchors and aliases so far.
     copies: usize,
     max_copies: usize,
 }
@@ -83,7 +83,7 @@ impl<'t> Converter<'t> {
         }
     }
 
-    /// Writes the value that begins with this event. `is_items`: it holds the objects of a List.
+    /// Writes the value that begins with `event`. `is_items` is true for the `items` of a Kubernetes List.
     fn value(&mut self, event: Event<'t>, start: &Marker, depth: usize, is_items: bool) -> Result<(), FileError> {
         if depth > MAX_DEPTH {
             return Err(error_at(start, format!("lists and maps are nested more than {MAX_DEPTH} deep")));
@@ -121,7 +121,7 @@ impl<'t> Converter<'t> {
                 return Ok(());
             }
             if is_items {
-                self.note_line(&span.start);
+                self.record_line(&span.start);
             }
             self.value(event, &span.start, depth + 1, false)?;
             self.out.json.push(',');
@@ -148,7 +148,8 @@ impl<'t> Converter<'t> {
             if is_merge {
                 merged.push((start, self.detached(event, &start, depth)?));
             } else if let Some(first) = values.get(&key) {
-                // kubectl takes the last value, which would silently drop an object or a list item.
+                // The key is repeated. kubectl takes the last value, which can silently drop an object or a list item,
+                // so accept only an identical value below the top level.
                 if depth == 0 || self.detached(event, &start, depth)? != self.out.json[first.clone()] {
                     return Err(duplicate(&key_start, &key, depth));
                 }
@@ -204,11 +205,11 @@ impl<'t> Converter<'t> {
         self.out.json.push(bracket);
     }
 
-    fn note_line(&mut self, start: &Marker) {
+    fn record_line(&mut self, start: &Marker) {
         self.out.lines.push((self.out.json.len(), line(start)));
     }
 
-    /// Counts what was written since the offset `from` as a copy.
+    /// Counts the output since the offset `from` against the limit on alias expansion.
     fn count_copy(&mut self, from: usize, start: &Marker) -> Result<(), FileError> {
         self.copies += self.out.json.len() - from;
         if self.copies <= self.max_copies {

@@ -1,4 +1,7 @@
 //! Lists and watches the SkyDNS keys in etcd, and retries after failures.
+//!
+//! If all keys of a zone are deleted at once, the deletions are held back. This task also handles an operator's
+//! requests to *release* (apply) them.
 
 use std::{
     collections::BTreeSet,
@@ -34,13 +37,13 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Durat
 /// Capacity of the channel for lease updates.
 const LEASE_QUEUE: usize = 16;
 
-/// The keys, and the channels to their users.
+/// The state of the task: the etcd client, the in-memory copy of the keys, and the channels to the rest of mcdns.
 struct Follower {
     cluster: Cluster,
     mirror: Mirror,
     states: watch::Sender<State>,
     requests: mpsc::Receiver<ReleaseRequest>,
-    /// ID of the cluster that the keys were listed from.
+    /// ID of the etcd cluster that the keys were listed from.
     cluster_id: u64,
     /// When contact was lost.
     lost_since: Option<SystemTime>,
@@ -96,7 +99,7 @@ impl Follower {
         self.states.send_replace(self.mirror.state(standing));
     }
 
-    /// Awaits a future, and meanwhile handles releases.
+    /// Awaits a future, and meanwhile handles requests to release held deletions.
     async fn with_releases<T>(&mut self, future: impl Future<Output = T>) -> T {
         let mut future = pin!(future);
         loop {
@@ -157,7 +160,7 @@ impl Follower {
         let mut updates = self.cluster.watch(self.mirror.range(), self.range_end(), position);
         let mut next = self.with_releases(updates.next()).await;
         let mut leases = LeasePoller::start(&self.cluster);
-        // Changes that are waiting are published together.
+        // Count the changes that readers have not seen, so that a burst is sent to them as one new state.
         let mut unpublished = 0;
         loop {
             match next.take().transpose()? {
@@ -219,7 +222,7 @@ impl LeasePoller {
             return;
         }
         self.last_sent = mirror.leases().collect();
-        // The task runs until `self` is dropped.
+        // Sending cannot fail, because the polling task runs until `self` is dropped.
         let _ = self.wanted.send(self.last_sent.clone());
     }
 }

@@ -21,7 +21,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_INTERVAL: Duration = Duration::from_mins(10);
 /// Concurrent queries.
 const PARALLEL: usize = 16;
-/// Leases per round, so that not all of them wait for the slowest.
+/// Maximum number of leases that are queried before results are sent, so that a slow query delays only its batch.
 const BATCH: usize = 256;
 
 /// The end of each lease in Unix time (seconds), if known.

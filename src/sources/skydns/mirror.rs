@@ -104,8 +104,8 @@ impl Mirror {
         self.update_zones(bump_serials);
     }
 
-    /// Keys to keep in force although these changes delete them: all keys of a zone, if they are many. Keys of other
-    /// zones, and outside all zones, do not matter.
+    /// Returns the keys whose deletion must be held: those of each zone that `changes` would empty, if their number
+    /// reaches the deletion guard's threshold. Each zone is judged separately.
     fn to_hold(&self, changes: &[Change]) -> BTreeSet<Box<[u8]>> {
         let mut lost: BTreeMap<usize, BTreeSet<&[u8]>> = BTreeMap::new();
         let mut added: BTreeSet<(usize, &[u8])> = BTreeSet::new();
@@ -140,7 +140,7 @@ impl Mirror {
         lost.into_values().flatten().map(Box::from).collect()
     }
 
-    /// The deepest zone that a key is in.
+    /// Returns the index of the most specific zone that contains a key.
     fn zone_of(&self, key: &[u8]) -> Option<usize> {
         let zones = self.zones.iter().enumerate().filter(|(_, mirrored)| is_at_or_below(key, &mirrored.path));
         zones.max_by_key(|(_, mirrored)| mirrored.path.len()).map(|(index, _)| index)
@@ -163,7 +163,8 @@ impl Mirror {
             let Change::Put { key, value, revision, lease } = &change else { continue };
             let known = self.keys.get(key);
             if known != Some((&value[..], *revision, *lease)) || self.held_deletions.contains(&key[..]) {
-                // After a switch to another cluster or a backup, revisions are smaller but still apply.
+                // After etcd is restored or replaced, revisions can go backwards. `Keys::put` ignores older revisions,
+                // so delete the key first.
                 if known.is_some_and(|(_, known, _)| known > *revision) {
                     self.keys.delete(key, Revision::MAX);
                 }
@@ -238,7 +239,7 @@ impl Mirror {
         let after = match change {
             Change::Put { key, value, revision, lease } => {
                 match self.keys.put(key, value, *revision, *lease) {
-                    // Keys that are not used for answers may have any value.
+                    // Report invalid values only for keys within a served zone.
                     Some(fault) if !outside => {
                         self.faults.insert(key[..].into(), fault);
                     }
@@ -318,7 +319,7 @@ impl Change {
         }
     }
 
-    /// The revision of the change; 0 for a key that is only missing from a list.
+    /// Returns the revision of the change; 0 for a deletion that was inferred because a new list lacks the key.
     fn revision(&self) -> Revision {
         match self {
             Self::Delete { revision: Revision::MAX, .. } => 0,
@@ -334,7 +335,7 @@ fn code_of(fault: &Fault) -> FindingCode {
     }
 }
 
-/// Appends the first findings of a kind, and one with the number of the others.
+/// Appends up to `MAX_FINDINGS` findings with this code, and then a finding that counts the rest.
 fn push_findings<'a>(findings: &mut Vec<Finding>, code: FindingCode, all: impl Iterator<Item = (&'a [u8], String)>) {
     let mut more = 0;
     for (index, (key, message)) in all.enumerate() {

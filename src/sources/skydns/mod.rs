@@ -13,8 +13,8 @@
 //! revision), are all keys listed and compared again.
 //!
 //! An unreadable etcd is never treated as empty: before the first list, zones answer SERVFAIL; after it, an outage
-//! changes nothing. If all keys, ten or more, disappear at once, they are still served until they return or an operator
-//! releases them.
+//! changes nothing. If a zone with ten or more keys loses all of them at once, the deletions are *held*: the keys are
+//! still served until they return, or until an operator *releases* the deletions by giving their checksum.
 //!
 //! An invalid key affects only itself, and is reported.
 
@@ -84,7 +84,7 @@ pub struct Tls {
     pub identity: Option<(PathBuf, PathBuf)>,
 }
 
-/// The known state at one moment.
+/// A snapshot of the source: its zones, findings and synchronisation status.
 #[derive(Debug, Clone)]
 pub struct State {
     /// The zones, sorted by apex.
@@ -108,9 +108,9 @@ pub struct State {
 /// The synchronisation status of the keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// They have not been read yet.
+    /// The keys have not been read yet.
     Unread {
-        /// Why not; `None` before the first attempt has ended.
+        /// The last error; `None` before the first attempt has ended.
         reason: Option<String>,
     },
     /// Every change is seen as it happens.
@@ -152,7 +152,7 @@ pub enum OpenError {
     TlsWithoutHttps,
 }
 
-/// Follows the keys until it is dropped.
+/// A handle to the task that watches etcd. Dropping it stops the task.
 #[derive(Debug)]
 pub struct Follower {
     states: watch::Receiver<State>,

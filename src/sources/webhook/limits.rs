@@ -1,10 +1,10 @@
-//! Limits on requests and on stored records, which together bound the memory that the webhook can use.
+//! Limits on requests and on stored records, which together bound the memory of the external-dns webhook.
 
 use mcdns_model::EndpointEntry;
 
 use super::{MAX_NAMES, StoredNames};
 
-/// Most endpoints in a request. An update sends each twice.
+/// Maximum number of endpoints in a request. An update has both the old and the new version of each.
 pub(super) const MAX_ENDPOINTS: usize = 2 * MAX_NAMES;
 /// Most JSON values in a request. A usual endpoint has nine.
 const MAX_JSON_VALUES: usize = 10 * MAX_ENDPOINTS;
@@ -13,7 +13,8 @@ const MAX_TOTAL: Size = Size { values: 4 * MAX_NAMES, octets: 8 << 20 };
 /// Limit for one name, which must fit a Kubernetes object and a line of the journal.
 const MAX_PER_NAME: Size = Size { values: 5000, octets: 256 << 10 };
 
-/// Checks a body before it is parsed, which can take a hundred times its size. Endpoints are nested `depth` deep.
+/// Checks the number of endpoints and JSON values in a body without parsing it, because parsing can need a hundred
+/// times the body's size in memory. `depth` is the nesting depth of the endpoints.
 pub(super) fn check_request(body: &[u8], depth: usize) -> Result<(), String> {
     let (mut nesting, mut values, mut separators) = (0_usize, 0, 0);
     let mut rest = body;
@@ -52,7 +53,7 @@ pub(super) fn check_name(entries: &[EndpointEntry]) -> Result<(), String> {
     Size::of(entries).check(Size::default(), MAX_PER_NAME).map_err(|excess| format!("one name can have {excess}"))
 }
 
-/// Checks that `count` names may replace the stored ones.
+/// Checks a new total of `count` names against the limit. A store that already exceeds it may keep its size.
 pub(super) fn check_count(names: &StoredNames, count: usize) -> Result<(), String> {
     if count > MAX_NAMES.max(names.len()) {
         return Err(format!("no more than {MAX_NAMES} names can be stored, ownership records included"));
@@ -71,7 +72,7 @@ pub(super) fn check_total(names: &StoredNames, changed: &StoredNames) -> Result<
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Size {
-    /// Targets, and names and values of properties.
+    /// The number of targets, plus two for each provider-specific property.
     values: usize,
     /// The total length of all strings.
     octets: usize,

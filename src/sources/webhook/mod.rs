@@ -4,13 +4,12 @@
 //!   external-dns ── GET /                 ─► the zones, as a domain filter
 //!                ── GET /records          ─► all stored records ◄────────────┐
 //!                ── POST /adjustendpoints ─► the form in which they are kept │
-//!                ── POST /records         ─► table (pure) ─► RecordStore::write ───┴─► observations, state or DNSEndpoints
+//!                ── POST /records         ─► table (pure) ─► RecordStore ────┴─► state directory or DNSEndpoints
 //! ```
 //!
-//! Nothing is stored here: a `RecordStore` does that elsewhere, and its contents become resources
-//! like those of DNSEndpoints. A request changes all
-//! of its names or none, except for those that have to stay unchanged. external-dns exits if the answer is 4xx or 3xx
-//! (and sends the same after its next start), and retries later if it is 5xx, so:
+//! A `RecordStore` persists the records, which then reach the engine like those of DNSEndpoints. A request is applied
+//! as a whole or not at all, except for the conflicts described below. external-dns retries after a 5xx status, but
+//! exits after 3xx or 4xx and repeats the request when it restarts. The status codes are chosen accordingly:
 //!
 //! | answer | when |
 //! |---|---|
@@ -64,8 +63,7 @@ pub(crate) use table::{owner_of, spec_endpoints};
 pub const MAX_BODY: usize = 33_554_432;
 /// Maximum number of stored names. external-dns adds an ownership record for each record, so this allows half as many.
 pub const MAX_NAMES: usize = 50_000;
-/// With this many names or more, a request that would remove them all is refused, just as any source that is suddenly
-/// empty is held.
+/// If at least this many names are stored, a request that would delete all of them is refused as a likely mistake.
 pub const GUARDED_FROM: usize = 10;
 
 /// The stored entries by owner name; an empty list means that there are none.
@@ -83,10 +81,10 @@ pub(crate) trait RecordStore: Send + Sync + 'static {
 /// Why records were not stored, with a user-facing message.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeepError {
-    /// Another replica writes, or none at the moment; nothing was changed. Retry later.
+    /// This replica cannot write now, for example because it is not the leader. Nothing was changed; retry later.
     #[error("{0}")]
     NotHere(String),
-    /// Some of it may have been stored. Send the same again.
+    /// The write failed, possibly after storing some records. Repeating the request is safe.
     #[error("{0}")]
     Failed(String),
 }
@@ -111,9 +109,9 @@ pub struct Report {
 /// Current findings, by the request that caused them.
 #[derive(Debug, Default)]
 struct RequestFindings {
-    /// From the last request to `/adjustendpoints`.
+    /// The invalid endpoints in the last request to `/adjustendpoints`.
     adjusted: Vec<Diagnostic>,
-    /// From the last request that sent changes.
+    /// The changes that were skipped in the last `POST /records`.
     skipped: Vec<Diagnostic>,
     /// True if external-dns has sent changes since its last `/adjustendpoints`. Otherwise `skipped` is obsolete.
     sent: bool,

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::listener;
 
-/// Octets of all requests and responses in transit.
+/// Limit for the total size of all buffered request and response bodies, in octets.
 const MAX_IN_TRANSIT: usize = 2 * MAX_BODY;
 /// Maximum number of errors in a response or in the log.
 const MAX_LISTED: usize = 20;
@@ -37,17 +37,16 @@ struct Server {
     options: Options,
     store: Arc<dyn RecordStore>,
     report: Report,
-    /// Locked while a request is worked on, so that changes do not interleave and only one request is expanded in
-    /// memory.
+    /// Held while a request is processed, so that changes do not interleave and only one parsed body is in memory.
     request_lock: Arc<Mutex<()>>,
-    /// One permit for each octet that may still be in transit.
+    /// Enforces `MAX_IN_TRANSIT`, with one permit for each octet.
     transit: Arc<Semaphore>,
 }
 
 /// A rejected request: the outcome label for metrics, the status and the message.
 struct Rejection(&'static str, StatusCode, String);
 
-/// A body that counts as in transit until it is dropped.
+/// A request or response body, which counts against `MAX_IN_TRANSIT` until it is dropped.
 struct Buffer {
     octets: Vec<u8>,
     permit: OwnedSemaphorePermit,
@@ -255,14 +254,15 @@ impl Rejection {
         Self("malformed", StatusCode::BAD_REQUEST, said(why))
     }
 
-    /// Not 413, at which external-dns would exit and make the pod unready.
+    /// Rejects a request that exceeds a limit. The status is 507 rather than 413, because external-dns exits after a
+    /// 4xx, which makes the Pod unready.
     fn full(mut why: String) -> Self {
         why.push_str("; nothing was changed; divide the zones among several installations");
         Self("full", StatusCode::INSUFFICIENT_STORAGE, why)
     }
 }
 
-/// external-dns tries again after either status.
+/// Store errors become 5xx responses, so that external-dns retries.
 impl From<KeepError> for Rejection {
     fn from(error: KeepError) -> Self {
         match error {

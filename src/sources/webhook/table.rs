@@ -1,4 +1,6 @@
-//! Computes the effect of a request on the stored records. No I/O.
+//! Computes the effect of an external-dns webhook request on the stored records. No I/O.
+//!
+//! An *ownership record* is the TXT record that external-dns writes for each record that it manages.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map};
 
@@ -40,8 +42,8 @@ pub(super) struct Changed {
     pub(super) skipped: BTreeMap<OwnerName, String>,
 }
 
-/// The form in which endpoints are stored: names and values normalised, one RRset for each name, type and set
-/// identifier. Also returns the endpoints that are left out, with their errors.
+/// Implements `/adjustendpoints`: normalises names and values, and merges endpoints into one RRset for each name, type
+/// and set identifier. Also returns the invalid endpoints that are left out, with their errors.
 pub(super) fn adjust(
     zones: &[OwnerName],
     endpoints: impl Iterator<Item = Result<Endpoint, String>>,
@@ -64,7 +66,8 @@ pub(super) fn adjust(
             Ok((btree_map::Entry::Occupied(mut slot), EndpointEntry { rrset, .. })) => {
                 slot.get_mut().1.extend(rrset.targets);
             }
-            // external-dns may manage other zones too, and knows the served zones from the negotiation.
+            // Drop an endpoint outside the served zones without a finding, because external-dns may manage other zones
+            // too.
             Err(_) if is_outside_zones(zones, &endpoint) => {}
             Err(why) => invalid.push((name(&endpoint), why)),
         }
@@ -73,7 +76,8 @@ pub(super) fn adjust(
         if !more.is_empty() {
             let (mut merged, mut seen) = (first.clone(), BTreeSet::new());
             merged.targets = first.targets.iter().chain(&more).filter(|one| seen.insert(*one)).cloned().collect();
-            // Two CNAMEs, for example, would make the request with the changes invalid.
+            // Validate the merged RRset. If it had two CNAME targets, for example, the later `POST /records` would
+            // fail.
             match canonical(zones, &merged) {
                 Ok((_, entry)) => first.targets = entry.rrset.targets,
                 Err(why) => invalid.push((name(&first), format!("only the first of several endpoints is used: {why}"))),
@@ -84,11 +88,11 @@ pub(super) fn adjust(
     (groups.into_values().map(merge).collect(), invalid)
 }
 
-/// Computes the changes of a request. If changes conflict with the stored records of a name, or its ownership record
-/// cannot be stored, the name and its ownership records stay unchanged, and the rest is carried out: external-dns would
-/// exit if refused, and send the same after its next start.
+/// Computes the effect of `POST /records`. A name is skipped, together with its ownership records, if its changes
+/// conflict with stored records or its ownership record is invalid. The rest is still applied, because refusing the
+/// request would put external-dns in a crash loop.
 pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes) -> Result<Changed, Refusal> {
-    // Too many names are refused before the cost of validating them.
+    // Check the number of names first, because validating them is expensive.
     let written: HashSet<&str> = changes.create.iter().map(|endpoint| &*endpoint.dns_name).collect();
     limits::check_count(names, written.len()).map_err(Refusal::Full)?;
     drop(written);
@@ -112,14 +116,15 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
                 (Ok(canonical), None) => canonical,
                 (Ok((key, entry)), Some(owned_name)) => {
                     skipped.ownership.push((key.0.clone(), owned_name));
-                    // The older form of an ownership record is shared by all types of a name and is sent once for each.
-                    // They differ at most in the resource, so the first one is kept.
+                    // Older external-dns versions use one ownership record for all types of a name, and send it once
+                    // for each type. The copies differ at most in their `resource` label, so keep the first.
                     if !seen.insert(key.clone()) {
                         continue;
                     }
                     (key, entry)
                 }
-                // `/adjustendpoints` sees no ownership records, so it cannot leave them out.
+                // external-dns does not pass ownership records through `/adjustendpoints`, so an invalid one is first
+                // seen here.
                 (Err(why), Some(owned_name)) => {
                     let name = shorten(&endpoint.dns_name);
                     skipped.skip(owned_name, || format!("its ownership record `{name}` cannot be kept: {why}"));
@@ -134,7 +139,8 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
             match draft.entries_with(&key.0).entry(key) {
                 btree_map::Entry::Vacant(slot) => drop(slot.insert(entry)),
                 btree_map::Entry::Occupied(other) if *other.get() == entry => {}
-                // external-dns does not know the latest state, but reads it before its next request.
+                // A different record exists, so external-dns has acted on stale data. It rereads the records before its
+                // next request.
                 btree_map::Entry::Occupied(other) => {
                     skipped.skip(other.key().0.clone(), || format!("another {} already exists there", other.key().1));
                 }
@@ -157,16 +163,16 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
     Ok(Changed { names: changed, skipped: skipped.names })
 }
 
-/// The names that a request touches, while it is applied.
+/// A working copy of the names that a request changes.
 struct Draft<'a> {
     stored: &'a StoredNames,
-    /// Their contents are in `entries` until the end.
+    /// The names copied so far. Their lists stay empty until `finish` fills them from `entries`.
     touched: StoredNames,
     entries: BTreeMap<Key, EndpointEntry>,
 }
 
 impl Draft<'_> {
-    /// The entries, including those that are stored for `owner`.
+    /// Returns the working entries, after copying in the stored entries of `owner` on first use.
     fn entries_with(&mut self, owner: &OwnerName) -> &mut BTreeMap<Key, EndpointEntry> {
         if self.touched.insert(owner.clone(), Vec::new()).is_none() {
             for entry in self.stored.get(owner).into_iter().flatten() {
@@ -186,7 +192,8 @@ impl Draft<'_> {
     }
 }
 
-/// Checks that a CNAME is the only type at its name. An alias is exempt, because it is served as addresses.
+/// Checks that a CNAME is the only type at its name. A CNAME with the `alias` property is exempt, because it is served
+/// as address records.
 fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
     let is_cname = |EndpointEntry { rrset, routing }: &EndpointEntry| {
         rrset.record_type == "CNAME" && routing.properties.get("alias").is_none_or(|value| value == "false")
@@ -207,7 +214,7 @@ fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
 #[derive(Debug, Default)]
 struct SkippedNames {
     names: BTreeMap<OwnerName, String>,
-    /// Ownership records in the request: their own name, and that of the record.
+    /// For each ownership record in the request: its name, and the name of the record that it refers to.
     ownership: Vec<(OwnerName, OwnerName)>,
 }
 
@@ -267,8 +274,8 @@ pub fn object_name(owner: &OwnerName) -> String {
     format!("{PREFIX}{}-{hash}", readable.to_ascii_lowercase())
 }
 
-/// The owner name that is stored in an object; `None` if the object was not made by the webhook. `namespace` is where
-/// Kubernetes stores them.
+/// Returns the DNS name whose records an object stores; `None` if the webhook did not create the object. `namespace` is
+/// the namespace of the webhook's DNSEndpoints.
 pub(crate) fn owner_of(id: &EndpointId, entries: &[EndpointEntry], namespace: &str) -> Option<OwnerName> {
     let key = &id.name;
     if id.family == EndpointFamily::Webhook {
@@ -281,7 +288,7 @@ pub(crate) fn owner_of(id: &EndpointId, entries: &[EndpointEntry], namespace: &s
     (*key.name == *object_name(&owner)).then_some(owner)
 }
 
-/// An endpoint in the form in which it is stored.
+/// Validates an endpoint, and normalises it for storage.
 fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, EndpointEntry), String> {
     let entry = EndpointEntry::from(ForeignRrset {
         owner: endpoint.dns_name.clone(),
@@ -297,13 +304,13 @@ fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, EndpointE
         let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
         return Err(format!("is in none of the zones {}", said(&zones.join(", "))));
     }
-    // external-dns compares ownership records as text.
+    // Leave TXT values as written, because external-dns compares ownership records as text.
     let mut targets = written.targets;
     if rrset.record_type != RecordType::TXT {
         targets = rrset.data().iter().map(|data| target(rrset.record_type, data)).collect();
         targets.sort();
     }
-    // An alias is parsed as a CNAME, and keeps the type that it was written with.
+    // An A or AAAA endpoint with the `alias` property is parsed as a CNAME, but is stored with its original type.
     let record_type = written.record_type.parse().unwrap_or(rrset.record_type).to_string();
     let rrset = ForeignRrset { owner: owner.to_string(), record_type, targets, ttl: endpoint.record_ttl.max(0) };
     Ok(((owner, rrset.record_type.clone(), routing.set_identifier.clone()), EndpointEntry { rrset, routing }))
@@ -326,7 +333,7 @@ fn is_outside_zones(zones: &[OwnerName], endpoint: &Endpoint) -> bool {
     parse_name(&endpoint.dns_name).is_some_and(|owner| !zones.iter().any(|apex| owner.is_at_or_below(apex)))
 }
 
-/// Target names have no trailing dot except in SRV and NAPTR, as in external-dns.
+/// Formats RDATA as external-dns does: names have a trailing dot only in SRV and NAPTR.
 fn target(record_type: RecordType, data: &[u8]) -> String {
     let text = display_rdata(record_type, data);
     let dotted = matches!(record_type, RecordType::SRV) || record_type.to_string() == "NAPTR";

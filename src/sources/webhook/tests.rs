@@ -1,4 +1,4 @@
-//! Tests of the webhook server with an in-memory store.
+//! Tests of the external-dns webhook server with an in-memory store.
 
 use std::sync::{Arc, Mutex};
 
@@ -68,7 +68,7 @@ impl Fixture {
         Self { address, store, report }
     }
 
-    /// Status, content type and body.
+    /// Sends a request, and returns the status, content type and body of the response.
     async fn send(&self, method: &str, path: &str, body: &str) -> (u16, String, String) {
         let length = body.len();
         let request = format!(
@@ -217,7 +217,7 @@ fn alias(owner: &str) -> Value {
     json!({"dnsName": owner, "recordType": "CNAME", "targets": ["x.example.com"]})
 }
 
-/// An ownership record, as sent and as stored.
+/// Returns the TXT record by which external-dns marks `record` as its own, in two forms: as sent and as stored.
 fn ownership(owner: &str, record: &str) -> [Value; 2] {
     let stored =
         json!({"dnsName": owner, "recordType": "TXT", "targets": ["\"heritage=external-dns,external-dns/owner=me\""]});
@@ -238,7 +238,7 @@ async fn a_type_change_without_a_deletion_skips_only_that_name() {
     let www = a("www.example.net", "192.0.2.1");
     let [sent, stored] = ownership("a-www.example.net", "www.example.net");
     assert_eq!(fixture.apply(json!({"create": [www, sent]})).await.0, 204);
-    // Policy upsert-only: deletions are removed from the changes.
+    // With `--policy=upsert-only`, external-dns creates the CNAME without deleting the A record.
     let [new, _] = ownership("cname-www.example.net", "www.example.net");
     let call = json!({"create": [alias("www.example.net"), new, a("other.example.net", "192.0.2.2")]});
     for _ in 0..2 {
@@ -299,8 +299,8 @@ async fn a_record_with_an_invalid_ownership_name_is_skipped() {
 async fn a_create_based_on_stale_state_changes_nothing() {
     let fixture = Fixture::new().await;
     fixture.apply(json!({"create": [a("www.example.net", "192.0.2.1")]})).await;
-    // external-dns reads the latest state before its next request; 4xx would make it exit, and 5xx would delay the
-    // rest.
+    // The conflicting create is skipped with status 204: a 4xx would make external-dns exit, and a 5xx would delay its
+    // other changes. It rereads the records before its next request.
     let [sent, _] = ownership("a-www.example.net", "www.example.net");
     assert_eq!(fixture.apply(json!({"create": [a("www.example.net", "192.0.2.2"), sent]})).await.0, 204);
     assert_eq!(fixture.records().await, json!([a("www.example.net", "192.0.2.1")]));

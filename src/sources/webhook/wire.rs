@@ -1,6 +1,6 @@
 //! The JSON that external-dns sends and reads: endpoints and changes.
 //!
-//! Any member may be missing or `null`. Members of changes are accepted in upper or lower case: before external-dns
+//! Any field may be missing or `null`. The keys of a change request are case-insensitive, because before external-dns
 //! 0.17 they were `Create`, `UpdateOld`, `UpdateNew` and `Delete`.
 
 use std::collections::BTreeMap;
@@ -26,7 +26,8 @@ pub(super) struct Endpoint {
     pub(super) set_identifier: String,
     #[serde(rename = "recordTTL", deserialize_with = "nullable", skip_serializing_if = "is_unset")]
     pub(super) record_ttl: i64,
-    /// Passed through `/adjustendpoints` but not stored: ownership records hold the labels that external-dns needs.
+    /// Labels are passed through `/adjustendpoints` but not stored, because external-dns keeps them in its TXT
+    /// registry.
     #[serde(deserialize_with = "nullable", skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) labels: BTreeMap<String, String>,
     #[serde(deserialize_with = "nullable", skip_serializing_if = "Vec::is_empty")]
@@ -43,7 +44,7 @@ struct Property {
 }
 
 impl Endpoint {
-    /// A stored entry. DNSEndpoints have the same form.
+    /// Converts a stored RRset. The result is also valid in `spec.endpoints` of a DNSEndpoint.
     pub(super) fn new(rrset: ForeignRrset, routing: Routing) -> Self {
         Self {
             dns_name: rrset.owner,
@@ -56,14 +57,16 @@ impl Endpoint {
         }
     }
 
-    /// The same with these labels.
+    /// Replaces the labels.
     pub(super) fn with_labels(self, labels: BTreeMap<String, String>) -> Self {
         Self { labels, ..self }
     }
 
-    /// The set identifier and the properties. Of a repeated property, external-dns reads the first.
+    /// Returns the set identifier and the provider-specific properties. If a property is repeated, the first value is
+    /// used, as in external-dns.
     ///
-    /// external-dns 0.21 sends a webhook no property of another provider, so `webhook/aws-weight` maps to `aws/weight`.
+    /// external-dns 0.21 does not send `aws/` properties to a webhook. Users therefore write `webhook/aws-weight`,
+    /// which is mapped to `aws/weight` here.
     pub(super) fn routing(&self) -> Routing {
         let name = |name: &str| name.strip_prefix("webhook/aws-").map_or(name.to_owned(), |rest| format!("aws/{rest}"));
         let properties = self.provider_specific.iter().rev().map(|one| (name(&one.name), one.value.clone()));
@@ -80,7 +83,7 @@ pub(super) struct Changes {
     pub(super) delete: Vec<Endpoint>,
 }
 
-/// A list of endpoints; for an invalid element, the error names its index.
+/// Parses a list of endpoints. Each element is parsed separately, so an invalid element does not affect the others.
 pub(super) fn endpoints(body: &[u8]) -> Result<impl Iterator<Item = Result<Endpoint, String>>, String> {
     let elements: Option<Vec<&RawValue>> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
     let elements = elements.unwrap_or_default().into_iter().filter(|element| element.get() != "null");
@@ -98,7 +101,7 @@ impl Changes {
                 "updateold" => &mut changes.update_old,
                 "updatenew" => &mut changes.update_new,
                 "delete" => &mut changes.delete,
-                // Members of later versions.
+                // Ignore fields that later external-dns versions may add.
                 _ => continue,
             };
             let elements: Option<Vec<Option<Endpoint>>> =

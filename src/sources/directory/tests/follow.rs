@@ -1,5 +1,7 @@
 //! Tests of watching a directory, on the real file system. Each waits for an expected change. To show that a change is
 //! not reported, a test waits for a later change.
+//!
+//! The *quiet period* is how long a file must stay missing or empty before that takes effect.
 
 use std::{
     fs,
@@ -127,7 +129,7 @@ fn a_file_written_in_place_is_read_when_closed() {
     for part in [&text[..text.len() / 2], &text[text.len() / 2..]] {
         file.write_all(part.as_bytes()).expect("a write");
         file.sync_all().expect("a sync");
-        // Something else is reported meanwhile, for longer than a file may be missing.
+        // Keep the file open for longer than the quiet period. Only the changes of another file may be reported.
         for round in 0..4 {
             fixture.replace("host/b.yaml", &domain("other", &format!("other{round}.example")));
             assert_eq!(changes(&fixture.next()), ["+Domain fed/other"]);
@@ -143,7 +145,7 @@ fn a_file_written_in_place_is_read_when_closed() {
 #[test]
 fn many_quick_writes_end_with_the_last_one() {
     let mut fixture = Fixture::start(tree());
-    // The same length, and written within one step of the file system's clock.
+    // Consecutive versions have the same size, and often the same modification time.
     for round in 0..200 {
         fixture.tree.write("host/a.yaml", &domain("one", &format!("a{round:03}.example")));
     }
@@ -209,7 +211,7 @@ fn a_config_map_update_is_read_immediately() {
         symlink(&new, fixture.tree.path("host/mounted/..data_tmp")).expect("a link");
         fs::rename(fixture.tree.path("host/mounted/..data_tmp"), fixture.tree.path("host/mounted/..data"))
             .expect("a rename");
-        fs::remove_dir_all(fixture.tree.path(&old)).expect("a folder");
+        fs::remove_dir_all(fixture.tree.path(&old)).expect("a directory");
         let batch = fixture.next();
         assert_eq!((changes(&batch), zone(&batch, "two")), (vec!["+Domain fed/two".to_owned()], Some(wanted)));
         assert!(batch.complete, "{batch:?}");
@@ -221,12 +223,12 @@ fn a_config_map_update_is_read_immediately() {
 }
 
 #[test]
-fn new_folders_are_followed_nested_and_moved_in() {
+fn new_dirs_are_followed_nested_and_moved_in() {
     let mut fixture = Fixture::start(tree());
     fixture.tree.write("members/c2/very/deep/web.yaml", &service("web", "192.0.2.2"));
     fixture.until("a new service", |batch| changes(batch).contains(&"+Service shop/web in c2".to_owned()));
     fixture.replace("members/c2/very/deep/api.yaml", &service("api", "192.0.2.2"));
-    fixture.until("one in the new folder", |batch| changes(batch) == ["+Service shop/api in c2"]);
+    fixture.until("one in the new directory", |batch| changes(batch) == ["+Service shop/api in c2"]);
 
     fixture.tree.write(".c3/deep/web.yaml", &service("web", "192.0.2.3"));
     fs::rename(fixture.tree.path(".c3"), fixture.tree.path("members/c3")).expect("a rename");
@@ -237,20 +239,20 @@ fn new_folders_are_followed_nested_and_moved_in() {
     fs::rename(fixture.tree.path("members/c3"), fixture.tree.path(".c3")).expect("a rename");
     assert_eq!(changes(&fixture.next()), ["-member c3", "-Service shop/api in c3", "-Service shop/web in c3"]);
     fs::rename(fixture.tree.path(".c3"), fixture.tree.path("members/c3")).expect("a rename");
-    fixture.until("the folder again", |batch| changes(batch).contains(&"+Service shop/web in c3".to_owned()));
+    fixture.until("the directory again", |batch| changes(batch).contains(&"+Service shop/web in c3".to_owned()));
     fixture.replace("members/c3/deep/web.yaml", &service("web", "192.0.2.33"));
     assert_eq!(changes(&fixture.next()), ["+Service shop/web in c3"]);
 }
 
 #[test]
-fn a_quickly_recreated_folder_deletes_nothing() {
+fn a_quickly_recreated_dir_deletes_nothing() {
     let mut fixture = Fixture::start(tree());
     for _ in 0..3 {
-        fs::remove_dir_all(fixture.tree.path("members")).expect("a folder");
+        fs::remove_dir_all(fixture.tree.path("members")).expect("a directory");
         fixture.tree.write("members/c1/web.yaml", &service("web", "192.0.2.1"));
     }
     std::thread::sleep(Duration::from_millis(1500));
-    // Still watched.
+    // The recreated directory must be watched too.
     fixture.replace("members/c1/web.yaml", &service("web", "192.0.2.5"));
     assert_eq!(changes(&fixture.next()), ["+Service shop/web in c1"]);
 }
@@ -258,14 +260,14 @@ fn a_quickly_recreated_folder_deletes_nothing() {
 #[test]
 fn a_missing_directory_keeps_its_objects_and_is_watched_when_it_returns() {
     let mut fixture = Fixture::start(tree());
-    fs::remove_dir_all(fixture.tree.root()).expect("a folder");
+    fs::remove_dir_all(fixture.tree.root()).expect("a directory");
     let batch = fixture.next();
     assert_eq!((changes(&batch), batch.lost, batch.complete), (Vec::new(), true, false));
     assert!(batch.findings[0].message.ends_with("; the last known state stays"), "{batch:?}");
 
     let again = self::tree();
     fs::rename(again.root(), fixture.tree.root()).expect("a rename");
-    // The start marker is missing from the new directory, and is deleted after the quiet period.
+    // The new directory lacks the fixture's `zz-started.yaml`, whose object is deleted after the quiet period.
     let batch = fixture.next();
     assert_eq!((changes(&batch), batch.lost, batch.complete), (Vec::new(), false, true));
     assert_eq!(changes(&fixture.next()), ["-Domain fed/started"]);
@@ -276,8 +278,8 @@ fn a_missing_directory_keeps_its_objects_and_is_watched_when_it_returns() {
 #[test]
 fn an_emptied_directory_is_reported_as_lost() {
     let mut fixture = Fixture::start(tree());
-    fs::remove_dir_all(fixture.tree.path("host")).expect("a folder");
-    fs::remove_dir_all(fixture.tree.path("members")).expect("a folder");
+    fs::remove_dir_all(fixture.tree.path("host")).expect("a directory");
+    fs::remove_dir_all(fixture.tree.path("members")).expect("a directory");
     let batch = fixture.next();
     assert_eq!((changes(&batch), batch.lost), (Vec::new(), true));
 }
@@ -315,10 +317,10 @@ fn a_rescan_finds_changes_without_a_notification() {
     let tree = tree();
     let elsewhere = tree.root().with_file_name("elsewhere.yaml");
     fs::write(&elsewhere, domain("two", "old.example")).expect("a file");
-    // A second name of the file, whose folder is not watched.
+    // A write through a hard link in an unwatched directory causes no notification.
     fs::hard_link(&elsewhere, tree.path("host/two.yaml")).expect("a link");
     let mut fixture = Fixture::with(tree, Options { rescan: Duration::from_millis(200), ..Options::default() });
-    fs::create_dir(fixture.tree.root().with_file_name("sub")).expect("a folder");
+    fs::create_dir(fixture.tree.root().with_file_name("sub")).expect("a directory");
     let moved = fixture.tree.root().with_file_name("sub").join("moved.yaml");
     fs::rename(&elsewhere, &moved).expect("a rename");
     fs::write(&moved, domain("two", "new.example")).expect("a write");

@@ -1,5 +1,5 @@
-//! Property test: every object in a directory is used as written, irrelevant by a documented rule, or named in a
-//! finding.
+//! Property test: the directory source drops no object silently. After a random mistake in a manifest, a finding must
+//! name the file; after a harmless change of encoding, the object must be read as before.
 
 use mcdns_core::model::{Fact, ObjectKey, Observation};
 use proptest::{
@@ -39,7 +39,7 @@ fn change() -> impl Strategy<Value = Change> {
     ]
 }
 
-/// One object of each kind with its folder. They hold only fields that are used.
+/// Returns one object of each kind, with the directory that it belongs in. Each has only fields that mcdns reads.
 fn objects() -> Vec<(&'static str, Value)> {
     let (dns, core) = ("multiclusterdns.kubefed.io/v1alpha1", "core.kubefed.io/v1beta1");
     let balanced = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}, {"hostname": "lb.example"}]}});
@@ -75,11 +75,11 @@ fn objects() -> Vec<(&'static str, Value)> {
             json!({"endpoints": [{"addresses": ["10.0.0.1"], "conditions": {"ready": false}}]}),
         ),
     ];
-    let complete = |folder, (api_version, kind, mut object): (&str, &str, Value)| {
+    let complete = |dir, (api_version, kind, mut object): (&str, &str, Value)| {
         let labels = json!({"kubefed.io/managed": "true", "kubernetes.io/service-name": "web"});
         object["metadata"] = json!({"name": "web", "namespace": "shop", "labels": labels});
         (object["apiVersion"], object["kind"]) = (api_version.into(), kind.into());
-        (folder, object)
+        (dir, object)
     };
     host.map(|one| complete("host", one)).into_iter().chain(member.map(|one| complete("members/c1", one))).collect()
 }
@@ -98,8 +98,8 @@ fn typo(word: &str, choice: Index) -> String {
 }
 
 /// The path and the content of a file after a change.
-fn apply(change: &Change, folder: &str, stem: &str, object: &Value) -> (String, Vec<u8>) {
-    let (mut path, mut text) = (format!("{folder}/{stem}.yaml"), object.to_string());
+fn apply(change: &Change, dir: &str, stem: &str, object: &Value) -> (String, Vec<u8>) {
+    let (mut path, mut text) = (format!("{dir}/{stem}.yaml"), object.to_string());
     match change {
         Change::None => {}
         Change::Saved(way) => {
@@ -114,12 +114,12 @@ fn apply(change: &Change, folder: &str, stem: &str, object: &Value) -> (String, 
             return (path, format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect());
         }
         Change::Moved(to) => {
-            let other_cluster = if folder == "host" { "members/c1" } else { "members" };
+            let other_cluster = if dir == "host" { "members/c1" } else { "members" };
             let paths = [
                 format!("{stem}.yaml"),
                 format!("{path}.txt"),
-                format!("{folder}/{stem}.yam"),
-                format!("{folder}/{stem}"),
+                format!("{dir}/{stem}.yam"),
+                format!("{dir}/{stem}"),
                 format!("{other_cluster}/{stem}.yaml"),
                 format!("Host/{stem}.yaml"),
                 format!("clusters/c1/{stem}.yaml"),
@@ -137,7 +137,7 @@ fn apply(change: &Change, folder: &str, stem: &str, object: &Value) -> (String, 
             let field = *field.get(&["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"]);
             let value = object.pointer_mut(field).expect("a field");
             let word = value.as_str().expect("a string");
-            // Other typos in a name give a valid name.
+            // Dropping or doubling a letter of a name gives another valid name, so make it invalid with upper case.
             *value = if field.starts_with("/metadata") { word.to_uppercase() } else { typo(word, *choice) }.into();
             text = object.to_string();
         }
@@ -148,8 +148,8 @@ fn apply(change: &Change, folder: &str, stem: &str, object: &Value) -> (String, 
 
 /// Scans a directory with one file for each object, and returns the paths with the batch.
 fn scan(tree: &Tree, changes: &[Change]) -> (Vec<String>, Batch) {
-    let write = |(number, ((folder, object), change)): (usize, (&(&str, Value), _))| {
-        let (path, octets) = apply(change, folder, &format!("file{number}"), object);
+    let write = |(number, ((dir, object), change)): (usize, (&(&str, Value), _))| {
+        let (path, octets) = apply(change, dir, &format!("file{number}"), object);
         tree.write(&path, "");
         fs::write(tree.path(&path), octets).expect("a file");
         tree.path(&path).display().to_string()

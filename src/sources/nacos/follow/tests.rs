@@ -1,4 +1,4 @@
-//! Tests of grace periods, and of the findings about the list of services.
+//! Tests of how long missing Nacos instances are kept (the grace period), and of findings about the service list.
 
 use tokio::time::advance;
 
@@ -8,7 +8,7 @@ use super::*;
 struct Fixture {
     follower: Follower,
     reports: mpsc::Receiver<Report>,
-    /// The last octets of the instances in the last observation.
+    /// The instances that the follower last reported, each as the last octet of its address.
     observed: Option<Vec<u8>>,
 }
 
@@ -21,7 +21,8 @@ impl Fixture {
         Self { follower, reports, observed: None }
     }
 
-    /// Waits, reads the service `web`, and returns its instances in use. `None` is a service that does not exist.
+    /// Advances the clock, and simulates a response in which the service `web` has the instances `192.0.2.OCTET`.
+    /// Returns the instances in use afterwards. In both lists, `None` means that the service does not exist.
     async fn read(&mut self, seconds: u64, octets: Option<&[u8]>) -> Option<Vec<u8>> {
         advance(Duration::from_secs(seconds)).await;
         let host = |octet| json!({"ip": format!("192.0.2.{octet}"), "weight": 1, "healthy": true, "enabled": true});

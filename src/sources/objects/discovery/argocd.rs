@@ -1,4 +1,5 @@
-//! The cluster Secrets of Argo CD. Only their metadata and their plain keys are read here, never `config`.
+//! Parses the cluster Secrets of Argo CD into member clusters. The key `config`, which holds the credentials, is not
+//! read here.
 
 use data_encoding::BASE64;
 use mcdns_model::{
@@ -38,7 +39,7 @@ pub(crate) fn secret_text(secret: &Value, key: &str) -> Option<String> {
 }
 
 fn cluster(input: &mut Input<'_>) -> Parsed {
-    // A typed parser would quote the values in its errors.
+    // Parse into untyped JSON, because serde's type errors would quote secret values.
     let secret: Value = serde_json::from_str(input.body.0).unwrap_or_default();
     if secret_text(&secret, "server").is_none() {
         return Err(FieldError::missing("data.server").help("add the URL of the cluster's API server"));
@@ -53,7 +54,8 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
         .help(format!("name the cluster with the label {CLUSTER_NAME_LABEL}"))
     })?;
     let mut fact = ClusterFact {
-        // Argo CD keeps no health. Where members are contacted, the probes of mcdns replace this.
+        // The Secret has no health status, so assume that the cluster is ready. If mcdns contacts the member clusters,
+        // its own probes replace this condition.
         ready: Some(Condition { status: ConditionStatus::True, since: None, reason: None }),
         region: input.label("topology.kubernetes.io/region").map(Into::into),
         availability_zones: input.label("topology.kubernetes.io/zone").map(Into::into).into_iter().collect(),
@@ -63,7 +65,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Resource::Cluster(fact.into())))
 }
 
-/// Turns a name into a DNS label. Of an ARN, only the name of the cluster is used.
+/// Converts a cluster name to a DNS label. For an AWS ARN, only the part after the last `/` is used.
 fn to_label(name: &str) -> Option<String> {
     let name = if name.starts_with("arn:") { name.rsplit('/').next()? } else { name.trim_start_matches("https://") };
     let mut label = name.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");

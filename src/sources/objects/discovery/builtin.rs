@@ -33,7 +33,8 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     discovery_row(ResourceKind::DiscoveredService, "service", "services", &["v1"], relevant_service, |options| {
         services(options).filter(|_| !needs_all_services(options))
     }),
-    // At most one row for slices is selected. Only `annotations` needs more than their counts.
+    // At most one of the two EndpointSlice entries is enabled. The source `annotations` needs the Pods and Nodes of the
+    // endpoints; the other sources need only endpoint counts.
     discovery_row(
         ResourceKind::DiscoveredSlice,
         "slice",
@@ -56,7 +57,7 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
         "ingresses",
         INGRESS_VERSIONS,
         ingress,
-        // A Gateway of Istio can take its addresses from any Ingress.
+        // With Istio enabled, read all Ingresses, because an Istio Gateway can take its addresses from any of them.
         |options| {
             options.has(SourceKind::Istio).then(LabelSelector::default).or_else(|| labelled_or_annotated(options))
         },
@@ -108,7 +109,7 @@ impl Metadata<'_> {
         Some(self.annotations.as_ref()?.get(key)?.get())
     }
 
-    /// Returns the value of an annotation that needs no escapes.
+    /// Returns the value of an annotation without decoding JSON escapes.
     pub(super) fn plain_value(&self, key: &str) -> Option<&str> {
         Some(self.raw(key)?.trim_matches('"'))
     }
@@ -124,7 +125,7 @@ impl Metadata<'_> {
         })
     }
 
-    /// Warns of the annotations of mcdns that are not among `keys`, and that nothing else checks.
+    /// Warns of `mcdns.io/` annotations other than `keys`. The TTL and view annotations are checked elsewhere.
     pub(super) fn report_unknown(&self, keys: &[&str], warnings: &mut Vec<FieldError>) {
         let all = self.annotations.iter().flatten().map(|(key, _)| key.as_str());
         let is_known = |key: &str| [TTL_ANNOTATION, VIEW_ANNOTATION].contains(&key) || keys.contains(&key);
@@ -138,7 +139,8 @@ impl Metadata<'_> {
     }
 }
 
-/// Whether cert-manager has created the object for an HTTP-01 challenge. Its pod says nothing about the application.
+/// Whether cert-manager has created the object for an HTTP-01 challenge. The readiness of the solver Pod must not count
+/// as that of the application.
 pub(super) fn is_acme_solver(input: &Input<'_>) -> bool {
     input.label("acme.cert-manager.io/http01-solver") == Some("true")
 }
@@ -149,12 +151,13 @@ pub(super) fn labels(input: &Input<'_>) -> BTreeMap<String, String> {
     labels.map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
 }
 
-/// Returns the labels that have the key of an annotation of external-dns.
+/// Returns the external-dns annotations that were written as labels by mistake.
 pub(super) fn mislabelled(input: &Input<'_>) -> BTreeMap<String, String> {
     labels(input).into_iter().filter(|(key, _)| Annotations::short_key(key).is_some()).collect()
 }
 
-/// Selects all Services and slices, because those behind an Ingress need not have its labels.
+/// Returns the selector for Services and EndpointSlices. It matches all of them, because the backends of an Ingress
+/// need not have the labels of that Ingress.
 fn services(options: &DiscoveryOptions) -> Option<LabelSelector> {
     (needs_all_services(options) || labelled_or_annotated(options).is_some()).then(LabelSelector::default)
 }
@@ -164,7 +167,8 @@ fn needs_all_services(options: &DiscoveryOptions) -> bool {
         || options.has_any(&[SourceKind::ServiceExports, SourceKind::Flomesh, SourceKind::Karmada])
 }
 
-/// A selector cannot express a union, so with both sources all objects are read and the adapters select.
+/// Returns the selector for the sources `labels` and `annotations`. Label selectors have no OR, so if both are enabled,
+/// all objects are read and the engine's adapters filter them.
 fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
     match (options.has(SourceKind::Labels), options.has(SourceKind::Annotations)) {
         (true, true) => Some(LabelSelector::default()),
@@ -177,7 +181,8 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
     }
 }
 
-/// Parses a Service, and drops it unless it requests DNS names, works without endpoints, or may be a proxy.
+/// Parses a Service, and drops it unless it requests DNS names, works without endpoints, or may belong to an ingress
+/// controller.
 fn relevant_service(input: &mut Input<'_>) -> Parsed {
     let allows_unready = input.meta.allows_unready(ResourceKind::DiscoveredService);
     let is_relevant = |one: &ServiceObject| {
@@ -240,7 +245,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     };
     let metadata = metadata.unwrap_or_default();
     metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
-    // This only reports an invalid value. The object has the flag.
+    // Called only to warn of an invalid value. The caller reads the annotation itself.
     metadata.allows_unready(input.warnings);
     let annotations = metadata.external_dns(input)?;
     let mut keys = input.meta.labels.iter().flat_map(|labels| &labels.0).map(|(key, _)| key.as_str());
@@ -314,7 +319,7 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
     };
     if needs_details && input.label("service.kubernetes.io/headless").is_some() {
         let pod = |endpoint: &Endpoint<'_>| {
-            // All addresses of an endpoint are equivalent.
+            // Kubernetes treats all addresses of an endpoint as equivalent, so use the first.
             let address = optional_text(endpoint.addresses.as_ref()?.first()?)?;
             let [hostname, node] =
                 [&endpoint.hostname, &endpoint.node_name].map(|text| text.as_ref().and_then(optional_text));
@@ -375,7 +380,8 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Resource::Ingress(Ingress { fact: fact.into(), backends, status_lost: None }.into())))
 }
 
-/// Returns the backends of an Ingress. Some controllers need a Service in rules that never forward to it.
+/// Returns the backends of an Ingress by host. An ingress-nginx redirect has none: its rules must name a Service, but
+/// never forward to it.
 fn backends(
     body: Node<'_>,
     metadata: &Metadata<'_>,
@@ -396,7 +402,7 @@ fn backends(
     Ok(hosts)
 }
 
-/// Parses only the backends of an Ingress, as the auxiliary object of a template.
+/// Parses only the backends of an Ingress that is a Karmada resource template.
 pub(super) fn template_backends(body: Node<'_>, warnings: &mut Vec<FieldError>) -> Parsed {
     #[derive(Deserialize)]
     struct Object<'a> {
@@ -408,7 +414,7 @@ pub(super) fn template_backends(body: Node<'_>, warnings: &mut Vec<FieldError>) 
     Ok(Some(Resource::Ingress(ingress.into())))
 }
 
-/// Parses a Node. Nothing in the fact changes with a heartbeat.
+/// Parses a Node. Heartbeat times are not kept, so a heartbeat does not count as a change.
 fn node(input: &mut Input<'_>) -> Parsed {
     #[derive(Deserialize)]
     struct Object<'a> {

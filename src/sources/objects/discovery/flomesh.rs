@@ -1,4 +1,4 @@
-//! Parses the kinds of ErieCanal and FSM, which differ only in their group.
+//! Parses the multi-cluster kinds of Flomesh's ErieCanal and FSM. The two products differ only in their API group.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -22,7 +22,8 @@ use crate::objects::{
 const VERSIONS: &[&str] = &["multicluster.flomesh.io/v1alpha1", "flomesh.io/v1alpha1"];
 
 pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
-    // The gateway is a fact of its own, because it is needed even if a KubeFedCluster replaces the inventory entry.
+    // A Cluster yields two resources: the member and its gateway. They are separate because the gateway is needed even
+    // if a KubeFedCluster overrides the member.
     ResourceType {
         location: Location::HostClusterScoped,
         auxiliary: Some(Auxiliary {
@@ -54,7 +55,7 @@ struct Status<'a> {
     conditions: Option<Vec<wire::Condition<'a>>>,
 }
 
-/// `kubeconfig` is a credential, and is never read.
+/// `spec` of a Cluster. The field `kubeconfig` is omitted on purpose, because it is a credential.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ClusterSpec {
@@ -82,7 +83,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
         reason: managed.reason.as_ref().and_then(optional_text),
     });
     let spec = object.spec.unwrap_or_default();
-    // ErieCanal creates such an entry for the cluster that it runs in, whether or not that has joined.
+    // ErieCanal creates a Cluster with `isInCluster` for the cluster that it runs in, even if that is not a member.
     if spec.is_in_cluster == Some(true) {
         return Ok(None);
     }
@@ -120,7 +121,8 @@ fn export(input: &mut Input<'_>) -> Parsed {
         format!("its condition {kind} is {state}{message}")
     };
     let rejection = (!object.is("Valid")).then(|| reason("Valid", "not True"));
-    // The controller also sets Conflict if another member is unreachable. The gateway serves the export in either case.
+    // The condition Conflict is only a warning: the Flomesh controller also sets it if another member is unreachable,
+    // and the gateway serves the export regardless.
     if rejection.is_none() && object.is("Conflict") {
         let message = format!("the export is used although {}", reason("Conflict", "True"));
         let help = "the controller never clears the condition; once all clusters are up and their Services have the \
@@ -156,7 +158,7 @@ fn import(input: &mut Input<'_>) -> Parsed {
     let mut targets: BTreeMap<ClusterName, FlomeshTarget> = BTreeMap::new();
     for Endpoint { cluster_key, target } in ports.into_iter().flat_map(|port| port.endpoints.unwrap_or_default()) {
         let known = targets.entry(cluster_name(&cluster_key)).or_default();
-        // `ip` is what `host` resolved to when the import was written.
+        // Prefer `host`, because `ip` is only what `host` resolved to when the ServiceImport was written.
         known.host = known.host.take().or(not_empty(target.host)).or(not_empty(target.ip));
         known.path = known.path.take().or(subpath(target.path));
     }
@@ -187,7 +189,8 @@ fn policy(input: &mut Input<'_>) -> Parsed {
     Ok(Some(resource(FlomeshFact::Policy { balancing, targets })))
 }
 
-/// Converts `REGION/ZONE/GROUP/NAME`. The name alone is unique, because Clusters have no namespace.
+/// Extracts the name from a cluster key, `REGION/ZONE/GROUP/NAME`. The name is unique, because Clusters have no
+/// namespace.
 fn cluster_name(key: &str) -> ClusterName {
     key.rsplit_once('/').map_or(key, |(_, name)| name).into()
 }

@@ -120,14 +120,14 @@ struct Reference {
 }
 
 impl Reference {
-    /// Returns the name of the target of a reference in `input`.
+    /// Returns the name of the referenced object. The namespace defaults to that of the referring object, `input`.
     fn target(&self, input: &Input<'_>) -> NamespacedName {
         let own = input.meta.namespace.as_ref().map(wire::Text::as_str);
         let namespace = [self.namespace.as_deref(), own].into_iter().flatten().find(|one| !one.is_empty());
         NamespacedName::new(namespace.unwrap_or("default"), &self.name)
     }
 
-    /// Returns `None` for other parents than Gateways and ListenerSets, such as the Services of a mesh.
+    /// Converts a reference to a Gateway or a ListenerSet; `None` for other parents, such as the Services of a mesh.
     fn parent(&self, input: &Input<'_>) -> Option<ParentRef> {
         let is_listener_set = match (self.group.as_deref().unwrap_or(GROUP), self.kind.as_deref()) {
             (GROUP, None | Some("Gateway")) => false,
@@ -142,11 +142,12 @@ impl Reference {
         })
     }
 
-    /// Returns `KIND.GROUP` of a parent that is neither supported nor part of a mesh, whose routes need no names.
+    /// Returns `KIND.GROUP` if the parent should be reported as unsupported. Service mesh parents are not reported,
+    /// because their routes need no DNS names.
     fn unsupported_kind(&self, input: &Input<'_>) -> Option<String> {
         let (kind, group) = (self.kind.as_deref().unwrap_or("Gateway"), self.group.as_deref().unwrap_or(GROUP));
-        let is_of_mesh = kind.contains("Service") || group == "policy.linkerd.io";
-        (self.parent(input).is_none() && !is_of_mesh).then(|| format!("{kind}.{group}"))
+        let is_mesh_parent = kind.contains("Service") || group == "policy.linkerd.io";
+        (self.parent(input).is_none() && !is_mesh_parent).then(|| format!("{kind}.{group}"))
     }
 
     fn is_service(&self) -> bool {
@@ -195,7 +196,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
     let (metadata, spec, status) = (metadata.unwrap_or_default(), spec.unwrap_or_default(), status.unwrap_or_default());
     metadata.report_unknown(&[UNREADY_ANNOTATION], input.warnings);
     let allows_unready = metadata.allows_unready(input.warnings);
-    // Former parents can stay in the status, so the spec decides which entries count.
+    // `status.parents` can still list former parents, so use only those in `spec.parentRefs`.
     let references = || spec.parent_refs.iter().flatten();
     let parents: Vec<ParentRef> = references().filter_map(|reference| reference.parent(input)).collect();
     let with_status =
@@ -239,7 +240,7 @@ fn listener(index: usize, spec: ListenerSpec<'_>) -> Result<Listener, FieldError
         "HTTP" | "HTTPS" => &["HTTPRoute", "GRPCRoute"],
         "TLS" => &["TLSRoute"],
         "TCP" | "UDP" => &[],
-        // Only the controller knows what its own protocols admit, and it has to accept each route.
+        // For an implementation-specific protocol, allow all kinds. The controller must still accept each route.
         _ => &["HTTPRoute", "GRPCRoute", "TLSRoute"],
     };
     let is_listed = |kind: &str| {

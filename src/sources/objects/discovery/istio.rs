@@ -114,7 +114,7 @@ struct ServerPort {
 }
 
 impl Match {
-    /// Returns the hosts that it is limited to; `None` if it may match any.
+    /// Returns the hosts that this match is limited to; `None` if it may match any host.
     fn hosts(&self) -> Option<Vec<HostMatch>> {
         let exact = |text: &str| HostMatch::Exact(normal_host(text.split(':').next().unwrap_or_default()));
         match (&self.authority, self.sni_hosts.as_deref()) {
@@ -130,7 +130,7 @@ impl Match {
         }
     }
 
-    /// Whether the host is its only condition.
+    /// Whether this match accepts every request for its hosts, that is, has no other condition.
     fn takes_all_requests(&self) -> bool {
         let mut authorities = self.authority.iter().flat_map(|one| one.exact.iter().chain(&one.prefix));
         self.gateways.is_none()
@@ -141,7 +141,8 @@ impl Match {
 }
 
 impl Rule {
-    /// Converts a rule. It cannot match requests of another protocol, so it is final only in a single-protocol route.
+    /// Converts a rule of a VirtualService. A rule is *final* if it takes all requests for its hosts, so that later
+    /// rules get none. That requires the VirtualService to use only one of `http`, `tls` and `tcp`.
     fn convert(&self, input: &Input<'_>, has_one_protocol: bool) -> IstioRule {
         let matches = || self.matches.iter().flatten();
         let lists: Option<Vec<_>> = matches().map(|one| one.gateways.as_ref().filter(|all| !all.is_empty())).collect();
@@ -200,7 +201,7 @@ fn backends<'r>(input: &Input<'_>, rules: impl IntoIterator<Item = &'r Rule>) ->
 
 fn gateways(input: &Input<'_>, written: &[String]) -> BTreeSet<NamespacedName> {
     let names = written.iter().filter(|text| !["", MESH].contains(&text.as_str())).map(|text| match split(text) {
-        // Istio takes the second label as the namespace, whatever follows.
+        // In a dotted Gateway name, Istio takes the second label as the namespace, and ignores the rest.
         (None, name) if let [name, namespace, ..] = name.split('.').collect::<Vec<_>>()[..] => {
             NamespacedName::new(namespace, name)
         }

@@ -1,5 +1,7 @@
-//! Parses the kinds of Karmada. The status of a template is never read: it merges all clusters, and before Karmada 1.14
-//! it had their names in `hostname`.
+//! Parses Karmada's Clusters, ResourceBindings and resource templates (the objects that it propagates to members).
+//!
+//! Addresses come from the bindings. The status of a template is never read: it merges all clusters, and before Karmada
+//! 1.14 it had cluster names in `hostname`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +45,7 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     }),
 ];
 
-/// The groups and kinds whose bindings matter.
+/// The API groups and kinds whose ResourceBindings are read. Other bindings are ignored.
 const BOUND: [(&str, &[&str]); 8] = [
     ("", &["Service"]),
     ("apps", &["Deployment", "StatefulSet"]),
@@ -70,7 +72,7 @@ fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
 }
 
 impl ResourceType {
-    /// Whether it is read from the Karmada API server, which need not be the host.
+    /// Whether this kind is read from the Karmada API server, which may differ from that of the host cluster.
     pub fn is_in_karmada(&self) -> bool {
         RESOURCE_TYPES.iter().any(|row| row.resource_kind == self.resource_kind)
     }
@@ -95,7 +97,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
         remedy_actions: Option<Vec<String>>,
     }
     let Object::<Spec, Status> { spec, status } = input.body.read("")?;
-    // Its conditions and metadata have the form of a KubeFedCluster's.
+    // A Karmada Cluster has the same conditions and metadata as a KubeFedCluster, so reuse that parser.
     let Some(Resource::Cluster(mut fact)) = kubefed::cluster(input)? else { return Ok(None) };
     let Spec { region, zones, zone } = spec.unwrap_or_default();
     let zones = zones.filter(|zones| !zones.is_empty()).unwrap_or_else(|| zone.into_iter().collect());
@@ -110,7 +112,7 @@ fn binding(input: &mut Input<'_>) -> Parsed {
     #[derive(Deserialize)]
     struct Binding<'a> {
         spec: Spec,
-        /// Its shape depends on the bound kind, so it is parsed only for the kinds that matter.
+        /// The format of the status depends on the bound kind, so it is parsed only for the kinds in `BOUND`.
         #[serde(borrow)]
         status: Option<&'a RawValue>,
     }
@@ -189,7 +191,8 @@ fn statuses(status: Node<'_>) -> Result<BTreeMap<ClusterName, Option<KarmadaStat
     };
     let entries = status.read::<Status<'_>>("status")?.aggregated_status.into_iter().flatten();
     let statuses = entries.map(|Entry { cluster_name, applied, status }| {
-        // An applied object without a status has none, like a Service that is no longer a load balancer.
+        // If the object was applied, a missing status means empty rather than unknown. An example is a Service that is
+        // no longer a load balancer.
         let empty = (applied == Some(true)).then(KarmadaStatus::default);
         (cluster_name.into(), status.map(convert).or(empty))
     });
@@ -217,7 +220,8 @@ fn ingress(input: &mut Input<'_>) -> Parsed {
     struct Rule {
         host: Option<String>,
     }
-    // This only reports invalid annotations. The auxiliary object has the backends, and reports their errors.
+    // Called only to warn of invalid annotations. The backends are parsed again into a separate resource, and their
+    // errors are reported there.
     drop(super::builtin::template_backends(input.body, input.warnings));
     let rules = input.body.read::<wire::WithSpec<Spec>>("")?.spec.and_then(|spec| spec.rules);
     let hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| rule.host).collect();

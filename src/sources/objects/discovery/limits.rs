@@ -1,4 +1,4 @@
-//! Limits on the size of one object, so that its adapter cannot delay the changes of other names.
+//! Size limits for routes and Ingresses, so that processing one huge object cannot stall the engine.
 
 use mcdns_model::{
     Resource,
@@ -9,7 +9,8 @@ use crate::objects::field::FieldError;
 
 const MAX_HOSTS: usize = 5000;
 const MAX_BACKENDS: usize = 10_000;
-/// Each host has all addresses, Gateways and routers of its object.
+/// Limit for hosts × (parents + targets), because the engine combines each host with each of them. Parents are the
+/// Gateways or routers that a route attaches to.
 const MAX_PAIRS: usize = 50_000;
 const MAX_PARENTS: usize = 256;
 

@@ -1,4 +1,4 @@
-//! Parses the kinds of the MCS API.
+//! Parses the kinds of the Kubernetes Multi-Cluster Services (MCS) API.
 
 use std::net::IpAddr;
 
@@ -21,7 +21,7 @@ use crate::objects::{
 
 const VERSIONS: &[&str] = &["multicluster.x-k8s.io/v1beta1", "multicluster.x-k8s.io/v1alpha1"];
 
-/// The manager of the slices that Submariner's Lighthouse writes.
+/// The `managed-by` label of the EndpointSlices that Submariner's Lighthouse writes.
 const LIGHTHOUSE: &str = "lighthouse-agent.submariner.io";
 
 pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
@@ -78,7 +78,8 @@ fn import(input: &mut Input<'_>) -> Parsed {
         ips: Option<Vec<String>>,
         ports: Option<Vec<Port>>,
     }
-    // Lighthouse describes each local export in an import in its own namespace, and gives that no name.
+    // For each local export, Lighthouse keeps an internal ServiceImport in its own namespace. Skip those, because
+    // Lighthouse gives them no DNS name either.
     if input.label(IMPORT_LABEL).and(input.label("lighthouse.submariner.io/sourceNamespace")).is_some() {
         return Ok(None);
     }

@@ -1,7 +1,8 @@
-//! The resources that discovery reads: one module per system, each with its resource types and parsers.
+//! The Kubernetes kinds from which DNS names are discovered. Each integration has a module with its kinds and parsers.
 //!
-//! These types are independent of [`RESOURCES`](super::RESOURCES). A Service can be read through both, with different
-//! selectors, so enabling a source changes nothing for the records of KubeFed.
+//! These kinds are watched independently of those in [`RESOURCES`](super::RESOURCES), which KubeFed's record objects
+//! use. A Service can be read through both, with different selectors, so enabling discovery does not affect those
+//! records.
 
 mod argocd;
 mod builtin;

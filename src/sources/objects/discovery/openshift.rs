@@ -29,7 +29,7 @@ struct Spec {
     alternate_backends: Option<Vec<Backend>>,
 }
 
-/// OpenShift allows only Services.
+/// A backend of a Route. Its `kind` is not read, because OpenShift allows only Services.
 #[derive(Deserialize)]
 struct Backend {
     name: String,
@@ -64,7 +64,7 @@ fn route(input: &mut Input<'_>, spec: Spec, status: Status) -> RouterObject {
     let backends = spec.alternate_backends.iter().flatten().chain([&spec.to]).filter(|_| !is_acme_solver(input));
     RouterFact::OpenShiftRoute(OpenShiftRoute {
         backends: backends.map(|one| (Some(reference(input, None, &one.name)), one.weight != Some(0))).collect(),
-        // A router that no longer selects the Route leaves its entry for a former host behind.
+        // Ignore status entries for a former host. A router that no longer selects the Route leaves them behind.
         routers: verdicts.filter(|one| host.as_ref().is_none_or(|host| *host == one.host)).collect(),
         host,
         ingress: owning_ingress(input),

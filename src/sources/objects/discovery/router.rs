@@ -12,7 +12,7 @@ use crate::objects::{
     parser::{Input, Parsed},
 };
 
-/// Parses an object whose contents `convert` makes from its spec and its status.
+/// Parses an object. `convert` handles the spec and status of its kind; this function adds the common annotations.
 pub(super) fn parse<Spec: DeserializeOwned, Status: DeserializeOwned + Default>(
     input: &mut Input<'_>,
     convert: fn(&mut Input<'_>, Spec, Status) -> RouterObject,

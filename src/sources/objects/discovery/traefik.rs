@@ -50,7 +50,7 @@ fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
     let parents =
         spec.parent_refs.iter().flatten().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect();
     let rules = spec.routes.into_iter().enumerate().map(|(index, Rule { expression, services })| {
-        // Traefik also skips such a rule, and serves the others.
+        // Skip a malformed rule and keep the others, as Traefik does.
         let Some(rule) = read_hosts(&expression) else {
             let message = "has unbalanced quotes or parentheses, or single quotes, and is ignored";
             let error = FieldError::invalid(format!("spec.routes[{index}].match"), message);
@@ -58,7 +58,8 @@ fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
             return TraefikRule::default();
         };
         let all = services.unwrap_or_default();
-        // `noop@internal` is the placeholder in redirects. The weight of a single backend has no effect.
+        // Redirect rules name `noop@internal`, which is not a real backend. A sole backend gets all traffic, whatever
+        // its weight.
         let backends = all.iter().filter(|one| one.name != "noop@internal").map(|one| {
             let is_service = matches!(one.kind.as_deref(), None | Some("" | "Service")) && !one.name.contains('@');
             let service = is_service.then(|| reference(input, one.namespace.as_deref(), &one.name));

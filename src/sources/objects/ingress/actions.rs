@@ -1,4 +1,5 @@
-//! The actions of an ALB: annotations that the rules of an Ingress name in place of a Service.
+//! Parses the `actions.NAME` annotations of the AWS Load Balancer Controller. An Ingress rule can name such an action
+//! in place of a Service, to redirect, send a fixed response, or forward to several target groups.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,10 +13,10 @@ use serde_json::value::RawValue;
 use crate::objects::field::{FieldError, Node};
 
 const PREFIX: &str = "alb.ingress.kubernetes.io/actions.";
-/// Each host gets a copy of the Services of its actions.
+/// Maximum number of Services in one action. This bounds memory, because they are copied for each host that uses it.
 const MAX_TARGET_GROUPS: usize = 100;
 
-/// The controller accepts keys in any case, so the text is read in lower case.
+/// An action. The controller accepts JSON keys in any case, so the text is converted to lower case before parsing.
 #[derive(Deserialize)]
 struct Action {
     #[serde(default, rename = "type")]
@@ -44,8 +45,8 @@ struct Redirect {
     host: Option<String>,
 }
 
-/// Returns the backends of each action by its name; `None` for a redirect to the same host, as from HTTP to HTTPS,
-/// which leaves the requests to other rules.
+/// Returns the backends of each action by its name. The value is `None` for a redirect to the same host, as from HTTP
+/// to HTTPS, because other rules serve the redirected requests.
 pub(super) fn parse<'a>(
     annotations: &'a BTreeMap<String, &RawValue>,
     warnings: &mut Vec<FieldError>,
@@ -58,7 +59,7 @@ pub(super) fn parse<'a>(
             let message = format!("is not a valid action ({}), so it always counts as ready", cause.trim_start());
             let help = "write a string of JSON with `type`; a forward action lists `forwardConfig.targetGroups`";
             warnings.push(FieldError::new(Reason::InvalidAnnotation, field, message).help(help));
-            // The load balancer keeps its previous rules.
+            // After an invalid action the load balancer keeps its previous rules, so assume that it still serves.
             Some(HostBackends { allows_unready: true, ..HostBackends::default() })
         });
         Some((name, backends))
@@ -86,7 +87,7 @@ fn backends(value: &RawValue) -> Result<Option<HostBackends>, FieldError> {
                     backends.services.extend(service);
                 }
             }
-            // The short form has the ARN of a target group.
+            // A forward action without `forwardConfig` names a target group by ARN, whose readiness is unknown.
             (kind, None) => backends.allows_unready |= kind == "forward",
         }
     }

@@ -1,4 +1,4 @@
-//! Parses objects in files for the discovery sources, and warns of publish labels that have no effect.
+//! Parses objects in files for the discovery sources, and warns of `mcdns.io/publish` labels that have no effect.
 
 use mcdns_model::{
     ResourceKind,
@@ -17,9 +17,9 @@ use crate::objects::{
 };
 
 impl Reader<'_> {
-    /// Parses an object as each enabled discovery resource type of its group and kind, or reports why it cannot.
-    /// Returns false if discovery does not handle it. `recognised` is the result of the lookup in the main resource
-    /// table.
+    /// Parses an object once for each enabled discovery resource type that matches its group and kind, and reports any
+    /// errors. Returns false if discovery does not handle the object. `recognised` is the result of looking the kind up
+    /// in `RESOURCES`, the table of kinds outside discovery.
     pub(super) fn discovered(
         &mut self,
         api_version: &str,
@@ -40,7 +40,8 @@ impl Reader<'_> {
         if rows.iter().any(|one| self.is_in_scope(one.resource)) {
             rows.retain(|one| self.is_in_scope(one.resource));
         } else {
-            // The host has Namespaces of its own.
+            // Namespaces and Nodes also exist in the host cluster, so discovery does not report them as misplaced
+            // there.
             rows.retain(|one| one.resource.location != Location::MemberClusterScoped);
         }
         if let Some(row) = builtin.filter(|row| {
@@ -51,7 +52,8 @@ impl Reader<'_> {
         if rows.is_empty() || matches!(recognised, Recognised::Misspelt(_)) {
             return false;
         }
-        // A misplaced object of a built-in kind is left unhandled, so that the caller reports it too.
+        // If an object of a kind in `RESOURCES` is in the wrong directory, return false so that the caller reports it
+        // too.
         let mut is_handled = builtin.is_none();
         for DiscoveryResource { resource, selector } in rows {
             is_handled |= self.is_in_scope(resource);
@@ -108,7 +110,7 @@ impl Reader<'_> {
     }
 }
 
-/// Whether a row has a version in the API group of `api_version`.
+/// Whether a resource type has a version in the API group of `api_version`.
 fn is_in_group_of(row: &ResourceType, api_version: &str) -> bool {
     let group = api_version.split_once('/').map(|(group, _)| group);
     row.api_versions.iter().any(|version| version.split_once('/').map(|(group, _)| group) == group)

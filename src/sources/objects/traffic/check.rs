@@ -1,4 +1,4 @@
-//! Validates `spec.healthCheck`.
+//! Validates `spec.healthCheck` of a TrafficPolicy.
 
 use std::{net::Ipv4Addr, time::Duration};
 
@@ -27,7 +27,8 @@ const MAX_TEXT: usize = 1_024;
 /// Largest CA bundle, in bytes.
 const MAX_CA: usize = 64 << 10;
 
-/// Fills in the defaults. Fields that the protocol does not use are dropped, so that equal checks share a probe.
+/// Validates a health check and fills in its defaults. Fields that the protocol does not use are dropped, so that
+/// equivalent checks compare equal and share one probe.
 pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError>) -> Result<HealthCheck, FieldError> {
     let missing = |name, help| FieldError::missing(field(name)).help(help);
     let protocol = spec.protocol.as_ref().ok_or_else(|| missing("protocol", "write TCP, HTTP, HTTPS or GRPC"))?;
@@ -66,7 +67,7 @@ pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError
     }
     if spec.tls == Some(true) && protocol != Protocol::Https {
         if !is_grpc {
-            // Ignoring it would send in plain text what was meant to be encrypted.
+            // This is an error rather than a warning, because ignoring `tls: true` would send probes in plain text.
             let error = FieldError::invalid(field("tls"), format!("does not apply to {protocol}"));
             return Err(error.help("remove it, or use the protocol HTTPS or GRPC"));
         }
@@ -85,7 +86,8 @@ pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError
     Ok(check)
 }
 
-/// Returns `None` for the default, even if it is written, so that equal checks share a probe.
+/// Validates `retryInterval`. Returns `None` if it is absent or equals its default, `interval`, so that equivalent
+/// checks compare equal and share one probe.
 pub(super) fn retry_interval(spec: &HealthCheckSpec, interval: Duration) -> Result<Option<Duration>, FieldError> {
     let field = field("retryInterval");
     let retry = duration(&field, spec.retry_interval.as_deref(), MIN_RETRY_INTERVAL..=MAX_INTERVAL)?;
@@ -153,7 +155,7 @@ fn host_name(host: &str) -> Result<String, FieldError> {
     Err(error.help("write an ASCII name without scheme, port or wildcard, such as www.example.com"))
 }
 
-/// Returns sorted, inclusive ranges.
+/// Parses `expectedStatuses` into sorted, inclusive ranges of HTTP status codes.
 fn status_ranges(written: &Value) -> Result<Vec<(u16, u16)>, FieldError> {
     let field = field("expectedStatuses");
     let help = "write codes from 200 to 599 or ranges of them, such as [200, 300-399]";

@@ -21,7 +21,7 @@ pub(in crate::objects) fn drain(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Resource::Drain(Arc::new(convert(&read_spec(input)?)?))))
 }
 
-/// Validates the spec of a Drain and fills in its defaults, as for an object that is read.
+/// Validates the spec of a Drain and fills in its defaults, by the same rules as the parser.
 pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Diagnostic>> {
     convert(spec).map_err(|error| Box::new(error.into()))
 }

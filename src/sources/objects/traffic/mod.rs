@@ -35,7 +35,7 @@ const DURATIONS: [&str; 6] = [
     "spec.over",
 ];
 
-/// Reads `spec` as an API server would have stored it.
+/// Deserializes `spec`, after normalising it as an API server would.
 fn read_spec<Spec: DeserializeOwned>(input: &mut Input<'_>) -> Result<Spec, FieldError> {
     let object: wire::WithSpec<Value> = input.body.read("")?;
     let mut spec = object.spec.ok_or_else(|| FieldError::missing("spec"))?;
@@ -77,7 +77,7 @@ fn normalize(path: &str, value: &mut Value, warnings: &mut Vec<FieldError>) {
     }
 }
 
-/// Returns the meaning of one of a fixed set of words.
+/// Parses an enumerated field by looking `text` up in `known`.
 fn one_of<T: Copy>(field: &str, text: &str, known: &[(&str, T)]) -> Result<T, FieldError> {
     known.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning).ok_or_else(|| {
         let help = suggestion(&shorten(text), known.iter().map(|(word, _)| *word), "values");

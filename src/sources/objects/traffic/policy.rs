@@ -1,4 +1,6 @@
 //! Validates the spec of a TrafficPolicy.
+//!
+//! A *pool* is a cluster or an external target: the unit that failover tiers and weights refer to.
 
 use std::{
     collections::BTreeMap,
@@ -84,7 +86,8 @@ fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, Fi
     Ok(targets)
 }
 
-/// Identifies a record object, or a workload or one host of it. `field` is that of the kind.
+/// Converts a reference to a ServiceDNSRecord, an IngressDNSRecord or a workload. `host` narrows a workload to one of
+/// its host names. `field` is the path to report if `kind` is unknown.
 pub(super) fn record_id(
     field: &str,
     kind: &str,

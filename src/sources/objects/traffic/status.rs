@@ -1,4 +1,5 @@
-//! Parsers for the statuses that the leader writes and every replica acts on.
+//! Parses the statuses of TrafficPolicy, Drain and record objects. The leader writes health check results and drain
+//! progress there, and every replica reads them.
 
 use mcdns_api::{internal, traffic as api};
 use mcdns_model::{
@@ -45,7 +46,7 @@ pub(in crate::objects) fn drain(body: Node<'_>) -> ParsedAuxiliary {
     Ok(schedule(&read_status(body)?)?.map(|status| Resource::DrainStatus(status.into())))
 }
 
-/// Parses `status.pools` of a record.
+/// Parses `status.pools` of a ServiceDNSRecord or an IngressDNSRecord: its addresses and ready endpoints by cluster.
 pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedAuxiliary {
     let status: api::PoolsStatus = read_status(body)?;
     let pools: Vec<_> = status.pools.into_iter().map(reported_pool).collect();
@@ -69,7 +70,7 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
             "Passing" => AddressVerdict::Passing,
             "Failing" => AddressVerdict::Failing,
             "Pending" => AddressVerdict::Pending,
-            // A verdict of a newer release removes nothing.
+            // A newer release may write other values. Those must not remove the address from answers.
             _ => AddressVerdict::Unknown,
         };
         view.addresses.insert(address.parse().map_err(invalid)?, verdict);

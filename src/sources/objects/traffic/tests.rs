@@ -1,4 +1,4 @@
-//! Valid and invalid policies and drains, their statuses, and auxiliary objects in files.
+//! Tests of parsing TrafficPolicy and Drain objects, their statuses, Ingress backends and Node networks.
 
 use std::{sync::Arc, time::Duration};
 
@@ -321,7 +321,7 @@ fn node_networks_are_parsed() {
 }
 
 proptest! {
-    /// Whatever is written, a check is either refused with a finding or safe to put in a request.
+    /// Any health check is either rejected with a finding, or has a host and path that are safe in an HTTP request.
     #[test]
     fn an_accepted_check_is_safe(
         path in "/[a-c/?%]{0,4}\\PC?|/a[\\x00-\\x20\\x7f]",

@@ -1,4 +1,5 @@
-//! Tests of the mirror: serials, findings, held deletions and leases.
+//! Tests of the in-memory copy of the SkyDNS keys: serials, findings, etcd leases, and the *hold* that keeps serving a
+//! zone's keys after all of them were deleted at once.
 
 use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
 use mcdns_skydns::{LeaseLimits, Prefix, Revision};
@@ -21,7 +22,7 @@ fn delete(key: &str, revision: Revision) -> Change {
     Change::Delete { key: key.into(), revision }
 }
 
-/// This many valid keys.
+/// Returns changes that create `count` valid keys in `example.org`.
 fn keys(count: i64) -> Vec<Change> {
     (0..count).map(|index| put(&format!("/skydns/org/example/n{index:02}"), r#"{"host":"192.0.2.1"}"#, 1)).collect()
 }

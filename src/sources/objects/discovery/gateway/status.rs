@@ -1,4 +1,4 @@
-//! Reads the status of Gateways and routes, in the forms that controllers write.
+//! Parses the status of Gateway API objects, allowing for the differences between controllers.
 
 use std::sync::Arc;
 
@@ -57,19 +57,20 @@ struct ParentStatus {
     conditions: Option<Vec<Condition>>,
 }
 
-/// How well an entry of the status fits a reference in the spec.
+/// How closely an entry of a route's `status.parents` matches an entry of `spec.parentRefs`; worst first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
-    /// It is for another reference to the same Gateway. Kong keeps only one such entry in a TLSRoute.
+enum MatchQuality {
+    /// The status is for another reference to the same Gateway. In a TLSRoute, Kong writes only one entry for each
+    /// Gateway.
     Sibling,
-    /// It adds or omits `sectionName` or `port`, as NGINX Gateway Fabric and Kong do.
+    /// The status adds or omits `sectionName` or `port`, as NGINX Gateway Fabric and Kong do.
     Compatible,
     Exact,
 }
 
 impl ListenersStatus {
-    /// Returns the addresses that mean something outside the cluster. Istio reports the internal name of a Service that
-    /// has no other address.
+    /// Returns the addresses that are usable outside the cluster. If the Gateway's Service has no external address,
+    /// Istio reports its `.svc.cluster.local` name, which is dropped.
     pub(super) fn addresses(&self) -> Vec<LoadBalancerItem> {
         let is_usable = |address: &&Address| {
             matches!(address.kind.as_deref(), None | Some("IPAddress" | "Hostname"))
@@ -82,8 +83,8 @@ impl ListenersStatus {
         self.programmed("True").is_some()
     }
 
-    /// Whether Envoy Gateway has no running proxy, in which case it still reports addresses. Only the message shows
-    /// this: Cilium gives the same reason for errors that do not affect traffic.
+    /// Whether Envoy Gateway has no running proxy, in which case it still reports addresses. This checks the message of
+    /// the `Programmed` condition, because Cilium uses the same `reason` for errors that do not affect traffic.
     pub(super) fn has_no_proxy(&self) -> bool {
         let message = self.programmed("False").and_then(|condition| condition.message.as_ref());
         message.is_some_and(|message| message.ends_with("replicas unavailable"))
@@ -98,13 +99,13 @@ impl ListenersStatus {
     }
 
     pub(super) fn acceptance(&self, input: &Input<'_>) -> Acceptance {
-        acceptance(input, [(Fit::Exact, &self.conditions)])
+        acceptance(input, [(MatchQuality::Exact, &self.conditions)])
     }
 
-    /// Removes the listeners that the controller has refused. It still accepts routes for the others.
+    /// Removes the listeners that the controller has rejected. The remaining listeners can still have routes.
     pub(super) fn without_refused(&self, input: &Input<'_>, mut listeners: Vec<Listener>) -> Vec<Listener> {
         for status in self.listeners.iter().flatten() {
-            let verdict = acceptance(input, [(Fit::Exact, &status.conditions)]);
+            let verdict = acceptance(input, [(MatchQuality::Exact, &status.conditions)]);
             if !verdict.is_accepted && !verdict.is_behind {
                 listeners.retain(|listener| Some(&listener.name) != status.name.as_ref());
             }
@@ -114,18 +115,21 @@ impl ListenersStatus {
 }
 
 impl RouteStatus {
-    /// Returns the verdict for one of `all` references in the spec.
+    /// Returns whether the parent `wanted` has accepted the route. `all` has all parent references in the spec.
     pub(super) fn acceptance(&self, input: &Input<'_>, wanted: &ParentRef, all: &[ParentRef]) -> Acceptance {
-        let fit = |status: &ParentStatus| {
+        let quality = |status: &ParentStatus| {
             let found = status.parent_ref.parent(input)?;
             if is_compatible(&found, wanted) {
-                return Some(if found == *wanted { Fit::Exact } else { Fit::Compatible });
+                return Some(if found == *wanted { MatchQuality::Exact } else { MatchQuality::Compatible });
             }
             let is_kong = status.controller_name.as_ref().is_some_and(|name| name.starts_with("konghq.com/"));
             let is_sibling = || found.name == wanted.name && all.iter().any(|other| is_compatible(&found, other));
-            (is_kong && is_sibling()).then_some(Fit::Sibling)
+            (is_kong && is_sibling()).then_some(MatchQuality::Sibling)
         };
-        acceptance(input, self.parents.iter().flatten().filter_map(|status| Some((fit(status)?, &status.conditions))))
+        acceptance(
+            input,
+            self.parents.iter().flatten().filter_map(|status| Some((quality(status)?, &status.conditions))),
+        )
     }
 }
 
@@ -136,14 +140,17 @@ fn is_compatible(one: &ParentRef, other: &ParentRef) -> bool {
         && one.port.zip(other.port).is_none_or(|(one, other)| one == other)
 }
 
-/// Reads the `Accepted` condition. Of several, the newest counts, and then the one that fits best.
+/// Reads the `Accepted` condition. If there are several, prefers the highest `observedGeneration`, and then the closest
+/// match.
 fn acceptance<'c>(
     input: &Input<'_>,
-    entries: impl IntoIterator<Item = (Fit, &'c Option<Vec<Condition>>)>,
+    entries: impl IntoIterator<Item = (MatchQuality, &'c Option<Vec<Condition>>)>,
 ) -> Acceptance {
-    let conditions = entries.into_iter().flat_map(|(fit, all)| all.iter().flatten().map(move |one| (fit, one)));
+    let conditions = entries.into_iter().flat_map(|(quality, all)| all.iter().flatten().map(move |one| (quality, one)));
     let decided = conditions.filter(|(_, one)| one.kind == "Accepted" && matches!(&*one.status, "True" | "False"));
-    let Some((_, best)) = decided.max_by_key(|(fit, one)| (one.observed_generation, *fit, one.status == "True")) else {
+    let Some((_, best)) =
+        decided.max_by_key(|(quality, one)| (one.observed_generation, *quality, one.status == "True"))
+    else {
         return Acceptance { is_behind: true, ..Acceptance::default() };
     };
     let is_accepted = best.status == "True";
