@@ -7,7 +7,7 @@ use mcdns_etcd_client::{Cluster, Error, Options, Password};
 use mcdns_publish::PublishError;
 use tokio::sync::mpsc;
 
-use crate::{settings::Settings, site_lease::is_publishing_lease};
+use crate::{publishing_lease::is_publishing_lease, settings::Settings};
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.

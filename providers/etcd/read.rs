@@ -12,7 +12,7 @@ use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 use crate::{
     client::StoredKey,
     cname_placement::NameIndex,
-    site_lease::is_publishing_lease,
+    publishing_lease::is_publishing_lease,
     wire::{Codec, DecodedKey, InvalidKey, Placement, Record},
 };
 

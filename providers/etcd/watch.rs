@@ -23,7 +23,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Etcd, site_lease::is_publishing_lease};
+use crate::{Etcd, publishing_lease::is_publishing_lease};
 
 /// The capacity of the channel of drift events.
 const QUEUE_CAPACITY: usize = 64;
