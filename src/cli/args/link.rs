@@ -71,7 +71,7 @@ pub(crate) struct Link {
 /// Remove a site and its clusters from the other sites, also if it is unreachable.
 ///
 /// Configuration that only this site has is first copied to a remaining server, which also takes over if this site is
-/// the coordinator. Remove a server from the delegation before you unlink it.
+/// the coordinator. First remove a server from the delegation, and wait for the TTL of the NS records.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = UNLINK_EXAMPLES)]
 pub(crate) struct Unlink {

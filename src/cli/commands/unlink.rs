@@ -131,8 +131,9 @@ impl UnlinkCommand<'_> {
         }
         if is_server && !self.arguments.dry_run {
             self.warn(&format!(
-                "while {name} runs, it still answers queries, and it keeps its DNSSEC keys and provider credentials\n  \
-                 help: remove it from the delegation and uninstall it; if you no longer control it, replace those secrets"
+                "{name} keeps its DNSSEC keys and provider credentials; with site.join, its Pods become unready and \
+                 get no more queries once they see the unlink\n  help: check that it is no longer in the delegation, and \
+                 uninstall it; if you no longer control it, replace those secrets"
             ));
         }
         Ok(if unreached.keys().all(|site| site == name) { Outcome::Fine } else { Outcome::Findings })

@@ -108,7 +108,11 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     assert_eq!(coordinators(&sites, "ohio"), ["tokyo"]);
     recorder.finish().assert_never_denied(NAME);
 
-    assert_says(&sites, "unlink tokyo --context tokyo", "still answers queries, and it keeps its DNSSEC keys");
+    assert_says(
+        &sites,
+        "unlink tokyo --context tokyo",
+        "keeps its DNSSEC keys and provider credentials; with site.join",
+    );
     assert_says(&sites, "unlink tokyo --context tokyo", "nothing to delete");
     assert_eq!(coordinators(&sites, "ohio"), ["ohio"]);
     assert_eq!(sites["tokyo"].api().list(kinds::SITE).expect("Sites").len(), 0);
