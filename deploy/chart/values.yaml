@@ -1,4 +1,4 @@
-# Default values. values.schema.json rejects unknown keys.
+# Default values. values.schema.json rejects unknown keys. `cargo xtask generate` copies the comments to the manual.
 
 # -- Replaces the chart name in object names.
 nameOverride: ""
@@ -45,13 +45,13 @@ domain:
   allowedNamespaces: []
   # -- Name patterns by namespace, each `{namespace, names}`.
   namespaceRules: []
-  # -- Reserve the names below NAMESPACE.NAME.svc for their namespace. This also refuses the wildcard *.ZONE.
+  # -- Reserve the names below NAMESPACE.NAME.svc for their namespace. This also refuses the wildcard `*.ZONE`.
   reserveServiceNames: true
 
 hostMember:
   # -- Make the host a member under this name. The pods read it with their own ServiceAccount; no token is stored.
   name: ""
-  # -- Write a Warning Event on each of its Services, Ingresses and routes that has a finding.
+  # -- Write a Warning Event on each of the host's Services, Ingresses and routes that has a finding.
   events: false
 
 # This installation among linked sites. See docs/reference/sites/linking.md.
@@ -96,7 +96,7 @@ hostReader:
 
 dnsEndpoints:
   # -- API groups in which DNSEndpoints are written. external-dns 0.21 and later reads externaldns.k8s.io and provides
-  # its CRD. With `[]`, none is created.
+  # its CRD. With `[]`, none is created, but existing ones are still updated.
   groups: [multiclusterdns.kubefed.io]
 
 # Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl
@@ -130,10 +130,10 @@ admin:
   # replicas. If false, only actions at a single replica work. Host-only servers never get these permissions.
   hostActions: true
 
-# -- Listen addresses of the pods. Add "::" for dual-stack pods; use ["::"] for IPv6-only pods.
+# -- Listen addresses of the pods. Add `"::"` for dual-stack pods; use `["::"]` for IPv6-only pods.
 listenAddresses: ["0.0.0.0"]
 
-# -- Load balancer addresses, served as ns1.<apex> unless the Domain or the settings specify a name server.
+# -- Load balancer addresses, served as ns1.ZONE unless the Domain or the settings specify a name server.
 advertise: []
 
 encrypted:
@@ -147,11 +147,12 @@ encrypted:
   # -- DNS over HTTPS (RFC 8484) on 443/tcp.
   doh: true
 
-# Where clients are, for TrafficPolicies with `proximity`. See docs/reference/settings.md.
+# Where clients are, for TrafficPolicies with `proximity`. See docs/reference/dns-server.md.
 clients:
   # -- Client networks, each `{cidr, cluster}` or `{cidr, region}`.
   networks: []
-  # -- Coordinates of regions outside AWS, such as `berlin: {latitude: 52.5, longitude: 13.4}`.
+  # -- Coordinates of regions outside AWS, Google Cloud and Azure, such as
+  # `berlin: {latitude: 52.5, longitude: 13.4}`.
   regions: {}
   geoip:
     # -- Source of a volume with a MaxMind database, such as `persistentVolumeClaim: {claimName: geoip}`. The volume
@@ -165,11 +166,11 @@ clients:
 probes:
   # -- The only networks that are probed. Empty allows all.
   allowedNetworks: []
-  # -- The only ports or ranges that are probed, such as [80, 8000-8999]. Empty allows all.
+  # -- The only ports or ranges that are probed, such as `[80, 8000-8999]`. Empty allows all.
   allowedPorts: []
   # -- Name under which the replicas of this release vote. Required with peers or tlsSecret.
   vantagePoint: ""
-  # -- Servers whose results are read, as https://HOST:PORT.
+  # -- Servers whose results are read, as `https://HOST:PORT`.
   peers: []
   # -- Secret whose `token` key has the token that all peers share. Required with peers or tlsSecret.
   tokenSecret: ""
@@ -180,11 +181,11 @@ probes:
   service:
     # -- Type of the Service for peers: LoadBalancer, NodePort or ClusterIP.
     type: LoadBalancer
-    # -- Its port.
+    # -- Port of the Service for peers.
     port: 8443
-    # -- Its annotations.
+    # -- Annotations of the Service for peers.
     annotations: {}
-    # -- Its load balancer implementation. Immutable.
+    # -- Load balancer implementation of the Service for peers. Immutable.
     loadBalancerClass: ""
     # -- The networks of the peers, if the load balancer supports filtering.
     loadBalancerSourceRanges: []
@@ -231,7 +232,7 @@ state:
   # -- StorageClass of persistent state. Empty uses the cluster default.
   storageClass: ""
 
-# -- Container resources. See docs/reference/benchmarks.md for a sizing table.
+# -- Container resources. See docs/guides/production.md for a sizing table.
 resources:
   requests: {cpu: 100m, memory: 192Mi}
   limits: {memory: 512Mi}
@@ -262,7 +263,8 @@ networkPolicy:
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.
-  # Rules must also allow the targets of health checks and `probes.peers`; a blocked probe counts as a failure.
+  # Rules must also allow the targets of health checks and `probes.peers`; a blocked probe counts as a failure. The
+  # self-check and DNSSEC key rollovers need port 53 over UDP and TCP.
   egress: []
 
 serviceMonitor:
@@ -320,7 +322,7 @@ extraEnv: []
 # -- Additional arguments for `mcdns run`.
 extraArgs: []
 log:
-  # -- json or text.
+  # -- Log format: json or text.
   format: json
-  # -- error, warn, info, debug or trace.
+  # -- Log level: error, warn, info, debug or trace.
   level: info

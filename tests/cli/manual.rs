@@ -28,10 +28,7 @@ use mcdns_control::{
     join::objects::{HEALTH_PATHS, READ, READ_VERBS},
     writer,
 };
-use mcdns_model::{
-    Timestamp,
-    check::{FindingCode, Reason},
-};
+use mcdns_model::{Timestamp, check::FindingCode};
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
 use mcdns_sources::{
@@ -71,26 +68,12 @@ fn first_cells(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_tables_of_findings_are_those_of_the_code() {
+fn the_manual_lists_every_finding_code() {
     let mut codes = "| code | severity | means |\n|---|---|---|\n".to_owned();
     for code in FindingCode::ALL {
         writeln!(codes, "| `{}` | {} | {} |", code.as_str(), code.severity(), code.explanation()).expect("written");
     }
-    let mut reasons = "| code | reason | means |\n|---|---|---|\n".to_owned();
-    for reason in Reason::ALL {
-        writeln!(reasons, "| `{}` | `{}` | {} |", reason.code().as_str(), reason.as_str(), reason.explanation())
-            .expect("written");
-    }
-    let path = page("reference/findings.md");
-    for (marker, table) in [("generated: findings", codes), ("generated: reasons", reasons)] {
-        let (text, table) = (read(&path), format!("\n{table}\n"));
-        let (before, written, after) = marked(&text, marker);
-        if std::env::var_os("UPDATE_GOLDENS").is_some() {
-            fs::write(&path, format!("{before}{table}{after}")).expect("the page is written");
-        } else {
-            assert_eq!(written, table, "run UPDATE_GOLDENS=1 cargo test manual::");
-        }
-    }
+    assert_generated("findings.md", &[("findings", &codes)]);
 }
 
 #[test]

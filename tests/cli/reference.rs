@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, fs};
 
-use clap::{Arg, Command, CommandFactory as _};
+use clap::{Arg, CommandFactory as _};
 use mcdns::settings::{Flags, Settings};
 use serde_json::Value;
 
@@ -50,12 +50,11 @@ fn commands_are_those_of_the_parser() {
         });
         let usage = command.get_name().to_owned() + &positionals.collect::<String>();
         let purpose = command.get_about().expect("a description").to_string();
-        [code([usage]), purpose, code(command.get_arguments().filter_map(flag))]
+        [code([usage]), purpose]
     });
-    let commands = table(["Command", "Purpose", "Flags"], rows);
+    let commands = table(["Command", "Purpose"], rows);
     let commands = format!("{commands}\nAll commands accept {}.\n", code(top.get_arguments().filter_map(flag)));
-    let [drain, join] = ["drain", "join"].map(|name| flags(top.find_subcommand(name).expect("a command")));
-    assert_generated("commands.md", &[("commands", &commands), ("flags of drain", &drain), ("flags of join", &join)]);
+    assert_generated("commands.md", &[("commands", &commands)]);
 }
 
 fn flag(argument: &Arg) -> Option<String> {
@@ -64,19 +63,6 @@ fn flag(argument: &Arg) -> Option<String> {
 
 fn value_name(argument: &Arg) -> String {
     argument.get_value_names().and_then(<[_]>::first).expect("a value name").to_string()
-}
-
-fn flags(command: &Command) -> String {
-    let rows = command.get_arguments().filter_map(|argument| {
-        let mut help = argument.get_help()?.to_string();
-        if let [default] = argument.get_default_values()
-            && default != "false"
-        {
-            write!(help, " [default: {}]", default.display()).expect("a string takes it");
-        }
-        Some([code([flag(argument)?]), help])
-    });
-    table(["Flag", "Meaning"], rows)
 }
 
 #[test]
@@ -93,7 +79,9 @@ fn settings_are_those_of_the_schema() {
     for key in defaults.keys() {
         assert!(fields.iter().any(|(path, _)| path.starts_with(key)), "the schema has no {key}");
     }
-    let rows = fields.into_iter().map(|(key, field)| {
+    // The page describes these once, under `serve.transfer`.
+    let fields = fields.into_iter().filter(|(key, _)| !key.starts_with("serve.zones[].transfer."));
+    let rows = fields.map(|(key, field)| {
         let default = code(defaults.get(key.as_str()).filter(|value| **value != "-"));
         [code([key]), default, meaning(field)]
     });
@@ -126,6 +114,8 @@ fn resources_are_those_of_the_crds() {
         );
         sections.insert(kind.to_owned(), section);
     }
+    // mcdns creates these objects itself.
+    sections.retain(|kind, _| !["Site", "SiteReport"].contains(&kind.as_str()));
     assert_generated("resources.md", &[("resources", &sections.into_values().collect::<Vec<_>>().join("\n"))]);
 }
 

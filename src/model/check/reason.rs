@@ -25,14 +25,6 @@ macro_rules! reasons {
             pub fn as_str(self) -> &'static str {
                 match self { Self::Code(code) => code.as_str(), $($(Self::$reason => $text,)+)+ }
             }
-
-            /// What it means, in one sentence.
-            pub fn explanation(self) -> &'static str {
-                match self {
-                    Self::Code(code) => code.explanation(),
-                    $($(Self::$reason => concat!($($doc),+).trim_ascii(),)+)+
-                }
-            }
         }
     };
 }
