@@ -326,7 +326,7 @@ sections! {
         ca: FilePath, "CA bundle that peers are verified with (PEM).";
     }
     DeletionGuard {
-        min_objects: SmallCount, "Fewest deleted or dependent objects that are held; 0 turns the guard off.";
+        min_objects: SmallCount, "Deletions that affect fewer objects are not held; 0 turns the guard off.";
         percent: Percent, "Share of a kind in one cluster that must be deleted.";
         settle: SettleTime, "How long a deletion in the host waits for more to follow, up to 1m.";
         window: WindowTime, "Deletions in the host that are at most this far apart count together, up to 10m.";

@@ -26,7 +26,7 @@ fn sets_only_in(group: Option<&Group>, other: Option<&Group>) -> String {
     sets.iter().filter(|set| !others.contains(set)).map(describe).collect::<Vec<_>>().join("; ")
 }
 
-/// Unlike a plan, this shows all properties, because any of them may be the only difference.
+/// Formats a record set with all its provider-specific properties, because a change may affect only one of them.
 fn describe(set: &RecordSet) -> String {
     let mut words: Vec<_> = set.ttl.iter().map(ToString::to_string).chain([set.record_type.to_string()]).collect();
     words.extend(set.identifier.iter().map(|identifier| format!("[{identifier}]")));

@@ -43,7 +43,7 @@ impl SettingError {
         Self { help: Some(help.into()), ..self }
     }
 
-    /// Prefixes the key with that of its mapping.
+    /// Prefixes the key with `parent`, so that `suffix` becomes `ownership.suffix`.
     #[must_use]
     pub fn within(self, parent: &str) -> Self {
         Self { key: format!("{parent}.{}", self.key), ..self }

@@ -13,7 +13,7 @@
 mod agent;
 mod clock;
 mod commit;
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+#[cfg_attr(clippy, deprecated = "the program uses only their replacements")]
 mod compat;
 mod event_loop;
 pub mod faults;

@@ -84,7 +84,7 @@ pub fn raise_file_limit() -> Option<u64> {
 /// The sockets of one listener. Those of transports that it does not serve are empty.
 #[derive(Debug)]
 pub(crate) struct BoundSockets {
-    /// With the port that was chosen for port 0.
+    /// The bound address. If port 0 was requested, this has the port that the kernel chose.
     pub(crate) address: SocketAddr,
     /// One socket for each UDP thread. The first `udp_sockets` entries are distinct sockets, and the rest duplicate
     /// them.
@@ -158,7 +158,7 @@ fn open_both(address: SocketAddr, workers: usize) -> Result<BoundSockets, BindEr
     Ok(BoundSockets { address, udp, udp_sockets: workers, tcp: Some(tcp), quic: Vec::new() })
 }
 
-/// Opens a socket for each thread. A predecessor still has its own on the same port.
+/// Opens a socket for each thread. Unless `alone` is set, the previous process still listens on this port.
 fn open_quic(address: SocketAddr, threads: usize, alone: bool) -> Result<(Vec<UdpSocket>, SocketAddr), BindError> {
     let refused = |source| refused(address, "UDP", source);
     if !alone {

@@ -213,7 +213,8 @@ impl GroupFilter<'_> {
     }
 }
 
-/// Returns the kinds that take part in group selection, and the kinds that can yield a record of this type. Services
+/// Services are classified into kinds by their content, such as an address or text. Returns the kinds that take part in
+/// group selection, and the kinds that can yield a record of this type. Services
 /// without a host take part only for TXT.
 const fn kinds(record_type: RecordType) -> (Kinds, Kinds) {
     match record_type {

@@ -7,7 +7,7 @@
 mod gate;
 mod leadership;
 mod records;
-mod renewal;
+mod reprobe;
 mod stamps;
 mod superseded;
 
@@ -87,7 +87,7 @@ pub struct Controller {
     /// Whether this site is an agent, which reports its clusters to other sites. The controller then writes only the
     /// health and the tokens of its members.
     is_agent: bool,
-    renew_health: Option<renewal::RenewHealth>,
+    renew_health: Option<reprobe::ReprobeMembers>,
     /// Passes this replica's state to the task that shares holds with the other replicas.
     replica: watch::Sender<holds::Replica>,
     /// The role and the write problems last reported to the runtime.
@@ -166,7 +166,7 @@ impl Controller {
         };
         let lease = lease::spawn(client.clone(), options);
         let leadership = match self.renew_health.take() {
-            Some(renew) => renewal::delay_after_outages(lease.leadership.clone(), renew, self.runtime.clone()),
+            Some(renew) => reprobe::delay_after_outages(lease.leadership.clone(), renew, self.runtime.clone()),
             None => lease.leadership.clone(),
         };
         let recorder = events::recorder(client.clone(), &identity, leadership.clone());

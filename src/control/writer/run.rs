@@ -448,7 +448,7 @@ impl WriterLoop {
             JobResult::Failed(ApiError::NotHolder) => self.queue.retry(task, Duration::ZERO, now),
             // A task may write several objects. If one is rejected, changes to the others must still be written soon.
             JobResult::Failed(ApiError::Invalid { .. }) => {
-                self.queue.postpone(task, REFUSED_COOLDOWN, REFUSED_PAUSE, now)
+                self.queue.postpone(task, REFUSED_COOLDOWN, REFUSED_PAUSE, now);
             }
             JobResult::Failed(error) => {
                 let is_first = matches!(error, ApiError::TimedOut { .. })

@@ -17,7 +17,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use super::{findings, sorted, successors};
+use super::{findings, sorted, to_internal_objects};
 use crate::{
     directory::{Directory, Follower, OpenError, Options},
     hosts::{HostsFile, parse_entries},
@@ -64,7 +64,7 @@ impl Directory {
 
     /// Like [`Directory::recover`].
     pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.recover(successors(objects));
+        self.recover(to_internal_objects(objects));
     }
 
     /// Like [`Directory::load`].
@@ -101,7 +101,7 @@ impl HostsFile {
 
     /// Like [`HostsFile::recover`].
     pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.recover(successors(objects));
+        self.recover(to_internal_objects(objects));
     }
 
     /// Like [`HostsFile::load`].
@@ -118,7 +118,7 @@ impl HostsFile {
 impl Resolver {
     /// Like [`Resolver::recover`].
     pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.recover(successors(objects));
+        self.recover(to_internal_objects(objects));
     }
 
     /// Like [`Resolver::start`].

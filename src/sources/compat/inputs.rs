@@ -13,7 +13,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{OpenState, SourceEvent};
 
-use super::{findings, kubernetes::Batch, successors};
+use super::{findings, kubernetes::Batch, to_internal_objects};
 use crate::{
     inputs::{
         ClientSource, DirectorySource, HostNames, HostsSource, KubernetesSource, NacosSource, OpenError,
@@ -49,14 +49,14 @@ impl DirectorySource {
         settings: &Settings,
         recovered: RecoveredObjects,
     ) -> Result<(Self, SourceEvent), OpenError> {
-        Self::launch(path, settings, successors(recovered)).map(released)
+        Self::launch(path, settings, to_internal_objects(recovered)).map(released)
     }
 }
 
 impl HostsSource {
     /// Like [`HostsSource::launch`].
     pub fn open(file: &Path, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
-        Self::launch(file, successors(recovered)).map(released)
+        Self::launch(file, to_internal_objects(recovered)).map(released)
     }
 }
 
@@ -69,7 +69,7 @@ impl KubernetesSource {
         recovered: RecoveredObjects,
         listener: impl Fn(Option<Batch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
-        released(Self::launch(client, karmada, settings, successors(recovered), None, move |batch, report| {
+        released(Self::launch(client, karmada, settings, to_internal_objects(recovered), None, move |batch, report| {
             listener(batch.map(super::kubernetes::released), report);
         }))
     }
@@ -78,7 +78,7 @@ impl KubernetesSource {
 impl NacosSource {
     /// Like [`NacosSource::launch`].
     pub fn open(settings: &Settings, recovered: RecoveredObjects) -> Option<(Self, SourceEvent)> {
-        Self::launch(settings, successors(recovered)).map(released)
+        Self::launch(settings, to_internal_objects(recovered)).map(released)
     }
 
     /// Like [`NacosSource::is_source_of`].
@@ -90,7 +90,7 @@ impl NacosSource {
 impl ResolverSource {
     /// Like [`ResolverSource::launch`].
     pub fn start(recovered: RecoveredObjects) -> (Self, HostNames) {
-        Self::launch(successors(recovered))
+        Self::launch(to_internal_objects(recovered))
     }
 }
 

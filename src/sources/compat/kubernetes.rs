@@ -12,7 +12,7 @@ use mcdns_model::{
 };
 use tokio::sync::mpsc::Sender;
 
-use super::{sorted, successors};
+use super::{sorted, to_internal_objects};
 use crate::{
     internal::{self, KubernetesBatch},
     kubernetes::{Handle, Kubernetes, Progress},
@@ -56,7 +56,7 @@ pub(super) fn released(batch: KubernetesBatch) -> Batch {
 impl Kubernetes {
     /// Like [`Kubernetes::recover`].
     pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.recover(successors(objects));
+        self.recover(to_internal_objects(objects));
     }
 
     /// Like [`Kubernetes::start`].

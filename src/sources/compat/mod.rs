@@ -1,5 +1,4 @@
-//! The public types and functions of the previous release, kept for compatibility. Each wraps its *successor*, the
-//! internal item that the program now uses.
+//! The public types and functions of the previous release, kept for compatibility. Each wraps its internal replacement.
 
 #![allow(deprecated, reason = "it converts the released types of other crates")]
 
@@ -39,7 +38,7 @@ pub(crate) const fn released_kind(kind: ResourceKind) -> Kind {
     }
 }
 
-fn successors(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> internal::RecoveredObjects {
+fn to_internal_objects(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> internal::RecoveredObjects {
     objects.into_iter().map(|object| object_successor(&object)).collect()
 }
 

@@ -448,7 +448,7 @@ impl Directory {
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
             ReadOutcome::Done(fingerprint, Ok(FileContent::Blank)) => {
-                self.apply_empty(path, fingerprint, "the file is empty")
+                self.apply_empty(path, fingerprint, "the file is empty");
             }
             ReadOutcome::Done(fingerprint, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
                 self.apply_empty(path, fingerprint, "the file is empty except for comments");

@@ -55,7 +55,7 @@ const SECRET_POLL: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: SECRET_POLL };
 /// Time limit for requesting a token.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum size of a TokenRequest response, in octets.
+/// Maximum size of a `TokenRequest` response, in octets.
 const MAX_TOKEN: u64 = 256 << 10;
 /// Pause between two requests for a token.
 const TOKEN_PAUSE: Duration = Duration::from_mins(5);
@@ -78,7 +78,7 @@ pub(super) struct Connector {
     own_token: Option<(Value, IssuedToken)>,
     /// When the token's renewal becomes overdue; `None` if it is not renewable.
     overdue: Option<jiff::Timestamp>,
-    /// The earliest time for the next TokenRequest.
+    /// The earliest time for the next `TokenRequest`.
     request_at: Instant,
     iam: eks::Tokens,
     /// Digest of the API server whose `kube-system` UID has already been looked up.
@@ -314,7 +314,7 @@ impl Connector {
                     self.own_token = Some((written, next));
                 }
                 Err(error) => {
-                    tracing::warn!(cluster, error, "a member issued no new token; the old token stays in use")
+                    tracing::warn!(cluster, error, "a member issued no new token; the old token stays in use");
                 }
             }
         }

@@ -62,7 +62,10 @@ pub(super) async fn follow(
             let pause = options.period.mul_f32(0.8) + jittered(options.period.mul_f32(0.3));
             is_renewal = tokio::select! {
                 changed = prober.session.wait_for(|session| session.epoch != epoch) => {
-                    if changed.is_err() { return } else { break }
+                    if changed.is_err() {
+                        return;
+                    }
+                    break;
                 }
                 () = tokio::time::sleep(pause) => break,
                 () = signals.renew_health.notified() => true,

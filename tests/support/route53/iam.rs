@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::batch::{Action, Change};
 
-/// Keys of conditions: names without the final dot, types, actions (Route 53 Developer Guide, "Using IAM policy
+/// The supported IAM condition keys. They match a change's record name (without the final dot), type and action (Route
+/// 53 Developer Guide, "Using IAM policy
 /// conditions").
 const KEYS: [&str; 3] = [
     "route53:ChangeResourceRecordSetsNormalizedRecordNames",

@@ -1,7 +1,9 @@
-//! An operator makes one mistake at one site, and later undoes it. Meanwhile Pods are replaced, with and without state.
+//! Simulates an administrator's mistake at one linked site, and its correction. Meanwhile mcdns Pods are replaced, with
+//! or without their state directory. The simulation checks these invariants:
 //!
 //! * **Answers.** No answer of a ready server or of the provider changes, except by [`Mistake::effect`], which removes
-//!   at most a minority of the names. That effect does apply, but with `site.copies: own` not at a site with a copy.
+//!   at most a minority of the names. Every server must show that effect. With `site.copies: own`, other sites that
+//!   have their own copy of the object must stay unchanged.
 //! * **Findings.** While the mistake is held or makes sites differ, some server has a finding that names the object.
 //! * **Recovery.** After the undo, all answers are right, and no hold or finding remains.
 //!
@@ -231,7 +233,8 @@ impl Run {
         }
     }
 
-    /// Checks that every server is ready and has its final answers, and that the provider has those of the holder.
+    /// Checks that every server is ready and has its final answers, and that the provider matches the site that holds
+    /// the publishing lease.
     fn check_result(&mut self, label: &str, is_mistaken: bool) {
         let (case, holder) = (self.case, self.sites.holder().expect("a site has the lease"));
         for (server, name) in SITES.into_iter().enumerate().take(AGENT) {

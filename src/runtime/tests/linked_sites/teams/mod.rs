@@ -3,7 +3,7 @@
 //!
 //! 1. **Denial.** No name is denied or deleted.
 //! 2. **Ownership.** The answers of the other teams do not change, and no name has an address of another team.
-//! 3. **Standby.** In each family, a standby gets no traffic while its primary is in the same class or a better one.
+//! 3. **Standby.** For IPv4 and IPv6 separately, a standby gets no traffic while its primary is at least as healthy.
 //!
 //! Frozen answers would pass these, so every change must also lead to [`Team::expected_answer`] everywhere.
 //! `MCDNS_SEEDS`, divided by 100, sets the number of runs.
@@ -78,7 +78,7 @@ fn step() -> impl Strategy<Value = (usize, Action, Vec<Option<Restart>>)> {
 struct Run {
     sites: Federation,
     teams: [Team; 3],
-    /// The teams before the change that is spreading.
+    /// The teams before the change that is propagating.
     before: [Team; 3],
     /// The team that acts; `None` until the names are first served.
     actor: Option<usize>,
@@ -145,7 +145,7 @@ impl Run {
         }
     }
 
-    /// Takes a pool through these numbers of ready and of all endpoints.
+    /// Applies each `(ready, total)` endpoint count to the pool, and waits for the answers to converge after each.
     fn scale(&mut self, site: usize, steps: &[(usize, usize)]) {
         for counts in steps {
             self.change(|team| {
@@ -162,7 +162,7 @@ impl Run {
         self.settle();
     }
 
-    /// Runs until a change has spread, and all answers are correct.
+    /// Runs until a change has propagated, and all answers are correct.
     fn settle(&mut self) {
         for round in 1.. {
             if let Some((site, has_state)) = self.restarts.pop_front().flatten() {
@@ -236,7 +236,7 @@ impl Run {
     }
 }
 
-/// After a change has spread, replaces the Pod of every server without state.
+/// After a change has propagated, replaces the Pod of every server without state.
 const NEW_PODS: [Option<Restart>; 6] = [None, None, None, Some((0, false)), Some((1, false)), Some((2, false))];
 
 #[test]
@@ -268,7 +268,7 @@ fn a_team_that_moves_keeps_a_contested_name() {
 }
 
 #[test]
-fn a_pod_that_missed_the_start_of_a_contest_learns_the_holder() {
+fn a_pod_that_missed_the_start_of_a_name_conflict_learns_the_owner() {
     Run::new(false).act(SHOP, Action::Claim(BLOG, Claim::Annotation), &[Some((0, false)), Some((1, false))]);
 }
 

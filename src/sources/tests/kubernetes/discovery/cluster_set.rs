@@ -108,7 +108,7 @@ fn check_finding(files: &Files, part: &str) {
     assert!(files.findings().contains(part), "{}", files.findings());
 }
 
-/// Includes the queries of the three MCS DNS conformance tests for ClusterSetIP services.
+/// Includes the queries of the three MCS DNS conformance tests for `ClusterSetIP` services.
 #[test]
 fn a_cluster_set_ip_has_addresses_and_ports_whatever_its_endpoints() {
     let mut files = ohio();

@@ -14,13 +14,13 @@ use crate::Leadership;
 /// The longest delay of writes.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) type RenewHealth = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+pub(super) type ReprobeMembers = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Forwards changes of the leader `lease`. When the Lease becomes readable again after an outage, first waits for
-/// `renew`, which probes the unready members.
+/// `reprobe`, which probes the unready members.
 pub(super) fn delay_after_outages(
     mut lease: watch::Receiver<Leadership>,
-    renew: RenewHealth,
+    reprobe: ReprobeMembers,
     runtime: RuntimeHandle,
 ) -> watch::Receiver<Leadership> {
     let (sender, delayed) = watch::channel(lease.borrow_and_update().clone());
@@ -30,8 +30,8 @@ pub(super) fn delay_after_outages(
             let next = lease.borrow_and_update().clone();
             let is_read = !matches!(next, Leadership::Unknown(_));
             if is_read && std::mem::take(&mut was_lost) {
-                if timeout(TIMEOUT, renew()).await.is_err() {
-                    tracing::warn!("unready members could not be probed in time; using their last verdicts");
+                if timeout(TIMEOUT, reprobe()).await.is_err() {
+                    tracing::warn!("unready members could not be probed in time; using their last probe results");
                 }
                 // Wait for the runtime's current step, which passes the probe results to the writer.
                 runtime.view(|_| ()).await;
