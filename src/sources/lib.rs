@@ -26,7 +26,7 @@ pub mod resolver;
 pub mod skydns;
 pub mod webhook;
 
-#[cfg_attr(clippy, deprecated = "the program uses only the to_internal_objects")]
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod lookup;
 mod nacos;

@@ -55,6 +55,6 @@ fn fallback_to_an_older_api_version_is_immediate_unless_the_newer_was_listed() {
 fn an_oversized_list_is_retried_with_smaller_pages() {
     let mut position = Position { unpaged: true, ..Position::default() };
     assert_eq!((position.smaller_page(0), position.unpaged), (Some(PAGE), false));
-    let sizes: Vec<u32> = std::iter::to_internal_objects(Some(PAGE), |size| position.smaller_page(*size)).collect();
+    let sizes: Vec<u32> = std::iter::successors(Some(PAGE), |size| position.smaller_page(*size)).collect();
     assert_eq!(sizes, [500, 50, 5, 1]);
 }
