@@ -172,13 +172,11 @@ impl Responder {
         let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
         let mut rcode = chain.follow(question.record_type);
         rcode = chain.secure(rcode, &question, request.client.transport, request.is_trusted(&options));
-        if chain.message.truncated {
-            if !chain.scratch.signing.is_refused {
-                rcode = chain.follow_packed(question.end, question.record_type);
-                rcode = chain.secure(rcode, &question, request.client.transport, request.is_trusted(&options));
-            }
-            chain.scratch.signing.is_refused = false;
+        if chain.message.truncated && !chain.scratch.signing.is_refused {
+            rcode = chain.follow_packed(question.end, question.record_type);
+            rcode = chain.secure(rcode, &question, request.client.transport, request.is_trusted(&options));
         }
+        chain.scratch.signing.is_refused = false;
         let (zone, source) = (chain.zone, chain.source);
         options.scope = scratch.steering.chooser.take_scope();
         options.error = match (rcode, request.policy.condition) {
