@@ -66,6 +66,8 @@ pub(super) struct State {
     pub(super) discovered: HashSet<String>,
     /// DNSEndpoints that were found by listing an unwatched API group, and that the main loop has yet to queue.
     pub(super) listed: Vec<StandingKey>,
+    /// The log already says that DNSEndpoints remain although their creation is turned off.
+    pub(super) has_reported_leftovers: bool,
     pub(super) undeclared: Undeclared,
     /// Conditions of Domains, without timestamps.
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,

@@ -118,6 +118,14 @@ pub(super) async fn reconcile_endpoint(
         shared.state().cache.forget_if_absent(&key);
         return JobResult::Done(Duration::ZERO);
     }
+    if !shared.creates_endpoints() && !std::mem::replace(&mut shared.state().has_reported_leftovers, true) {
+        tracing::warn!(
+            namespace = key.namespace,
+            name = key.name,
+            "dnsEndpoints.groups is empty, but DNSEndpoints such as this remain; if external-dns reads them, restore \
+             the setting, and otherwise remove them with `kubectl delete`"
+        );
+    }
     match discovered::is_taken(shared, &key).await {
         Ok(false) => {}
         Ok(true) => return report_name_taken(shared, &key),
