@@ -56,16 +56,20 @@ impl Holds {
         for wait in self.transient.deferred.values_mut() {
             wait.take_if(|end| now.is_none_or(|now| *end <= now));
         }
+        let keeps_objects = !self.held.is_empty()
+            || !self.transient.postponed.is_empty()
+            || self.transient.series.values().any(|series| !series.keys.is_empty());
         let is_kept = |key: &ObjectKey| {
             let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.contains(one));
             let awaits_restore = self.restores.covers(key) && !key.kind.is_companion();
-            // A resource just adopted from another replica is not in the model yet, but its owners are held.
+            // A resource that was adopted or created in this step is not in the model yet, so its owners are unknown.
+            let may_be_attached = keeps_objects && !draft.model.contains(key);
             self.contains(key)
                 || self
                     .transient
                     .deferred
                     .get(key)
-                    .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
+                    .is_some_and(|wait| wait.is_some() || awaits_restore || may_be_attached || is_attached())
         };
         let unattached = self.transient.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
         let unattached: Vec<ObjectKey> = unattached.cloned().collect();

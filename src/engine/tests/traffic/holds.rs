@@ -37,6 +37,13 @@ fn a_policy_that_is_deleted_alone_goes_after_settling() {
 }
 
 #[test]
+fn a_policy_that_is_created_and_deleted_in_one_step_never_applies() {
+    let mut federation = federation(THREE, records());
+    federation.load(vec![standby(), gone(standby().key)]);
+    assert_eq!(federation.content(""), "A 1 2 3");
+}
+
+#[test]
 fn a_policy_stays_until_the_hold_of_its_record_ends() {
     let mut federation = emptied();
     assert_eq!(federation.content(""), "A 1");
