@@ -66,7 +66,13 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         "metadata": {"name": "other", "namespace": "kube-federation-system"}, "domain": "example.org",
     });
     replace(&fixture.federation.join("host/other.json"), &domain.to_string());
-    fixture.publish(&[publisher(&fixture, levels), json!({"name": "other", "zones": ["example.org"], "memory": {}})]);
+    let other = json!({"name": "other", "zones": ["example.org"], "memory": {}});
+    let mut dry_run = publisher(&fixture, levels);
+    dry_run["policy"] = "dry-run".into();
+    fixture.publish(&[dry_run, other.clone()]);
+    let plan = fixture.finish(&["plan"]).stdout;
+    assert!(created(&plan, "www.example.org").contains(AVAILABILITY_ZONE), "a dry run affects no other: {plan}");
+    fixture.publish(&[publisher(&fixture, levels), other]);
 
     let plan = fixture.finish(&["plan"]).stdout;
     for (name, level) in [(GLOBAL, "global"), (REGION, "region"), (AVAILABILITY_ZONE, "availabilityZone")] {

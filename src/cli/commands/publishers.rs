@@ -79,7 +79,8 @@ pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     let mut by_zone: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for one in entries.clone() {
         for zone in &one.zones {
-            by_zone.entry(zone).or_default().push(&one.name);
+            // A dry run deletes no level, so it must not change what the other publishers write.
+            by_zone.entry(zone).or_default().extend((!settings.is_dry_run(&one.name)).then_some(one.name.as_str()));
         }
     }
     let omitted = entries.clone().map(|one| {
