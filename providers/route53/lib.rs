@@ -212,6 +212,10 @@ impl Publisher for Route53 {
         self.with_translator(&name.wanted.apex, |translator| translator.native(name).limitations.into_iter().collect())
     }
 
+    fn added_field_limitation(&self, field: mcdns_model::traffic::AddedField) -> Option<String> {
+        Some(policy::added_field_limitation(field))
+    }
+
     fn without_dangling_sets(&self, group: Group) -> Group {
         nested::without_dangling_aliases(group)
     }

@@ -11,6 +11,8 @@
 //! and publishes the result, while the other levels stay native. For example, weights still apply when the quota of
 //! health checks is used up; otherwise a canary would get half of the traffic.
 
+#![allow(deprecated, reason = "publishers receive the released spec")]
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
@@ -21,8 +23,9 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{NamePolicy, RoutedPool};
 use mcdns_model::{
     check::shorten,
+    compat::HealthCheck,
     steering::ClusterTarget,
-    traffic::{Affinity, HealthCheck},
+    traffic::{AddedField, Affinity},
 };
 use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::RoutedName;
@@ -72,6 +75,11 @@ struct Builder<'a> {
     /// Whether the sets express routing that plain records cannot.
     is_routed: bool,
     limitations: BTreeSet<String>,
+}
+
+/// Describes what Route 53 does instead of following a field that it has no counterpart for.
+pub(crate) fn added_field_limitation(field: AddedField) -> String {
+    field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path))
 }
 
 impl Translator<'_> {

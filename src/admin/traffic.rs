@@ -124,16 +124,15 @@ pub(crate) fn probes(engine: &Engine, query: &ProbesQuery) -> Page<ProbeSummary>
     let all = engine.traffic().probe_results().map(|(probe, result)| (probe, result.unwrap_or(&pending)));
     let matches = |(probe, result): &(&Probe, &ProbeResult)| {
         query.verdict.is_none_or(|verdict| verdict == result.verdict)
-            && query.address.is_none_or(|address| address == probe.key.address)
+            && query.address.is_none_or(|address| address == probe.address)
     };
     Page::of(all.filter(matches), query.offset, query.limit, |(probe, result)| ProbeSummary {
-        target: probe.key.socket_address().to_string(),
-        protocol: probe.key.check.protocol.to_string(),
-        host: probe.key.check.host.clone(),
-        path: matches!(probe.key.check.protocol, Protocol::Http | Protocol::Https)
-            .then(|| probe.key.check.path.clone()),
-        interval: TimeSpan(probe.key.check.interval).to_string(),
-        retry_interval: probe.retry_interval.map(|retry| TimeSpan(retry).to_string()),
+        target: probe.socket_address().to_string(),
+        protocol: probe.check.protocol.to_string(),
+        host: probe.check.host.clone(),
+        path: matches!(probe.check.protocol, Protocol::Http | Protocol::Https).then(|| probe.check.path.clone()),
+        interval: TimeSpan(probe.check.interval).to_string(),
+        retry_interval: probe.check.retry_interval.map(|retry| TimeSpan(retry).to_string()),
         verdict: result.verdict,
         reason: result.reason.clone(),
         votes: result.votes.clone(),

@@ -157,11 +157,14 @@ pub mod text {
 /// Policies, drains and health checks.
 pub mod traffic {
     pub use mcdns_model::{
-        compat::{Decision, HealthView, PolicyStatus, Pool, PoolDecision, RecordHealth, Removal},
+        compat::{
+            Decision, Failover, HealthCheck, HealthView, PolicyStatus, Pool, PoolDecision, ProbeKey, RecordHealth,
+            Removal, TargetRef, TrafficPolicy,
+        },
         traffic::{
             AddressVerdict, Affinity, AnswerPool, Confirmation, Drain, DrainEffect, DrainPhase, DrainStatus,
-            Eligibility, ExternalTarget, Failover, HealthCheck, Location, ProbeKey, ProbeLimits, ProbeResult, Protocol,
-            ReadyEndpoints, ReportedPool, Selection, Stage, SteeredName, TargetRef, Tier, TrafficPolicy, Vote, Weights,
+            Eligibility, ExternalTarget, Location, ProbeLimits, ProbeResult, Protocol, ReadyEndpoints, ReportedPool,
+            Selection, Stage, SteeredName, Tier, Vote, Weights,
         },
     };
 }

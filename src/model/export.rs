@@ -7,9 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::TrafficPolicy, view::ViewNames,
-};
+use crate::{ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::Policy, view::ViewNames};
 
 /// What one workload offers to one record in one cluster. A stored export owns its addresses, and others borrow them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -136,7 +134,7 @@ pub struct ClientPolicy {
     /// Describes the object that it comes from.
     pub source: String,
     /// Only its tiers and static weights apply.
-    pub policy: Arc<TrafficPolicy>,
+    pub policy: Arc<Policy>,
     /// The pools that the clients may get; `None` for all.
     pub pools: Option<BTreeSet<ClusterName>>,
 }

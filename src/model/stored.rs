@@ -6,6 +6,8 @@
 
 #![allow(deprecated, reason = "the stored format consists of the released types")]
 
+mod policy;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     num::NonZeroU32,
@@ -16,12 +18,13 @@ use std::{
 use mcdns_dns::Ttl;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use self::policy::PolicyAdditions;
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
     compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
-    traffic::{Policy, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone},
+    traffic::{PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone},
     view::ViewNames,
 };
 
@@ -94,6 +97,8 @@ pub struct StoredObject {
     when_none: Option<WhenNone>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     service_details: Option<ServiceDetails>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    policy_additions: Option<PolicyAdditions>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -130,7 +135,7 @@ impl From<&StoredObservation> for Observation {
     }
 }
 
-// Both conversions name every field of a policy and of the stored object, so a new field does not compile until it is
+// Both conversions name every field of the stored object, so a new field does not compile until it is
 // written and read. Do not add `..` to their patterns.
 #[deny(unused_variables)]
 impl StoredObject {
@@ -157,19 +162,19 @@ impl StoredObject {
             min_endpoints,
             when_none,
             ref service_details,
+            ref policy_additions,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
-                let released = Arc::unwrap_or_clone(released);
-                let readiness = ReadinessPolicy { min_endpoints, when_none };
-                let policy = Policy {
-                    targets: released.targets,
-                    ttl: policy_ttl,
-                    retry_interval,
-                    readiness,
-                    spec: released.spec,
-                    last_valid: None,
-                };
+                let mut policy = Arc::unwrap_or_clone(released);
+                policy.ttl = policy_ttl;
+                policy.readiness = ReadinessPolicy { min_endpoints, when_none };
+                if let Some(check) = &mut policy.health_check {
+                    Arc::make_mut(check).retry_interval = retry_interval;
+                }
+                if let Some(additions) = policy_additions {
+                    additions.add_to(&mut policy);
+                }
                 Resource::TrafficPolicy(policy.into())
             }
             Resource::PolicyStatus(released) => {
@@ -238,15 +243,18 @@ impl From<&Object> for StoredObject {
             min_endpoints: None,
             when_none: None,
             service_details: None,
+            policy_additions: None,
         };
-        // The fields that these patterns ignore are in `fact`, except for `last_valid`.
+        // The fields that these patterns ignore are in `fact`.
         match resource {
-            Resource::TrafficPolicy(policy) => {
-                let Policy { targets: _, ttl: policy_ttl, retry_interval, readiness, spec: _, last_valid: _ } =
-                    **policy;
-                let ReadinessPolicy { min_endpoints, when_none } = readiness;
-                Self { policy_ttl, retry_interval, min_endpoints, when_none, ..common }
-            }
+            Resource::TrafficPolicy(policy) => Self {
+                policy_ttl: policy.ttl,
+                retry_interval: policy.health_check.as_ref().and_then(|check| check.retry_interval),
+                min_endpoints: policy.readiness.min_endpoints,
+                when_none: policy.readiness.when_none,
+                policy_additions: PolicyAdditions::of(policy),
+                ..common
+            },
             Resource::PolicyStatus(status) => {
                 let PolicyStatus { records, views } = &**status;
                 let records = records.iter().enumerate();

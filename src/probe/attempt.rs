@@ -12,7 +12,7 @@ use http::{
     HeaderValue, Request, Uri, header,
     uri::{Authority, PathAndQuery},
 };
-use mcdns_model::traffic::{ProbeKey, ProbeLimits, Protocol};
+use mcdns_model::traffic::{Probe, ProbeLimits, Protocol};
 use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
@@ -43,7 +43,7 @@ pub(crate) struct Client {
 
 /// A probe that the limits allow, with everything that is the same for each attempt.
 pub(crate) struct Target {
-    key: ProbeKey,
+    probe: Probe,
     authority: Authority,
     tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
 }
@@ -65,9 +65,10 @@ impl Client {
     }
 
     /// Checks the limits and the check itself. An error is always [`Failure::Local`].
-    pub(crate) async fn prepare(&self, key: &ProbeKey) -> Result<Target, Failure> {
+    pub(crate) async fn prepare(&self, probe: &Probe) -> Result<Target, Failure> {
         const HOST: Failure = Failure::Local("healthCheck.host is not a valid host");
-        let (check, address) = (&key.check, key.socket_address());
+        let check = &probe.check;
+        let address = probe.socket_address();
         if let Some(refusal) = self.limits.refusal(address) {
             return Err(Failure::Local(refusal));
         }
@@ -75,7 +76,7 @@ impl Client {
         let alpn = match check.protocol {
             Protocol::Https => "http/1.1",
             Protocol::Grpc if check.tls => "h2",
-            _ => return Ok(Target { key: key.clone(), authority, tls: None }),
+            _ => return Ok(Target { probe: probe.clone(), authority, tls: None }),
         };
         let trust = match &check.ca {
             _ if check.insecure_skip_verify => Trust::Anything,
@@ -83,7 +84,7 @@ impl Client {
             None => Trust::System,
         };
         let name = tls::server_name(authority.host()).ok_or(HOST)?;
-        Ok(Target { key: key.clone(), authority, tls: Some((self.config(trust, alpn).await?, name)) })
+        Ok(Target { probe: probe.clone(), authority, tls: Some((self.config(trust, alpn).await?, name)) })
     }
 
     async fn config(&self, trust: Trust, alpn: &'static str) -> Result<Arc<ClientConfig>, Failure> {
@@ -108,7 +109,7 @@ impl Client {
     /// Probes once, on a new connection. The caller holds a permit of `connections`.
     pub(crate) async fn probe(&self, target: &Target) -> Outcome {
         let attempt = pin!(async {
-            let address = target.key.socket_address();
+            let address = target.probe.socket_address();
             let stream = connection::connect(*self.redirects.get(&address).unwrap_or(&address)).await?;
             match &target.tls {
                 None => self.ask(stream, target).await,
@@ -118,11 +119,11 @@ impl Client {
                 }
             }
         });
-        time_limit::within(target.key.check.timeout, attempt).await.unwrap_or(Err(Failure::TIMEOUT))
+        time_limit::within(target.probe.check.timeout, attempt).await.unwrap_or(Err(Failure::TIMEOUT))
     }
 
     async fn ask(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
-        let check = &target.key.check;
+        let check = &target.probe.check;
         match check.protocol {
             Protocol::Tcp => Ok(()),
             Protocol::Grpc => {

@@ -164,8 +164,8 @@ impl Prober {
         for ((id, delay), probe) in ids.into_iter().zip(schedule::start_delays(&added)).zip(added) {
             let (probe, client, shared) = (probe.clone(), self.client.clone(), self.shared.clone());
             let run = async move {
-                let target = Box::pin(client.prepare(&probe.key)).await;
-                let task = Task { id, target, interval: probe.key.check.interval, client, shared };
+                let target = Box::pin(client.prepare(&probe)).await;
+                let task = Task { id, target, interval: probe.check.interval, client, shared };
                 schedule::repeat(&probe, (now + delay).into(), &task).await;
             };
             self.tasks.entry(id).or_insert_with(|| thread.spawn(run).abort_handle());

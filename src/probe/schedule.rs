@@ -33,16 +33,16 @@ pub(crate) trait Attempts {
 /// Returns the delays of sorted probes that are added together. Those of one address are in different batches, because
 /// a burst could overflow its listen queue.
 pub(crate) fn start_delays(probes: &[&Probe]) -> Vec<Duration> {
-    let by_address = probes.chunk_by(|a, b| a.key.address == b.key.address).map(<[_]>::len);
+    let by_address = probes.chunk_by(|a, b| a.address == b.address).map(<[_]>::len);
     let batches = by_address.fold(probes.len().div_ceil(BATCH), usize::max);
     let [count, batches] = [probes.len(), batches].map(|number| u32::try_from(number).unwrap_or(u32::MAX));
     let batched = probes.iter().zip((0..batches).cycle());
-    batched.map(|(probe, batch)| probe.key.check.interval.min(START_SPACING * count) / batches * batch).collect()
+    batched.map(|(probe, batch)| probe.check.interval.min(START_SPACING * count) / batches * batch).collect()
 }
 
 /// Probes at a fixed rate, so that timeouts do not delay the verdict. Retries do not shift that schedule.
 pub(crate) async fn repeat(probe: &Probe, start: Instant, attempts: &impl Attempts) {
-    let check = &probe.key.check;
+    let check = &probe.check;
     let once = || async {
         let (outcome, duration) = attempts.attempt().await;
         attempts.record(outcome, duration);
@@ -50,13 +50,13 @@ pub(crate) async fn repeat(probe: &Probe, start: Instant, attempts: &impl Attemp
     };
     let mut next = start;
     if check.interval > FIRST_INTERVAL {
-        let pause = probe.retry_interval.unwrap_or(check.interval).min(FIRST_INTERVAL);
+        let pause = check.retry_interval.unwrap_or(check.interval).min(FIRST_INTERVAL);
         let times = (0..check.failure_threshold).map(|index| start + pause * index);
         let mut first: FuturesUnordered<_> = times.map(|at| sleep_until(at).then(|()| once())).collect();
         while first.next().await == Some(false) {}
         next += check.interval;
     }
-    let mut retries = probe.retry_interval.map(|interval| Retries { interval, latency: Duration::ZERO });
+    let mut retries = check.retry_interval.map(|interval| Retries { interval, latency: Duration::ZERO });
     let mut ticks = interval_at(next, check.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
@@ -111,7 +111,7 @@ impl Retries {
 mod tests {
     use std::{cell::RefCell, collections::BTreeSet};
 
-    use mcdns_model::traffic::{HealthCheck, ProbeKey, Protocol};
+    use mcdns_model::traffic::{CheckPolicy, Protocol};
     use proptest::{collection::btree_set, prelude::*};
     use rstest::rstest;
     use tokio::time::{sleep, timeout};
@@ -147,13 +147,13 @@ mod tests {
         }
 
         fn record(&self, outcome: Outcome, _: Duration) {
-            if self.tracker.borrow_mut().record(outcome, &self.probe.key.check, Instant::now().into()) {
+            if self.tracker.borrow_mut().record(outcome, &self.probe.check, Instant::now().into()) {
                 self.verdicts.borrow_mut().push(self.start.elapsed().as_millis());
             }
         }
 
         fn attempts_to_decide(&self, is_overdue: bool) -> usize {
-            self.tracker.borrow().attempts_to_decide(&self.probe.key.check, is_overdue)
+            self.tracker.borrow().attempts_to_decide(&self.probe.check, is_overdue)
         }
 
         fn has_free_connection(&self) -> bool {
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn probe((host, port): (u8, u16)) -> Probe {
-        ProbeKey { address: [127, 0, 0, host].into(), check: HealthCheck::new(Protocol::Tcp, port).into() }.into()
+        Probe { address: [127, 0, 0, host].into(), check: CheckPolicy::new(Protocol::Tcp, port).into() }
     }
 
     #[rstest]
@@ -183,7 +183,8 @@ mod tests {
         #[case] expected_starts: &[u128],
         #[case] expected_verdicts: &[u128],
     ) {
-        let probe = Probe { retry_interval: retry.map(Duration::from_millis), ..probe((1, 80)) };
+        let mut probe = probe((1, 80));
+        std::sync::Arc::make_mut(&mut probe.check).retry_interval = retry.map(Duration::from_millis);
         let (tracker, starts, verdicts) = Default::default();
         let script = Script { outcomes, probe, start: Instant::now(), tracker, starts, verdicts };
         timeout(Duration::from_millis(7500), repeat(&script.probe, script.start, &script)).await.unwrap_err();
@@ -198,10 +199,10 @@ mod tests {
         fn a_batch_is_small_and_has_each_address_once(targets in btree_set((any::<u8>(), 1..9_u16), 0..300)) {
             let probes: Vec<_> = targets.into_iter().map(probe).collect();
             let delays = start_delays(&probes.iter().collect::<Vec<_>>());
-            let distinct: BTreeSet<_> = probes.iter().map(|probe| probe.key.address).zip(&delays).collect();
+            let distinct: BTreeSet<_> = probes.iter().map(|probe| probe.address).zip(&delays).collect();
             prop_assert_eq!(distinct.len(), probes.len());
             for (probe, delay) in probes.iter().zip(&delays) {
-                prop_assert!(*delay < probe.key.check.interval);
+                prop_assert!(*delay < probe.check.interval);
                 prop_assert!(delays.iter().filter(|other| *other == delay).count() <= BATCH);
             }
         }

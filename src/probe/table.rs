@@ -133,11 +133,11 @@ impl Table {
     /// Takes the outcome of an attempt that has just ended.
     pub(crate) fn record(&mut self, id: ProbeId, outcome: Outcome, duration: Duration, now: Instant) {
         let Some(entry) = self.entries.get_mut(&id) else { return };
-        self.totals.protocols.entry(entry.probe.key.check.protocol).or_default().count(outcome, duration);
+        self.totals.protocols.entry(entry.probe.check.protocol).or_default().count(outcome, duration);
         if !matches!(outcome, Err(Failure::Local(_))) {
             entry.probed_at = Some(now);
         }
-        if entry.tracker.record(outcome, &entry.probe.key.check, now)
+        if entry.tracker.record(outcome, &entry.probe.check, now)
             && entry.decide(id, self.vantage_point.as_ref(), &self.replicas, now)
         {
             self.changed.insert(id);
@@ -146,7 +146,7 @@ impl Table {
 
     /// See [`Tracker::attempts_to_decide`].
     pub(crate) fn attempts_to_decide(&self, id: ProbeId, is_overdue: bool) -> usize {
-        self.entries.get(&id).map_or(0, |entry| entry.tracker.attempts_to_decide(&entry.probe.key.check, is_overdue))
+        self.entries.get(&id).map_or(0, |entry| entry.tracker.attempts_to_decide(&entry.probe.check, is_overdue))
     }
 
     /// Replaces the results of one replica. Those of probes that this server runs in no variant are dropped.
@@ -157,7 +157,7 @@ impl Table {
         let results = report.results.into_iter().filter_map(|result| {
             let id = ProbeId { digest: result.probe, retry_ms: result.retry_ms };
             let (_, entry) = self.entries.range(id.variants()).next()?;
-            let valid = entry.probe.key.check.interval.saturating_mul(VALID_INTERVALS);
+            let valid = entry.probe.check.interval.saturating_mul(VALID_INTERVALS);
             let until = now.checked_add(valid.checked_sub(Duration::from_millis(result.age_ms))?)?;
             Some((id, (result, until)))
         });
@@ -178,7 +178,7 @@ impl Table {
                 self.changed.insert(*id);
             }
         }
-        self.shortest_interval = self.entries.values().map(|entry| entry.probe.key.check.interval).min();
+        self.shortest_interval = self.entries.values().map(|entry| entry.probe.check.interval).min();
     }
 
     /// Returns the results for peers. Probes without a decided verdict abstain.
@@ -262,9 +262,11 @@ impl Entry {
 }
 
 impl ProbeId {
-    pub(crate) fn of(Probe { key, retry_interval }: &Probe) -> Self {
-        let digest = Sha256::digest(serde_json::to_vec(&(key.address, &key.check)).unwrap_or_default());
-        let retry_ms = retry_interval.map(|retry| retry.as_millis().try_into().unwrap_or(u32::MAX));
+    #[allow(deprecated, reason = "peers of all releases must arrive at the same digest")]
+    pub(crate) fn of(probe: &Probe) -> Self {
+        let check = mcdns_model::compat::HealthCheck::from(&*probe.check);
+        let digest = Sha256::digest(serde_json::to_vec(&(probe.address, check)).unwrap_or_default());
+        let retry_ms = probe.check.retry_interval.map(|retry| retry.as_millis().try_into().unwrap_or(u32::MAX));
         Self { digest: KeyDigest(std::array::from_fn(|index| digest[index])), retry_ms }
     }
 
@@ -290,7 +292,7 @@ impl TryFrom<String> for KeyDigest {
 #[cfg(test)]
 mod tests {
     use AddressVerdict::{Failing, Passing, Unknown};
-    use mcdns_model::traffic::{HealthCheck, ProbeKey, Protocol};
+    use mcdns_model::traffic::{CheckPolicy, Protocol};
     use rstest::rstest;
 
     use super::*;
@@ -300,7 +302,7 @@ mod tests {
     const LOCAL: Outcome = Err(Failure::Local("no route"));
 
     fn key() -> Probe {
-        ProbeKey { address: [192, 0, 2, 1].into(), check: Arc::new(HealthCheck::new(Protocol::Tcp, 80)) }.into()
+        Probe { address: [192, 0, 2, 1].into(), check: Arc::new(CheckPolicy::new(Protocol::Tcp, 80)) }
     }
 
     fn server(name: &str, outcome: Outcome, now: Instant) -> Table {
@@ -416,7 +418,8 @@ mod tests {
     }
 
     fn add_variant(table: &mut Table) -> ProbeId {
-        let probe = Probe { retry_interval: Some(Duration::from_millis(300)), ..key() };
+        let mut probe = key();
+        Arc::make_mut(&mut probe.check).retry_interval = Some(Duration::from_millis(300));
         table.add(ProbeId::of(&probe), &probe);
         ProbeId::of(&probe)
     }

@@ -5,7 +5,7 @@ use std::{fs, future::pending};
 use http::Response;
 use hyper::body::Bytes;
 use mcdns_config::Flags;
-use mcdns_model::traffic::{AddressVerdict, HealthCheck, ProbeKey, ProbeLimits, ProbeResult, Protocol};
+use mcdns_model::traffic::{AddressVerdict, CheckPolicy, ProbeLimits, ProbeResult, Protocol};
 use rstest::rstest;
 use rustls::{
     ServerConfig, SignatureAlgorithm, SignatureScheme,
@@ -123,18 +123,18 @@ fn port(socket: &TcpSocket) -> u16 {
     socket.local_addr().unwrap().port()
 }
 
-fn key(check: HealthCheck) -> Probe {
-    ProbeKey { address: [127, 0, 0, 1].into(), check: Arc::new(check) }.into()
+fn key(check: CheckPolicy) -> Probe {
+    Probe { address: [127, 0, 0, 1].into(), check: Arc::new(check) }
 }
 
 /// A check that a busy machine does not fail.
-fn check(protocol: Protocol, port: u16) -> HealthCheck {
-    HealthCheck { interval: Duration::from_millis(200), timeout: PATIENCE, ..HealthCheck::new(protocol, port) }
+fn check(protocol: Protocol, port: u16) -> CheckPolicy {
+    CheckPolicy { interval: Duration::from_millis(200), timeout: PATIENCE, ..CheckPolicy::new(protocol, port) }
 }
 
-async fn probe(check: HealthCheck) -> Outcome {
+async fn probe(check: CheckPolicy) -> Outcome {
     let client = Client::new(ProbeLimits { allow_loopback: true, ..ProbeLimits::default() }, Some("ohio"));
-    client.probe(&client.prepare(&key(check).key).await?).await
+    client.probe(&client.prepare(&key(check)).await?).await
 }
 
 #[tokio::test]
@@ -167,7 +167,7 @@ async fn http_reads_only_the_status(#[case] response: &str, #[case] outcome: Out
         response.clone()
     };
     let check = check(Protocol::Http, http(None, respond));
-    let check = HealthCheck { path: "/healthz?full".into(), host: Some("shop.example".into()), ..check };
+    let check = CheckPolicy { path: "/healthz?full".into(), host: Some("shop.example".into()), ..check };
     assert_eq!(probe(check).await, outcome);
     let request = requests.try_recv().unwrap();
     assert!(request.starts_with("GET /healthz?full HTTP/1.1\r\n"), "{request}");
@@ -179,17 +179,17 @@ async fn http_reads_only_the_status(#[case] response: &str, #[case] outcome: Out
 async fn https_verifies_the_certificate_unless_told_not_to() {
     let identity = Identity::new();
     let port = http(Some(&identity), |_| OK.to_owned());
-    let good = HealthCheck { ca: Some(identity.certificate.as_str().into()), ..check(Protocol::Https, port) };
+    let good = CheckPolicy { ca: Some(identity.certificate.as_str().into()), ..check(Protocol::Https, port) };
     assert_eq!(probe(good.clone()).await, Ok(()));
-    assert_eq!(probe(HealthCheck { host: Some("localhost".into()), ..good.clone() }).await, Ok(()));
-    let strict = HealthCheck { expected_statuses: vec![(204, 204)], ..good.clone() };
+    assert_eq!(probe(CheckPolicy { host: Some("localhost".into()), ..good.clone() }).await, Ok(()));
+    let strict = CheckPolicy { expected_statuses: vec![(204, 204)], ..good.clone() };
     assert_eq!(probe(strict).await, Err(Failure::HttpStatus(200)));
-    let other_host = HealthCheck { host: Some("shop.example".into()), ..good.clone() };
+    let other_host = CheckPolicy { host: Some("shop.example".into()), ..good.clone() };
     assert_eq!(probe(other_host).await, Err(Failure::Remote("the certificate is for another host")));
-    let other_ca = HealthCheck { ca: Some(Identity::new().certificate.into()), ..good.clone() };
+    let other_ca = CheckPolicy { ca: Some(Identity::new().certificate.into()), ..good.clone() };
     assert_eq!(probe(other_ca.clone()).await, Err(Failure::Remote("the certificate is not signed by a trusted CA")));
-    assert_eq!(probe(HealthCheck { insecure_skip_verify: true, ..other_ca }).await, Ok(()));
-    assert!(matches!(probe(HealthCheck { ca: Some("text".into()), ..good }).await, Err(Failure::Local(_))));
+    assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..other_ca }).await, Ok(()));
+    assert!(matches!(probe(CheckPolicy { ca: Some("text".into()), ..good }).await, Err(Failure::Local(_))));
 }
 
 /// Negotiates like a key of a type that ring does not have. Its signatures are not real.
@@ -223,9 +223,9 @@ async fn a_key_that_cannot_be_verified_passes_only_without_verification() {
         let config = ServerConfig::builder().with_no_client_auth().with_cert_resolver(Arc::new(key));
         let identity = Identity { acceptor: Arc::new(config).into(), ..Identity::new() };
         let port = http(Some(&identity), |_| OK.to_owned());
-        let verified = HealthCheck { ca: Some(identity.certificate.into()), ..check(Protocol::Https, port) };
+        let verified = CheckPolicy { ca: Some(identity.certificate.into()), ..check(Protocol::Https, port) };
         assert_eq!(probe(verified.clone()).await, Err(Failure::Remote("the TLS handshake failed")));
-        assert_eq!(probe(HealthCheck { insecure_skip_verify: true, ..verified }).await, Ok(()), "{scheme:?}");
+        assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..verified }).await, Ok(()), "{scheme:?}");
     }
 }
 
@@ -234,14 +234,14 @@ async fn a_key_that_cannot_be_verified_passes_only_without_verification() {
 async fn grpc_passes_if_the_service_is_serving(#[values(false, true)] tls: bool) {
     let identity = Identity::new();
     let port = serve(tls.then_some(&identity), grpc);
-    let check = HealthCheck { tls, ca: Some(identity.certificate.into()), ..check(Protocol::Grpc, port) };
+    let check = CheckPolicy { tls, ca: Some(identity.certificate.into()), ..check(Protocol::Grpc, port) };
     for (service, outcome) in [
         ("", Ok(())),
         ("down", Err(Failure::Remote("the service is not SERVING"))),
         ("other", Err(Failure::GrpcStatus(5))),
         ("long", Err(Failure::Remote("the response is not a valid gRPC health response"))),
     ] {
-        assert_eq!(probe(HealthCheck { service: service.into(), ..check.clone() }).await, outcome, "{service}");
+        assert_eq!(probe(CheckPolicy { service: service.into(), ..check.clone() }).await, outcome, "{service}");
     }
 }
 
@@ -252,7 +252,7 @@ async fn a_silent_target_times_out_and_its_connection_is_closed(
 ) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let check = check(protocol, listener.local_addr().unwrap().port());
-    let check = HealthCheck { timeout: Duration::from_millis(100), insecure_skip_verify: true, ..check };
+    let check = CheckPolicy { timeout: Duration::from_millis(100), insecure_skip_verify: true, ..check };
     let until_closed = async { listener.accept().await?.0.read_to_end(&mut Vec::new()).await };
     let (outcome, closed) = tokio::join!(probe(check), timeout(PATIENCE, until_closed));
     assert_eq!(outcome, Err(Failure::TIMEOUT));
@@ -321,7 +321,7 @@ async fn results_follow_the_target_until_the_probe_is_stopped() {
 #[tokio::test]
 async fn a_long_interval_does_not_delay_the_first_verdict() {
     let socket = reserve();
-    let key = key(HealthCheck { interval: 10 * PATIENCE, failure_threshold: 2, ..check(Protocol::Tcp, port(&socket)) });
+    let key = key(CheckPolicy { interval: 10 * PATIENCE, failure_threshold: 2, ..check(Protocol::Tcp, port(&socket)) });
     let mut server = Server::open(&[]).unwrap().start([&key]);
     server.until_result(&key, AddressVerdict::Failing, 0).await;
     assert_eq!(server.source.statistics().protocols[&Protocol::Tcp].failed, 2);
@@ -343,8 +343,8 @@ async fn hanging_targets_delay_no_other_probe() {
         let _open = stream;
         pending::<()>().await;
     };
-    let hanging = HealthCheck { timeout: 10 * PATIENCE, ..check(Protocol::Http, serve(None, hang)) };
-    let hanging: Vec<_> = (0..200).map(|n| key(HealthCheck { path: format!("/{n}"), ..hanging.clone() })).collect();
+    let hanging = CheckPolicy { timeout: 10 * PATIENCE, ..check(Protocol::Http, serve(None, hang)) };
+    let hanging: Vec<_> = (0..200).map(|n| key(CheckPolicy { path: format!("/{n}"), ..hanging.clone() })).collect();
     let healthy = key(check(Protocol::Http, http(None, |_| OK.to_owned())));
     let mut server = Server::open(&[]).unwrap().start(&hanging).start([&healthy]);
     server.until(|server| server.source.statistics().protocols.values().any(|totals| totals.passed >= 3)).await;
@@ -355,8 +355,8 @@ async fn hanging_targets_delay_no_other_probe() {
 async fn a_dead_target_is_found_and_stays_failing_while_hanging_ones_use_all_connections() {
     let (silent, closed) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), reserve());
     let hanging = check(Protocol::Http, silent.local_addr().unwrap().port());
-    let hanging = key(HealthCheck { timeout: hanging.interval, ..hanging });
-    let dead = key(HealthCheck { interval: Duration::from_millis(20), ..check(Protocol::Tcp, port(&closed)) });
+    let hanging = key(CheckPolicy { timeout: hanging.interval, ..hanging });
+    let dead = key(CheckPolicy { interval: Duration::from_millis(20), ..check(Protocol::Tcp, port(&closed)) });
     let server = Server::open(&[]).unwrap();
     let client = server.prober.client.clone();
     client.connections.forget_permits(client.connections.available_permits() - 1);

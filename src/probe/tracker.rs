@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use mcdns_model::traffic::{AddressVerdict, HealthCheck};
+use mcdns_model::traffic::{AddressVerdict, CheckPolicy};
 
 use crate::connection::{Failure, Outcome};
 
@@ -31,7 +31,7 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     /// Takes the next outcome. Returns true if the verdict or its reason has changed.
-    pub(crate) fn record(&mut self, outcome: Outcome, check: &HealthCheck, now: Instant) -> bool {
+    pub(crate) fn record(&mut self, outcome: Outcome, check: &CheckPolicy, now: Instant) -> bool {
         let (before, is_failing) = (self.settled, self.verdict() == Some(AddressVerdict::Failing));
         let obstacle = self.obstacle.take();
         match outcome {
@@ -74,7 +74,7 @@ impl Tracker {
 
     /// Returns how many more outcomes would change the verdict, or 0 if it is not in doubt. `is_overdue` says that an
     /// attempt has not been answered in the usual time.
-    pub(crate) fn attempts_to_decide(&self, check: &HealthCheck, is_overdue: bool) -> usize {
+    pub(crate) fn attempts_to_decide(&self, check: &CheckPolicy, is_overdue: bool) -> usize {
         let (is_in_doubt, missing) = if self.verdict() == Some(AddressVerdict::Failing) {
             (self.passes > 0, check.success_threshold.saturating_sub(self.passes))
         } else {
@@ -124,11 +124,11 @@ mod tests {
     use super::*;
 
     /// A tracker with a clock that advances by one interval per outcome.
-    struct Run(Tracker, HealthCheck, Instant);
+    struct Run(Tracker, CheckPolicy, Instant);
 
     impl Run {
         fn new() -> Self {
-            Self(Tracker::default(), HealthCheck::new(Protocol::Tcp, 80), Instant::now())
+            Self(Tracker::default(), CheckPolicy::new(Protocol::Tcp, 80), Instant::now())
         }
 
         /// Takes `+` (pass), `-` (failure) and `?` (local error), and returns the verdicts likewise; `.` is none.

@@ -3,6 +3,7 @@
 //! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
 //! back to the next wider one with a CNAME.
 
+mod added_fields;
 mod child_zones;
 mod delegations;
 mod fallbacks;
@@ -26,6 +27,7 @@ use mcdns_plan::{
 };
 
 use self::{
+    added_fields::AddedFields,
     fallbacks::{flatten_blocked_fallbacks, skipped_levels},
     name_servers::protect_name_servers,
     omitted::{explain_deletions, keep_omitted},
@@ -247,7 +249,9 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
         |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
     let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();
     let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
-    for name in fitting {
+    let added_fields = AddedFields::fetch(source, &fitting);
+    for mut name in fitting {
+        let mut messages = added_fields.restrict(&*zone.publisher, &mut name);
         let translate = |part: &RoutedName| zone.publisher.translate_routed(part);
         let existing = current.names.get(&name.wanted.owner);
         let (translation, mut omissions) =
@@ -255,7 +259,8 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
         if let Some(policy) = &name.policy {
             let output = format!("publisher {}", zone.publisher.name());
             let limitation = |message| Limitation { policy: policy.source.clone(), output: output.clone(), message };
-            let limitations: Vec<_> = zone.publisher.limitations(&name).into_iter().map(limitation).collect();
+            messages.extend(zone.publisher.limitations(&name));
+            let limitations: Vec<_> = messages.into_iter().map(limitation).collect();
             desired.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
         }
         let WantedName { owner, reason, unsettled, .. } = name.wanted;

@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_model::{NamespacedName, check::shorten, steering::Target};
+use mcdns_model::{NamespacedName, check::shorten, steering::Target, traffic::AddedField};
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -240,6 +240,10 @@ impl WantedSource for SourceWithCauses {
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         self.source.policies_newer_than(version, policies)
+    }
+
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+        self.source.added_fields(policies)
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {

@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::OwnerName;
+use mcdns_model::traffic::AddedField;
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, RecordSet, Standing, WantedName};
 
 use crate::{
@@ -57,8 +58,16 @@ pub trait Publisher: Send + Sync + 'static {
 
     /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as `FIELD: what happens
     /// instead`. By default, the static result is published.
+    #[allow(deprecated, reason = "publishers receive the released spec")]
     fn limitations(&self, name: &RoutedName) -> Vec<String> {
         name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
+    }
+
+    /// Like [`limitations`](Self::limitations), for a field that the spec in a [`RoutedName`] lacks. A name with such a
+    /// field is translated with only its active pools. By default, only a field that varies by query is left out.
+    #[doc(hidden)]
+    fn added_field_limitation(&self, field: AddedField) -> Option<String> {
+        field.static_limitation()
     }
 
     /// After targets were removed from a group, removes the alias sets that pointed at the removed sets.

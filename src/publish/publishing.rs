@@ -15,7 +15,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
-use mcdns_model::{RecordId, check::Diagnostic, site::SiteName, steering::Target};
+use mcdns_model::{NamespacedName, RecordId, check::Diagnostic, site::SiteName, steering::Target, traffic::AddedField};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
@@ -178,6 +178,10 @@ impl WantedSource for EngineSource {
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
         self.read(|view| Delegation::of(view, zone, None))?
+    }
+
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+        self.read(|view| view.added_fields(policies)).unwrap_or_default()
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{NamespacedName, steering::Target};
+use mcdns_model::{NamespacedName, steering::Target, traffic::AddedField};
 use mcdns_plan::WantedName;
 
 use crate::{Cause, RoutedName, delegation::Delegation};
@@ -83,6 +83,13 @@ pub trait WantedSource: Send + Sync + 'static {
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let _ = (version, policies);
         BTreeSet::new()
+    }
+
+    /// The fields of these policies that route traffic, but that are missing from the spec in a [`RoutedName`].
+    #[doc(hidden)]
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+        let _ = policies;
+        BTreeMap::new()
     }
 
     /// The delegation of a zone; `None` if the zone is not served.

@@ -23,8 +23,7 @@ use mcdns_model::{
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
-    traffic::RecordHealth,
-    traffic::TrafficPolicy,
+    traffic::{Policy, RecordHealth},
     view::ViewNames,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -232,8 +231,26 @@ struct WirePolicy {
     workload: WireRecord,
     cluster: ClusterName,
     source: String,
-    policy: Arc<TrafficPolicy>,
+    #[serde(with = "released_spec")]
+    policy: Arc<Policy>,
     pools: Option<BTreeSet<ClusterName>>,
+}
+
+/// Encodes the tiers and weights of a [`ClientPolicy`] as the released spec of a TrafficPolicy.
+#[allow(deprecated, reason = "the format consists of the released type")]
+mod released_spec {
+    use std::sync::Arc;
+
+    use mcdns_model::{compat::TrafficPolicy, traffic::Policy};
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(policy: &Policy, serializer: S) -> Result<S::Ok, S::Error> {
+        TrafficPolicy::from(policy).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<Policy>, D::Error> {
+        Ok(Arc::new(TrafficPolicy::deserialize(deserializer)?.without_targets()))
+    }
 }
 
 impl Slot {

@@ -15,7 +15,9 @@ use std::{
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, ServedView};
-use mcdns_model::{NamespacedName, ObjectRef, Resource, ResourceKind, check::Diagnostic, steering::Target};
+use mcdns_model::{
+    NamespacedName, ObjectRef, Resource, ResourceKind, check::Diagnostic, steering::Target, traffic::AddedField,
+};
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
     Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
@@ -324,6 +326,10 @@ impl WantedSource for DesiredNames {
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let owner = owner.clone();
         self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
+    }
+
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+        self.read(move |view| view.added_fields(policies)).unwrap_or_default()
     }
 
     fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

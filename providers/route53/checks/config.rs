@@ -3,11 +3,13 @@
 //! A planned record set refers to its check by description, because a check that does not exist yet has no ID. Record
 //! sets with equal descriptions share a check.
 
+#![allow(deprecated, reason = "publishers receive the released spec")]
+
 use std::{collections::BTreeSet, fmt::Write as _, net::IpAddr, time::Duration};
 
 use aws_sdk_route53::types::{HealthCheckConfig, HealthCheckType};
 use mcdns_dns::OwnerName;
-use mcdns_model::traffic::{HealthCheck, Protocol};
+use mcdns_model::{compat::HealthCheck, traffic::Protocol};
 
 /// The two check intervals that Route 53 offers, in seconds. These and the limits below are from the API reference,
 /// `HealthCheckConfig`.

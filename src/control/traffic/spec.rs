@@ -10,16 +10,18 @@ use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
     traffic::{
-        Affinity, ExternalTarget, Failover, HealthCheck, Policy, Protocol, ReadinessPolicy, Tier, TrafficPolicy,
-        Weights, WhenNone,
+        Affinity, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier, Weights,
+        WhenNone,
     },
 };
 use serde_json::{Value, json};
 
 /// Returns a `spec` that is parsed as this policy.
-pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, readiness, spec, last_valid: _ }: &Policy) -> Value {
-    let TrafficPolicy {
-        target_refs: _,
+pub(super) fn policy_spec(policy: &Policy) -> Value {
+    let Policy {
+        targets,
+        ttl,
+        readiness,
         health_check,
         max_stale,
         failover,
@@ -28,18 +30,19 @@ pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, readiness, spec
         affinity,
         max_addresses,
         external_targets,
-    } = &**spec;
+        last_valid: _,
+    } = policy;
     let target = |one: &RecordId| api::TargetRef { kind: one.kind_name().to_owned(), name: one.name.name.to_string() };
-    let (max_stale, retry_interval) = (max_stale.map(show_duration), retry_interval.map(show_duration));
+    let max_stale = max_stale.map(show_duration);
     json!(PolicySpec {
         affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
         external_targets: external_targets.iter().map(external_target).collect(),
-        failover: (*failover != Failover::default()).then(|| api::Failover {
+        failover: (*failover != FailoverPolicy::default()).then(|| api::Failover {
             failback_delay: Some(show_duration(failover.failback_delay)),
             min_healthy_percent: Some(failover.min_healthy_percent.into()),
             tiers: failover.tiers.iter().map(tier).collect(),
         }),
-        health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, retry_interval, ..check(one) }),
+        health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, ..check(one) }),
         max_addresses: max_addresses.map(|most| most.get().into()),
         proximity: proximity.then_some(api::Proximity {}),
         readiness: (*readiness != ReadinessPolicy::default()).then(|| readiness_spec(*readiness)),
@@ -64,7 +67,7 @@ fn readiness_spec(ReadinessPolicy { min_endpoints, when_none }: ReadinessPolicy)
     ReadinessSpec { min_endpoints: min_endpoints.map(|count| count.get().into()), when_none }
 }
 
-fn check(check: &HealthCheck) -> HealthCheckSpec {
+fn check(check: &CheckPolicy) -> HealthCheckSpec {
     let is_http = matches!(check.protocol, Protocol::Http | Protocol::Https);
     let statuses = check.expected_statuses.iter().map(|(first, last)| format!("{first}-{last}"));
     HealthCheckSpec {
@@ -78,7 +81,7 @@ fn check(check: &HealthCheck) -> HealthCheckSpec {
         path: is_http.then(|| check.path.clone()),
         port: Some(check.port.into()),
         protocol: Some(check.protocol.to_string()),
-        retry_interval: None,
+        retry_interval: check.retry_interval.map(show_duration),
         service: (!check.service.is_empty()).then(|| check.service.clone()),
         success_threshold: Some(check.success_threshold.into()),
         timeout: Some(show_duration(check.timeout)),

@@ -7,7 +7,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind, targets},
     export::{ClientPolicy, Export},
-    traffic::{Failover, Tier, TrafficPolicy, Weights},
+    traffic::{FailoverPolicy, Policy, Tier, Weights},
     view::ViewNames,
 };
 
@@ -80,7 +80,7 @@ fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing,
     }
     weights.insert(local.clone(), DEFAULT_WEIGHT);
     let mut pools = Some(weights.keys().cloned().collect());
-    let mut policy = TrafficPolicy::default();
+    let mut policy = Policy::default();
     match balancing {
         FlomeshBalancing::Locality => {}
         FlomeshBalancing::ActiveActive => {
@@ -92,7 +92,7 @@ fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing,
         }
         FlomeshBalancing::FailOver => {
             let tiers = vec![Tier { clusters: vec![local.clone()], ..Tier::default() }];
-            policy.failover = Failover { tiers, ..Failover::default() };
+            policy.failover = FailoverPolicy { tiers, ..FailoverPolicy::default() };
         }
     }
     let workload = view.workload(WorkloadKind::Service);

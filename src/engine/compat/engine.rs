@@ -12,9 +12,10 @@ use mcdns_model::{
     ClusterName, ForeignRrset, NamespacedName, RecordKey, Scope, Timestamp,
     check::Finding,
     compat::{
-        Diagnostic, Extension, ExtensionKind, Fact, HostWord, Object, ObjectKey, Observation, PolicyStatus, convert,
+        Diagnostic, Extension, ExtensionKind, Fact, HostWord, Object, ObjectKey, Observation, PolicyStatus, ProbeKey,
+        TrafficPolicy, convert,
     },
-    traffic::{Confirmation, Drain, ProbeKey, ProbeResult, ReportedPool, TrafficPolicy},
+    traffic::{Confirmation, Drain, ProbeResult, ReportedPool},
 };
 
 use super::{ClusterState, DrainReport, PolicyReport, TrafficChanges, Update, WaitingNames};
@@ -32,6 +33,9 @@ struct Views {
     foreign: OnceLock<BTreeMap<NamespacedName, Fact>>,
     held: OnceLock<BTreeMap<String, BTreeSet<ObjectKey>>>,
     extensions: OnceLock<BTreeMap<(ExtensionKind, NamespacedName), Extension>>,
+    policies: OnceLock<BTreeMap<NamespacedName, Arc<TrafficPolicy>>>,
+    /// In the order of [`Engine::probe_results`].
+    probes: OnceLock<Vec<ProbeKey>>,
 }
 
 impl Engine {
@@ -104,7 +108,9 @@ impl Engine {
 
     /// Like [`Engine::probe_results`].
     pub fn probes(&self) -> impl Iterator<Item = (&ProbeKey, Option<&ProbeResult>)> {
-        self.traffic().probe_results().map(|(probe, result)| (&probe.key, result))
+        let convert = || self.traffic().probe_results().map(|(probe, _)| probe.into()).collect();
+        let keys = self.released().probes.get_or_init(convert);
+        keys.iter().zip(self.traffic().probe_results().map(|(_, result)| result))
     }
 
     /// Like [`Engine::apply_probes`]. A result applies whatever the `retryInterval`.
@@ -113,7 +119,7 @@ impl Engine {
         let results = self
             .traffic()
             .probe_results()
-            .filter_map(|(probe, _)| Some((probe.clone(), by_key.get(&probe.key)?.clone())));
+            .filter_map(|(probe, _)| Some((probe.clone(), by_key.get(&probe.into())?.clone())));
         let results = results.collect();
         self.apply_probes(results, &[].into(), now).into()
     }
@@ -195,7 +201,12 @@ impl Engine {
 
     /// Like [`Engine::policy`].
     pub fn policy_spec(&self, name: &NamespacedName) -> Option<&Arc<TrafficPolicy>> {
-        self.facts().policy(name).map(|policy| &policy.spec)
+        let convert = |name: &NamespacedName| {
+            let policy = self.facts().policy(name)?;
+            Some((name.clone(), Arc::new(TrafficPolicy::from(&**policy))))
+        };
+        let convert_all = || self.traffic().policy_names().filter_map(convert).collect();
+        self.released().policies.get_or_init(convert_all).get(name)
     }
 
     /// Like [`Engine::policy_health`].

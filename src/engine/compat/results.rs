@@ -9,9 +9,9 @@ use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Locality, NamespacedName, RecordKey,
-    compat::{ClusterFact, Fact, Object, ObjectKey, Observation, PolicyStatus, convert},
+    compat::{ClusterFact, Fact, Object, ObjectKey, Observation, PolicyStatus, ProbeKey, TrafficPolicy, convert},
     health::{Health, Standing},
-    traffic::{Drain, DrainEffect, DrainStatus, ProbeKey, TrafficPolicy},
+    traffic::{Drain, DrainEffect, DrainStatus},
 };
 
 use crate::{Causes, Holds, NameChange, NameSet, RecordCondition, TrafficEvent, ZoneDigests};
@@ -162,7 +162,7 @@ impl From<&crate::TrafficChanges> for TrafficChanges {
         let crate::TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory } = *changes;
         // An edit of `retryInterval` stops one probe and starts another with the same key.
         let starts_last = probes.iter().chain(probes.iter().filter(|(_, starts)| **starts));
-        let probes = starts_last.map(|(probe, starts)| (probe.key.clone(), *starts)).collect();
+        let probes = starts_last.map(|(probe, starts)| (probe.into(), *starts)).collect();
         let events = events.iter().map(|(record, event)| (record.into(), event.clone())).collect();
         Self { probes, policies: policies.clone(), drains: drains.clone(), events, networks, memory }
     }
@@ -171,7 +171,7 @@ impl From<&crate::TrafficChanges> for TrafficChanges {
 impl From<&TrafficChanges> for crate::TrafficChanges {
     fn from(changes: &TrafficChanges) -> Self {
         let TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory } = *changes;
-        let probes = probes.iter().map(|(key, starts)| (key.clone().into(), *starts)).collect();
+        let probes = probes.iter().map(|(key, starts)| (key.into(), *starts)).collect();
         let events = events.iter().map(|(record, event)| (record.into(), event.clone())).collect();
         Self { probes, policies: policies.clone(), drains: drains.clone(), events, networks, memory }
     }
@@ -193,7 +193,12 @@ impl From<crate::DrainReport> for DrainReport {
 
 impl From<crate::PolicyReport> for PolicyReport {
     fn from(crate::PolicyReport { policy, object, status, conditions }: crate::PolicyReport) -> Self {
-        Self { policy: policy.spec.clone(), object: Object::shared(&object), status: (&status).into(), conditions }
+        Self {
+            policy: Arc::new(policy.as_ref().into()),
+            object: Object::shared(&object),
+            status: (&status).into(),
+            conditions,
+        }
     }
 }
 

@@ -93,7 +93,7 @@ impl Inspector<'_> {
         let kind = ResourceKind::TrafficPolicy;
         self.layer.model().objects_of_kind(kind, &Scope::Host).flat_map(move |(name, _)| {
             match self.layer.model().resource(kind, &Scope::Host, name) {
-                Some((_, Resource::TrafficPolicy(policy))) => &policy.spec.external_targets[..],
+                Some((_, Resource::TrafficPolicy(policy))) => &policy.external_targets[..],
                 _ => &[],
             }
         })

@@ -324,7 +324,7 @@ impl EvaluationAtName<'_> {
         } else {
             String::new()
         };
-        let retry = self.evaluation.retry_interval.map(|retry| format!(", retries every {}", TimeSpan(retry)));
+        let retry = check.retry_interval.map(|retry| format!(", retries every {}", TimeSpan(retry)));
         let retry = retry.unwrap_or_default();
         format!("{} :{}{path} every {}{retry}{state}{open}", check.protocol, check.port, TimeSpan(check.interval))
     }
@@ -392,7 +392,7 @@ impl EvaluationAtName<'_> {
         let traffic = self.inspector.traffic;
         let verdict = if pool.is_probed() { self.evaluation.health.verdict(address) } else { AddressVerdict::Unknown };
         let (reason, votes) =
-            match (traffic.options().limits.refusal(probe.key.socket_address()), traffic.probes().result(&probe)) {
+            match (traffic.options().limits.refusal(probe.socket_address()), traffic.probes().result(&probe)) {
                 (Some(refusal), _) => (refusal.to_owned(), Vec::new()),
                 (_, Some(result)) if verdict == AddressVerdict::Passing && traffic.probes().is_held_down(&probe) => {
                     ("held down after flapping, but no other address passes".to_owned(), result.votes.clone())

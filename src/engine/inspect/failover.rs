@@ -59,7 +59,7 @@ impl Inspector<'_> {
     /// Whether a health check, a hop or the readiness of a target can remove the cluster.
     fn is_checked_otherwise(&self, key: &RecordId, export: &BorrowedExport<'_>) -> bool {
         let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
-        let check = policy.and_then(|policy| policy.spec.health_check.as_ref());
+        let check = policy.and_then(|policy| policy.health_check.as_ref());
         // A proxy accepts connections even without a backend.
         let has_proxy = key.shareable_host().is_some()
             || matches!(key.requester, Requester::Object(RecordKind::Ingress))

@@ -7,7 +7,7 @@ use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
     check::{Cause, Diagnostic, Reason, Severity},
     health::Health,
-    traffic::{TrafficPolicy, Weights},
+    traffic::{Policy, Weights},
 };
 
 use super::{Inspector, findings::origin_of};
@@ -100,7 +100,7 @@ impl Inspector<'_> {
 
     /// Reports a record that serves, but not with all the pools that it should have.
     pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
-        let policy = self.traffic.governing_policy(key).and_then(|name| Some(&*self.facts.policy(name)?.spec));
+        let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
         if state.usage.state < NameState::FailedOver
             || state.usage.state == NameState::Healthy && policy.is_none()
             || state.findings.iter().any(|one| matches!(one.reason, Reason::HopDown | Reason::AllClustersUnready))
@@ -160,7 +160,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the clusters that a policy counts on, but that are no pools of the record.
-    fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &TrafficPolicy) -> Vec<PoolUsage> {
+    fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
         let (workload, tiers) = (self.layer.model().workload(key), policy.failover.tiers.len());
         let others =
             self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
@@ -205,7 +205,7 @@ impl Inspector<'_> {
 }
 
 /// Whether a tier lists a cluster by name, or it has a weight of its own.
-fn is_named(policy: &TrafficPolicy, cluster: &ClusterName) -> bool {
+fn is_named(policy: &Policy, cluster: &ClusterName) -> bool {
     policy.failover.tiers.iter().any(|tier| tier.clusters.contains(cluster))
         || matches!(&policy.weights, Some(Weights::Static(all)) if all.get(cluster).is_some_and(|weight| *weight > 0))
 }

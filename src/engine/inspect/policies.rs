@@ -156,7 +156,7 @@ impl Inspector<'_> {
     /// Warns if clients would cache an address for long after it has failed its check. Every field of the policy is in
     /// effect then, so no condition reports this.
     fn ttl_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
-        policy.spec.health_check.as_ref()?;
+        policy.health_check.as_ref()?;
         let ttl_of = |record: &RecordId| {
             self.layer.records().get(record)?.wanted.iter().find_map(|(_, wanted)| match wanted {
                 WantedContent::Addresses(rrsets) => rrsets.first().map(|rrset| rrset.ttl),
@@ -224,7 +224,7 @@ impl Inspector<'_> {
             }
             let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
             let foreign = shared.find(|shared| shared.namespace != name.namespace);
-            let has_external = self.facts.policy(name).is_some_and(|policy| !policy.spec.external_targets.is_empty());
+            let has_external = self.facts.policy(name).is_some_and(|policy| !policy.external_targets.is_empty());
             if let Some(owner) = foreign.filter(|_| has_external).map(|shared| &shared.namespace) {
                 let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
                 let finding = warning(Reason::PolicyShadowed, message).field("spec.externalTargets");
@@ -254,7 +254,7 @@ impl Inspector<'_> {
             })
             .collect();
         findings.extend(self.unmatched_references(policy));
-        for (index, target) in policy.spec.external_targets.iter().enumerate() {
+        for (index, target) in policy.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
             if self.facts.clusters().states.contains_key(&target.name) {
                 let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);

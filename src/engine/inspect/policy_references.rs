@@ -50,7 +50,7 @@ impl Inspector<'_> {
             let finding = Diagnostic::new(reason, unknown.describe_unknown()).field(unknown.field());
             report(condition, finding, &|| known.suggest(unknown));
         }
-        for (index, tier) in policy.spec.failover.tiers.iter().enumerate() {
+        for (index, tier) in policy.failover.tiers.iter().enumerate() {
             if let Some(selector) = &tier.cluster_selector
                 && !self.facts.cluster_states().any(|(_, state)| selector.matches(&state.fact().labels))
                 && !self.facts.unknown_lists().any(UnknownList::is_inventory)
@@ -89,7 +89,7 @@ impl Inspector<'_> {
             records.iter().filter_map(|key| self.layer.model().workload(key)).flat_map(Workload::stored_exports);
         let outside =
             exports.filter_map(|one| Some((&one.export.cluster, one.export.outside.as_deref()?.region.as_deref())));
-        let external = policy.spec.external_targets.iter().map(|target| (&target.name, target.region.as_deref()));
+        let external = policy.external_targets.iter().map(|target| (&target.name, target.region.as_deref()));
         let (pools, regions): (_, Vec<_>) =
             external.chain(outside).map(|(name, region)| (name.clone(), region)).unzip();
         let regions = regions.into_iter().flatten().map(str::to_ascii_lowercase).collect();
@@ -144,12 +144,12 @@ impl Reference<'_> {
 /// Returns the pools that a policy names, and then its regions.
 fn references(policy: &Policy) -> impl Iterator<Item = Reference<'_>> {
     let in_tiers = move |is_region: bool| {
-        policy.spec.failover.tiers.iter().enumerate().flat_map(move |(index, tier)| {
+        policy.failover.tiers.iter().enumerate().flat_map(move |(index, tier)| {
             let names = if is_region { &tier.regions } else { &tier.clusters };
             names.iter().map(move |name| Reference { name, is_region, tier: Some(index) })
         })
     };
-    let weighted = if let Some(Weights::Static(weights)) = &policy.spec.weights { Some(weights.keys()) } else { None };
+    let weighted = if let Some(Weights::Static(weights)) = &policy.weights { Some(weights.keys()) } else { None };
     let weighted = weighted.into_iter().flatten().map(|name| Reference { name, is_region: false, tier: None });
     in_tiers(false).chain(weighted.filter(|one| one.name != Weights::OTHERS)).chain(in_tiers(true))
 }

@@ -146,7 +146,7 @@ impl Context<'_> {
         // member may answer.
         let policy = self.traffic.governing_policy(&shared.lead).and_then(|name| self.facts.policy(name));
         let is_idle = !shared.pooled.exports().any(|one| is_serving(&one.export))
-            && policy.is_none_or(|policy| policy.spec.external_targets.is_empty())
+            && policy.is_none_or(|policy| policy.external_targets.is_empty())
             && self.facts.unknown_lists().next().is_none();
         let can_replace = |export: &Export| is_serving(export) && (has_backends(export) || !first.has_backends);
         let other = owners.find(|one| {

@@ -8,14 +8,13 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
+#[allow(deprecated, reason = "publishers receive the released spec")]
+use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     health::Standing,
     steering::{Candidate, Choice, ClusterTarget, Offer, Target, choose_with},
-    traffic::{
-        AddressVerdict, Decision, DrainEffect, DrainPhase, HealthCheck, HealthView, ReadyEndpoints, Removal,
-        TrafficPolicy,
-    },
+    traffic::{AddedField, AddressVerdict, Decision, DrainEffect, DrainPhase, HealthView, ReadyEndpoints, Removal},
 };
 use mcdns_plan::WantedName;
 
@@ -27,6 +26,7 @@ use crate::{
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(deprecated, reason = "publishers receive the released spec")]
 pub struct NamePolicy {
     /// The TrafficPolicy.
     pub source: NamespacedName,
@@ -108,6 +108,7 @@ impl Evaluation {
 
 impl ServedView<'_> {
     /// Returns the policy at each of these names that has one.
+    #[allow(deprecated, reason = "publishers receive the released spec")]
     pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
         let mut by_record: BTreeMap<RecordId, Vec<&OwnerName>> = BTreeMap::new();
         for name in names.iter().filter(|name| !name.targets.is_empty()) {
@@ -122,11 +123,13 @@ impl ServedView<'_> {
             let Some(source) = &evaluation.source else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
             let (published, unchecked_decision) = (&evaluation.published, self.unchecked_decision(record, &evaluation));
+            let spec = Arc::new(TrafficPolicy::from(&*evaluation.policy));
+            let check = evaluation.check.as_deref().map(|check| Arc::new(HealthCheck::from(check)));
             for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
                 let policy = NamePolicy {
                     source: source.clone(),
-                    spec: evaluation.policy.clone(),
-                    check: evaluation.check.clone(),
+                    spec: spec.clone(),
+                    check: check.clone(),
                     is_level: matches!(coverage, Coverage::Level { .. }),
                     active: evaluation.routed_pools(published, coverage, ready, false),
                     healthy: evaluation.routed_pools(published, coverage, ready, true),
@@ -136,6 +139,19 @@ impl ServedView<'_> {
             }
         }
         policies
+    }
+
+    /// Returns the [`AddedField`]s of those of these policies that have any.
+    #[doc(hidden)]
+    pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+        let mut all = BTreeMap::new();
+        for name in policies {
+            let fields = self.facts.policy(&name).map(|policy| policy.added_fields()).unwrap_or_default();
+            if !fields.is_empty() {
+                all.insert(name, fields);
+            }
+        }
+        all
     }
 
     /// Returns the targets of a name's record that fail their check, that it no longer has, or whose cluster is

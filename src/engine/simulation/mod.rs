@@ -197,7 +197,7 @@ impl Simulator {
             .0
             .traffic()
             .probe_results()
-            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.key.address))));
+            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.address))));
         let results = results.collect();
         self.0.apply_probes(results, &BTreeSet::new(), None);
     }
@@ -292,7 +292,7 @@ impl Simulator {
     /// Returns [`RecordAnswers::checked`].
     fn checked(&self, evaluation: &Evaluation) -> BTreeMap<ClusterName, Duration> {
         let Some(check) = &evaluation.check else { return BTreeMap::new() };
-        let time = evaluation.detection_time();
+        let time = check.detection_time();
         let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
         let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
         pools.map(|pool| (pool.name.clone(), time)).collect()

@@ -18,8 +18,8 @@ use mcdns_model::{
         ServiceFact, ServiceType, SliceFact, SourceKind, targets,
     },
     traffic::{
-        Affinity, Drain, DrainPhase, DrainStatus, ExternalTarget, Failover, HealthCheck, Policy, Protocol, Tier,
-        TrafficPolicy, Weights,
+        Affinity, CheckPolicy, Drain, DrainPhase, DrainStatus, ExternalTarget, FailoverPolicy, Policy, Protocol, Tier,
+        Weights,
     },
 };
 use proptest::prelude::*;
@@ -469,16 +469,20 @@ fn policy(choices: &mut Choices) -> (ObjectKey, Resource) {
     let tiers = choices.pick(&[0, 1, 2, 3]);
     let weights = Weights::Static([(choices.cluster(), choices.pick(&[3, 0])), ("*".into(), 1)].into());
     let external = ExternalTarget { name: "vm".into(), addresses: vec![[10, 0, 0, 7].into()], ..Default::default() };
-    let policy = TrafficPolicy {
-        health_check: choices.rarely().then(|| Arc::new(HealthCheck::new(Protocol::Http, 80))),
-        failover: Failover { tiers: first.get(tiers).cloned().into_iter().collect(), ..Failover::default() },
+    let policy = Policy {
+        targets: vec![target],
+        health_check: choices.rarely().then(|| Arc::new(CheckPolicy::new(Protocol::Http, 80))),
+        failover: FailoverPolicy {
+            tiers: first.get(tiers).cloned().into_iter().collect(),
+            ..FailoverPolicy::default()
+        },
         proximity: choices.rarely(),
         weights: choices.pick(&[None, Some(weights), Some(Weights::ReadyEndpoints)]),
         affinity: if choices.rarely() { Affinity::ClientSubnet } else { Affinity::None },
         external_targets: choices.rarely().then_some(external).into_iter().collect(),
-        ..TrafficPolicy::default()
+        ..Policy::default()
     };
-    (key, Resource::TrafficPolicy(Policy::new(vec![target], policy).into()))
+    (key, Resource::TrafficPolicy(policy.into()))
 }
 
 /// A Drain, or the status of a completed one. Without an origin, a Drain waits for its status.

@@ -234,7 +234,7 @@ fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
 /// Reports a result for every probe: addresses that end in 2 fail.
 fn probe(engine: &mut Engine, now: Option<Timestamp>) {
     let results = engine.traffic().probe_results().map(|(probe, _)| {
-        let fails = probe.key.address.to_string().ends_with('2');
+        let fails = probe.address.to_string().ends_with('2');
         (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
     });
     assert_eq!(engine.apply_probes(results.collect(), &[].into(), now).refused, []);

@@ -17,9 +17,9 @@ use mcdns_model::{
     report::UnknownList,
     steering::{Choice, Chosen, ClusterTarget, Target, Terms},
     traffic::{
-        AddressVerdict, Backends, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, Family,
-        FamilyDecision, HealthCheck, HealthView, Location, Pool, Probe, ProbeKey, Protocol, ReadyEndpoints, Removal,
-        TrafficPolicy, Weights, after,
+        AddressVerdict, Backends, CheckPolicy, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget,
+        Family, FamilyDecision, HealthView, Location, Policy, Pool, Probe, Protocol, ReadyEndpoints, Removal, Weights,
+        after,
     },
 };
 
@@ -43,11 +43,9 @@ pub(crate) struct Evaluation {
     /// The TrafficPolicy that governs the record.
     pub(crate) source: Option<NamespacedName>,
     /// Its spec; empty without one.
-    pub(crate) policy: Arc<TrafficPolicy>,
+    pub(crate) policy: Arc<Policy>,
     /// Its check, with the record's default host.
-    pub(crate) check: Option<Arc<HealthCheck>>,
-    /// The `retryInterval` of that check.
-    pub(crate) retry_interval: Option<Duration>,
+    pub(crate) check: Option<Arc<CheckPolicy>>,
     /// See [`Evaluator::kept_failing`].
     pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
     /// Clusters by name, then external targets.
@@ -89,18 +87,7 @@ impl Evaluation {
 
     /// Returns the probe of an address; `None` without a check.
     pub(crate) fn probe(&self, address: IpAddr) -> Option<Probe> {
-        Some(Probe { key: ProbeKey { address, check: self.check.clone()? }, retry_interval: self.retry_interval })
-    }
-
-    /// Returns the longest time that the check takes to detect a failed backend.
-    pub(crate) fn detection_time(&self) -> Duration {
-        let Some(check) = &self.check else { return Duration::ZERO };
-        let retry = self.retry_interval.unwrap_or(check.interval);
-        // The first retry of a slow backend waits for the timeout.
-        let first = retry.max(check.timeout).min(check.interval);
-        let retries =
-            check.failure_threshold.checked_sub(2).map(|more| retry.saturating_mul(more).saturating_add(first));
-        check.interval.saturating_add(retries.unwrap_or_default()).saturating_add(check.timeout)
+        Some(Probe { address, check: self.check.clone()? })
     }
 
     /// Returns the weight of a pool at a host, or at any other name, given the ready endpoints.
@@ -209,9 +196,8 @@ impl Evaluator<'_> {
         let falls_back = self.facts.options().empty_levels == EmptyLevels::Climb;
         let mut evaluation = Evaluation { terms: claim.rules.terms, is_steered, falls_back, ..Evaluation::default() };
         if let Some(GoverningPolicy { name, policy, .. }) = &governing {
-            evaluation.retry_interval = policy.retry_interval;
-            evaluation.check = policy.spec.health_check.as_ref().map(|check| with_default_host(check, claim.names));
-            (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(&policy.spec));
+            evaluation.check = policy.health_check.as_ref().map(|check| with_default_host(check, claim.names));
+            (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(policy));
         }
         self.add_clusters(&mut evaluation, workload, chosen, shortages);
         let policy = Arc::clone(&evaluation.policy);
@@ -353,15 +339,15 @@ impl Evaluator<'_> {
     }
 
     /// Returns when an unready cluster is withdrawn even if its addresses pass the health check.
-    fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &TrafficPolicy) -> Option<Timestamp> {
+    fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &Policy) -> Option<Timestamp> {
         policy.health_check.as_ref()?;
         let seen = *self.facts.clusters().first_unready.get(name)?;
         let since = state.fact().readiness().since.map_or(seen, |written| written.min(seen));
-        let max_stale = policy.max_stale.unwrap_or(TrafficPolicy::DEFAULT_MAX_STALE);
+        let max_stale = policy.max_stale.unwrap_or(Policy::DEFAULT_MAX_STALE);
         Some(after(since, max_stale).max(since.plus_seconds(self.facts.options().grace_seconds)))
     }
 
-    pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &TrafficPolicy) -> Pool {
+    pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &Policy) -> Pool {
         let name = &target.name;
         let mut usable = target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).peekable();
         let if_empty = if usable.peek().is_some() { Choice::NotPlaced } else { Choice::NoAddress };
@@ -392,10 +378,12 @@ impl Evaluator<'_> {
     fn kept_failing(&self, key: &RecordId, evaluation: &Evaluation) -> BTreeMap<IpAddr, Timestamp> {
         let Some((tracked, now)) = self.layer.tracked.get(key).zip(self.facts.now()) else { return BTreeMap::new() };
         let mut kept = tracked.kept_failing.clone();
-        if tracked.retry_interval != evaluation.retry_interval {
+        if let Some(check) = &evaluation.check
+            && tracked.retry_interval != check.retry_interval
+        {
             let failing = tracked.health.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
             // Allow one more second for the votes of peers.
-            let end = after(now, evaluation.detection_time().saturating_add(Duration::from_secs(1)));
+            let end = after(now, check.detection_time().saturating_add(Duration::from_secs(1)));
             kept.extend(failing.map(|(address, _)| (*address, end)));
         }
         kept.retain(|address, end| {
@@ -410,31 +398,31 @@ impl Evaluator<'_> {
     fn own_health(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
         let tracked = self.layer.tracked.get(key).filter(|_| evaluation.source.is_some());
         let previous = tracked.map(|tracked| &tracked.health).or(published).cloned().unwrap_or_default();
-        let is_kept = |probe: &Probe| evaluation.kept_failing.contains_key(&probe.key.address);
+        let is_kept = |probe: &Probe| evaluation.kept_failing.contains_key(&probe.address);
         let verdict = |probe: &Probe| {
-            if self.traffic.options.limits.refusal(probe.key.socket_address()).is_some() {
+            if self.traffic.options.limits.refusal(probe.socket_address()).is_some() {
                 return AddressVerdict::Unknown;
             }
             if is_kept(probe) {
                 return AddressVerdict::Failing;
             }
             let decided =
-                [Some(&previous), published].into_iter().flatten().map(|health| health.verdict(probe.key.address));
+                [Some(&previous), published].into_iter().flatten().map(|health| health.verdict(probe.address));
             let result = self.traffic.probes.result(probe).map(|result| result.verdict);
             let known = result.or_else(|| decided.into_iter().find(|verdict| verdict.is_decided()));
-            known.unwrap_or_else(|| previous.verdict(probe.key.address))
+            known.unwrap_or_else(|| previous.verdict(probe.address))
         };
         let probes = evaluation.probes();
-        let addresses = probes.iter().map(|probe| (probe.key.address, verdict(probe))).collect();
+        let addresses = probes.iter().map(|probe| (probe.address, verdict(probe))).collect();
         let mut health = HealthView { addresses, ..previous };
         let held_down = probes.iter().filter(|probe| self.traffic.probes.is_held_down(probe) || is_kept(probe));
-        health.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.key.address).collect::<Vec<_>>());
+        health.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.address).collect::<Vec<_>>());
         health.settle(&evaluation.pools, &evaluation.policy, self.facts.now());
         health
     }
 
     /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
-    fn best_unknown_rank(&self, policy: &TrafficPolicy) -> Option<(usize, bool)> {
+    fn best_unknown_rank(&self, policy: &Policy) -> Option<(usize, bool)> {
         let rank = |list: &UnknownList| {
             let Some(name) = list.member() else { return Some((0, false)) };
             let state = self.facts.clusters().states.get(name)?;
@@ -453,13 +441,13 @@ impl Evaluator<'_> {
 
 /// An ingress controller routes by host, so a request without one would not reach the application. If all hosts
 /// are wildcards, the default is a name that the first one covers.
-fn with_default_host(check: &Arc<HealthCheck>, names: Names<'_>) -> Arc<HealthCheck> {
+fn with_default_host(check: &Arc<CheckPolicy>, names: Names<'_>) -> Arc<CheckPolicy> {
     let Names::Hosts(hosts) = names else { return check.clone() };
     let parse = |host: &str| OwnerName::parse_host(host, false).ok();
     let covered = hosts.iter().filter_map(|host| parse(&format!("mcdns-health-check.{}", host.strip_prefix("*.")?)));
     let mut hosts = hosts.iter().filter_map(|host| parse(host)).chain(covered);
     match hosts.next().filter(|_| check.host.is_none() && check.protocol != Protocol::Tcp) {
-        Some(host) => Arc::new(HealthCheck { host: Some(host.to_string()), ..HealthCheck::clone(check) }),
+        Some(host) => Arc::new(CheckPolicy { host: Some(host.to_string()), ..CheckPolicy::clone(check) }),
         None => check.clone(),
     }
 }

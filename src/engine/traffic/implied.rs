@@ -7,7 +7,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     export::{ClientPolicy, Export},
     steering::Choice,
-    traffic::{Backends, Decision, Drain, DrainEffect, ExternalTarget, Pool, Removal, TrafficPolicy, Weights},
+    traffic::{Backends, Decision, Drain, DrainEffect, ExternalTarget, Policy, Pool, Removal, Weights},
 };
 
 use super::{Evaluator, evaluate::Evaluation};
@@ -52,7 +52,7 @@ impl<'a> Evaluator<'a> {
         Arc::make_mut(&mut evaluation.policy).weights = Some(Weights::Static(weights));
     }
 
-    fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &TrafficPolicy) -> Option<Pool> {
+    fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &Policy) -> Option<Pool> {
         let outside = export.outside.as_ref().filter(|_| export.is_placed)?;
         let endpoints = export.endpoints.unwrap_or_default();
         let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);

@@ -11,9 +11,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName,
     steering::ClusterTarget,
-    traffic::{
-        AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Selection, Stage, SteeredName,
-    },
+    traffic::{AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Stage, SteeredName},
 };
 
 use super::evaluate::Evaluation;
@@ -186,7 +184,7 @@ impl Evaluation {
         if !is_published && stages.iter().all(|stage| stage.pools.is_empty()) {
             return None;
         }
-        let mut selection = Selection::of(&self.policy);
+        let mut selection = self.policy.selection();
         if let Coverage::Level { above, .. } = coverage {
             selection.proximity = false;
             let rrsets = vec![alias_rrset(above, ttl)];

@@ -30,7 +30,7 @@ pub(super) struct Policies {
 /// The policy that governs a record.
 pub(super) struct GoverningPolicy<'a> {
     pub(super) name: &'a NamespacedName,
-    pub(super) policy: &'a Policy,
+    pub(super) policy: &'a Arc<Policy>,
     /// False for a file, a held policy, and an object at another site until the site's report has its status.
     pub(super) has_status: bool,
     /// The record's health, as the leader has published it.
@@ -47,7 +47,7 @@ impl Policies {
 
     /// Whether any policy has an external target of this name.
     pub(super) fn has_external_target(&self, name: &str) -> bool {
-        self.indexed.values().flat_map(|(_, policy)| &policy.spec.external_targets).any(|target| *target.name == *name)
+        self.indexed.values().flat_map(|(_, policy)| &policy.external_targets).any(|target| *target.name == *name)
     }
 }
 

@@ -84,7 +84,7 @@ impl Traffic {
                     .is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason))
             {
                 records.extend(probe.users.iter().map(|(record, _)| Touched::Record(record.clone())));
-                reasons.push((result.verdict != AddressVerdict::Failing, key.key.socket_address(), result.verdict));
+                reasons.push((result.verdict != AddressVerdict::Failing, key.socket_address(), result.verdict));
             }
             probe.result = Some(result);
         }

@@ -12,7 +12,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     check::{Cause, Diagnostic, Reason, Severity},
     steering::Choice,
-    traffic::{AddressVerdict, Family, HealthCheck, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
+    traffic::{AddressVerdict, CheckPolicy, Family, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
 };
 
 use super::{Evaluator, LayerId, Traffic, drains::RecordEffect, evaluate::Evaluation};
@@ -237,8 +237,8 @@ impl Evaluator<'_> {
     ) -> RecordTraffic {
         let (mut probes, mut refused) = (Vec::new(), Vec::new());
         for probe in evaluation.probes() {
-            match self.traffic.options.limits.refusal(probe.key.socket_address()) {
-                Some(reason) => refused.push((probe.key.socket_address(), reason)),
+            match self.traffic.options.limits.refusal(probe.socket_address()) {
+                Some(reason) => refused.push((probe.socket_address(), reason)),
                 None => probes.push(probe),
             }
         }
@@ -246,7 +246,7 @@ impl Evaluator<'_> {
             self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
         let tracked = TrackedHealth {
             health: evaluation.health.clone(),
-            retry_interval: evaluation.retry_interval,
+            retry_interval: evaluation.check.as_ref().and_then(|check| check.retry_interval),
             kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
@@ -276,7 +276,7 @@ impl Evaluator<'_> {
             for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
                 let reason = result.map(|result| format!(": {}", result.reason));
-                let (cause, what, help) = match (evaluation.health.verdict(probe.key.address), &reason) {
+                let (cause, what, help) = match (evaluation.health.verdict(probe.address), &reason) {
                     (AddressVerdict::Failing, _) if self.traffic.probes.is_held_down(&probe) => (
                         Reason::CheckFailing,
                         "fails its health check",
@@ -292,7 +292,7 @@ impl Evaluator<'_> {
                     ),
                     _ => continue,
                 };
-                let (target, reason) = (probe.key.socket_address(), reason.unwrap_or_default());
+                let (target, reason) = (probe.socket_address(), reason.unwrap_or_default());
                 let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
                 let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
                 findings.push(finding.with_severity(Severity::Warning).help(help));
@@ -309,7 +309,7 @@ impl Evaluator<'_> {
 }
 
 /// Names the fields that may be wrong if no address passes a check.
-fn failing_check_help(check: &HealthCheck) -> String {
+fn failing_check_help(check: &CheckPolicy) -> String {
     if check.protocol == Protocol::Tcp {
         return "check the backends, and spec.healthCheck.port in the TrafficPolicy".to_owned();
     }

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     EndpointEntry, EndpointFamily, Inventory, InventoryReport, NamespacedName, Resource, ResourceKind,
     discovery::{GatewayDetails, GatewayObject, INVENTORY_LABEL, Ingress},
-    traffic::{self, Policy},
+    traffic,
 };
 
 /// The label of a cluster that a Remedy of Karmada takes traffic away from.
@@ -133,7 +133,7 @@ impl From<&Resource> for Fact {
                 return Self::ForeignRrsets(pack_endpoints(entries.into_iter().map(|one| (one.rrset, one.routing))));
             }
             Resource::Unknown(envelope) => return Self::ForeignRrsets(envelope),
-            Resource::TrafficPolicy(policy) => Extension::TrafficPolicy(policy.spec.clone()),
+            Resource::TrafficPolicy(policy) => Extension::TrafficPolicy(Arc::new(policy.as_ref().into())),
             Resource::PolicyStatus(status) => Extension::PolicyStatus((&*status).into()),
             Resource::DrainStatus(status) => Extension::DrainStatus(*status),
             Resource::Restored(restored) => {
@@ -193,10 +193,7 @@ impl Fact {
 impl Extension {
     fn successor(self, namespace: &Arc<str>) -> Resource {
         match self {
-            Self::TrafficPolicy(spec) => {
-                let targets = spec.target_refs.iter().map(|target| target.record(namespace)).collect();
-                Resource::TrafficPolicy(Policy { targets, spec, ..Policy::default() }.into())
-            }
+            Self::TrafficPolicy(spec) => Resource::TrafficPolicy(spec.successor(namespace).into()),
             Self::PolicyStatus(PolicyStatus { records }) => {
                 let records = records.into_iter();
                 let records = records

@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, sync::Arc};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fact, ObjectKey, PolicyStatus, Restored};
+use super::{Fact, ObjectKey, PolicyStatus, Restored, TrafficPolicy};
 use crate::{
     DomainRules, ForeignRrset, ResourceKind, Scope,
     discovery::{
         FlomeshFact, GatewayFact, ImportedSlice, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses,
         RouterObject, ServiceFact, SliceFact,
     },
-    traffic::{Drain, DrainStatus, ReportedPool, TrafficPolicy},
+    traffic::{Drain, DrainStatus, ReportedPool},
 };
 
 /// The record type of an envelope's entry.

@@ -10,11 +10,13 @@ mod findings;
 mod health;
 mod markers;
 mod objects;
+mod policies;
 mod pools;
 mod records;
 #[cfg(test)]
 mod tests;
 
 pub use self::{
-    clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, pools::*, records::*,
+    clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, policies::*, pools::*,
+    records::*,
 };

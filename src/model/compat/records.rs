@@ -4,10 +4,10 @@ use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ExtensionKind, HealthView, Kind, ObjectKey};
+use super::{ExtensionKind, HealthView, Kind, ObjectKey, TargetRef, TrafficPolicy};
 use crate::{
     NamespacedName, RecordId, RecordKey, RecordKind, Scope, WorkloadKind, WorkloadRef,
-    traffic::{self, Drain, Policy, TargetRef, TrafficPolicy},
+    traffic::{self, Drain, Policy},
 };
 
 /// What the leader publishes in a policy's status for all replicas to act on.

@@ -76,9 +76,16 @@ fn the_lines_of_a_checksum_have_the_released_order() {
     assert_eq!(lines, ["Service shop/web-2 in c1mcdns.io/service", "Service shop/web in c1mcdns.io/service"]);
 }
 
+fn retrying_check(millis: u64) -> std::sync::Arc<crate::traffic::CheckPolicy> {
+    use crate::traffic::{CheckPolicy, Protocol};
+
+    let retry_interval = Some(std::time::Duration::from_millis(millis));
+    CheckPolicy { retry_interval, ..CheckPolicy::new(Protocol::Tcp, 80) }.into()
+}
+
 #[test]
 fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
-    let retry_interval = Some(std::time::Duration::from_millis(300));
+    let health_check = Some(retrying_check(300));
     let when_none = Some(crate::traffic::WhenNone::Deny);
     let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
@@ -87,7 +94,7 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
     for (kind, resource, ttl) in [
         (
             ResourceKind::TrafficPolicy,
-            Resource::TrafficPolicy(Policy { ttl: Some(7), retry_interval, readiness, ..Policy::default() }.into()),
+            Resource::TrafficPolicy(Policy { ttl: Some(7), health_check, readiness, ..Policy::default() }.into()),
             None,
         ),
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
@@ -113,8 +120,7 @@ fn a_policy_without_newer_fields_is_stored_in_the_released_form() {
 
 #[test]
 fn the_newer_fields_of_a_policy_follow_its_envelope_in_a_fixed_order() {
-    let retry_interval = Some(std::time::Duration::from_secs(2));
-    let policy = Policy { ttl: Some(7), retry_interval, ..Policy::default() };
+    let policy = Policy { ttl: Some(7), health_check: Some(retrying_check(2000)), ..Policy::default() };
     let object = crate::Object::new(Resource::TrafficPolicy(policy.into()));
     let text = serde_json::to_string(&stored::StoredObject::from(&object)).unwrap();
     assert!(text.ends_with(r#"]},"policy_ttl":7,"retry_interval":{"secs":2,"nanos":0}}"#), "{text}");

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc};
 
 use mcdns_dns::Rrset;
 
-use super::{Affinity, Location, TrafficPolicy};
+use super::{Affinity, Location};
 use crate::ClusterName;
 
 /// This server's answers to A and AAAA queries at one name. They take precedence over the zone's content.
@@ -60,17 +60,5 @@ impl SteeredName {
     /// Answers that do not depend on the client's cluster, except through proximity.
     pub fn new(selection: Selection, stages: Vec<Stage>) -> Self {
         Self { selection, stages, by_cluster: BTreeMap::new() }
-    }
-}
-
-impl Selection {
-    /// The selection at a global name or a host.
-    pub fn of(policy: &TrafficPolicy) -> Self {
-        Self {
-            proximity: policy.proximity,
-            one_pool: policy.picks_one_pool(),
-            affinity: policy.affinity,
-            max_addresses: policy.max_addresses,
-        }
     }
 }

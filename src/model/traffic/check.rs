@@ -25,8 +25,8 @@ const METADATA: [IpAddr; 6] = [
 const NAT64: [u16; 6] = [0x64, 0xff9b, 0, 0, 0, 0];
 
 /// `spec.healthCheck`, with defaults filled in.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct HealthCheck {
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct CheckPolicy {
     /// What is spoken.
     pub protocol: Protocol,
     /// The port of every address.
@@ -53,6 +53,8 @@ pub struct HealthCheck {
     pub failure_threshold: u32,
     /// Consecutive successes after which a failing address passes.
     pub success_threshold: u32,
+    /// The time between two probes while a verdict is in doubt, if that is shorter than `interval`.
+    pub retry_interval: Option<Duration>,
 }
 
 /// `spec.healthCheck.protocol`.
@@ -72,19 +74,10 @@ pub enum Protocol {
 /// One probe. Records with the same check of the same address share it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Probe {
-    /// The address, and the rest of the check.
-    pub key: ProbeKey,
-    /// [`Policy::retry_interval`](super::Policy::retry_interval).
-    pub retry_interval: Option<Duration>,
-}
-
-/// A check of one address.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ProbeKey {
     /// Where the probe goes.
     pub address: IpAddr,
     /// What it does there.
-    pub check: Arc<HealthCheck>,
+    pub check: Arc<CheckPolicy>,
 }
 
 /// What is known about the health of an address.
@@ -133,7 +126,7 @@ pub struct ProbeLimits {
     pub ports: Vec<RangeInclusive<u16>>,
 }
 
-impl HealthCheck {
+impl CheckPolicy {
     /// A check with the default path, statuses, timing and thresholds.
     pub fn new(protocol: Protocol, port: u16) -> Self {
         Self {
@@ -150,7 +143,18 @@ impl HealthCheck {
             timeout: Duration::from_secs(1),
             failure_threshold: 3,
             success_threshold: 2,
+            retry_interval: None,
         }
+    }
+
+    /// Returns the longest time that the check takes to detect a failed backend.
+    pub fn detection_time(&self) -> Duration {
+        let retry = self.retry_interval.unwrap_or(self.interval);
+        // The first retry of a slow backend waits for the timeout.
+        let first = retry.max(self.timeout).min(self.interval);
+        let retries =
+            self.failure_threshold.checked_sub(2).map(|more| retry.saturating_mul(more).saturating_add(first));
+        self.interval.saturating_add(retries.unwrap_or_default()).saturating_add(self.timeout)
     }
 }
 
@@ -161,13 +165,7 @@ impl AddressVerdict {
     }
 }
 
-impl From<ProbeKey> for Probe {
-    fn from(key: ProbeKey) -> Self {
-        Self { key, retry_interval: None }
-    }
-}
-
-impl ProbeKey {
+impl Probe {
     /// The socket that is probed.
     pub fn socket_address(&self) -> SocketAddr {
         SocketAddr::new(self.address, self.check.port)

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    AddressVerdict, Drain, Failover, Family, HealthView, Pool, TierState, TrafficPolicy,
+    AddressVerdict, Drain, FailoverPolicy, Family, HealthView, Policy, Pool, TierState,
     class::{Check, Class},
     view::TierHealth,
 };
@@ -94,7 +94,7 @@ pub enum DrainEffect {
 
 impl Decision {
     /// Selects the best class of pools, and applies drains and failover.
-    pub fn new(pools: &[Pool], policy: &TrafficPolicy, view: &HealthView, drains: &[&Drain]) -> Self {
+    pub fn new(pools: &[Pool], policy: &Policy, view: &HealthView, drains: &[&Drain]) -> Self {
         let mut families = best_class(pools, policy, view);
         // In order, so that a later drain never gives traffic back to the cluster of an earlier one.
         let drains = drains.iter().map(|drain| apply_drain(&mut families, pools, drain)).collect();
@@ -147,7 +147,7 @@ impl Decision {
 }
 
 /// Removes the pools that are not in the best [coarse](Class::coarse) class.
-fn best_class(pools: &[Pool], policy: &TrafficPolicy, view: &HealthView) -> Vec<FamilyDecision> {
+fn best_class(pools: &[Pool], policy: &Policy, view: &HealthView) -> Vec<FamilyDecision> {
     let view = policy.health_check.is_some().then_some(view);
     let mut families = Family::ALL.map(|family| FamilyDecision::new(family, pools, view));
     let best_of = |index| families.iter().filter_map(|one| one.pool(index)?.class).min().map(Class::coarse);
@@ -305,7 +305,7 @@ impl FamilyDecision {
         }
     }
 
-    fn fail_over(&mut self, failover: &Failover, state: &TierState) {
+    fn fail_over(&mut self, failover: &FailoverPolicy, state: &TierState) {
         // Healthy and placed pools by tier. A pool that was drained to another one lives on in that.
         let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
@@ -391,7 +391,7 @@ impl PoolDecision {
 
 impl HealthView {
     /// Brings the tiers of a view up to date with its verdicts. Without a clock, every delay has passed.
-    pub fn settle(&mut self, pools: &[Pool], policy: &TrafficPolicy, now: Option<Timestamp>) {
+    pub fn settle(&mut self, pools: &[Pool], policy: &Policy, now: Option<Timestamp>) {
         let settle = |mut decision: FamilyDecision| {
             let mut state = self.tiers_of(decision.family).clone();
             if let Some(now) = now {

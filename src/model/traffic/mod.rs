@@ -21,15 +21,15 @@ mod pool;
 mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
-pub use check::{AddressVerdict, HealthCheck, Probe, ProbeKey, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeLimits, ProbeResult, Protocol, Vote};
 pub use class::Backends;
 pub use decision::{Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
 pub use policy::{
-    Affinity, ExternalTarget, Failover, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, TargetRef, Tier,
-    TrafficPolicy, Weights, WhenNone,
+    AddedField, Affinity, ExternalTarget, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, Tier,
+    Weights, WhenNone,
 };
 pub use pool::{Eligibility, Location, Pool, ReadyEndpoints, ReportedPool};
 pub use view::{HealthView, TierState};

@@ -11,24 +11,46 @@ use std::{
 use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
 
-use super::{HealthCheck, HealthView};
-use crate::{ClusterName, LabelSelector, RecordId, RecordKey, RecordKind, WorkloadKind};
+use super::{CheckPolicy, HealthView, Selection};
+use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind};
 
-/// A TrafficPolicy. New fields go here, because [`TrafficPolicy`] is released and stored as it is.
+/// The spec of a TrafficPolicy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
     /// `spec.targetRefs`. The record with the three-level names of a workload stands for all its records.
     pub targets: Vec<RecordId>,
     /// `spec.ttl`.
     pub ttl: Option<Ttl>,
-    /// `spec.healthCheck.retryInterval`, if it is shorter than the interval.
-    pub retry_interval: Option<Duration>,
     /// `spec.readiness`.
     pub readiness: ReadinessPolicy,
-    /// The rest of its spec.
-    pub spec: Arc<TrafficPolicy>,
+    /// How addresses are probed.
+    pub health_check: Option<Arc<CheckPolicy>>,
+    /// `healthCheck.maxStale`; `None` selects [`Policy::DEFAULT_MAX_STALE`]. It is not part of `health_check`, so that
+    /// policies that differ only in this field share their probes.
+    pub max_stale: Option<Duration>,
+    /// The order in which pools take over. Without tiers, all pools are active.
+    pub failover: FailoverPolicy,
+    /// Whether the nearest pools are preferred.
+    pub proximity: bool,
+    /// With weights, an answer has one pool.
+    pub weights: Option<Weights>,
+    /// Whether a client keeps its pool.
+    pub affinity: Affinity,
+    /// Most addresses in one answer.
+    pub max_addresses: Option<NonZeroU16>,
+    /// Pools outside clusters.
+    pub external_targets: Vec<ExternalTarget>,
     /// `status.lastValid` and its generation. It is removed when the spec is compared with it, and is never stored.
     pub last_valid: Option<(Arc<Self>, Option<i64>)>,
+}
+
+/// A field that routes traffic, but is missing from the released spec that publishers receive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AddedField {
+    /// Its path, such as `spec.failover.failback`.
+    pub path: &'static str,
+    /// Whether its effect differs between queries, so that plain records cannot follow it.
+    pub varies_by_query: bool,
 }
 
 /// `spec.readiness`.
@@ -49,43 +71,9 @@ pub enum WhenNone {
     Deny,
 }
 
-/// `spec` of a TrafficPolicy.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TrafficPolicy {
-    /// [`Policy::targets`] as publishers see them.
-    pub target_refs: Vec<TargetRef>,
-    /// How addresses are probed.
-    pub health_check: Option<Arc<HealthCheck>>,
-    /// `healthCheck.maxStale`; `None` selects [`TrafficPolicy::DEFAULT_MAX_STALE`].
-    pub max_stale: Option<Duration>,
-    /// The order in which pools take over. Without tiers, all pools are active.
-    pub failover: Failover,
-    /// Whether the nearest pools are preferred.
-    pub proximity: bool,
-    /// With weights, an answer has one pool.
-    pub weights: Option<Weights>,
-    /// Whether a client keeps its pool.
-    pub affinity: Affinity,
-    /// Most addresses in one answer.
-    pub max_addresses: Option<NonZeroU16>,
-    /// Pools outside clusters.
-    pub external_targets: Vec<ExternalTarget>,
-}
-
-/// A [`RecordKey`] without its namespace.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct TargetRef {
-    /// The kind of record.
-    pub kind: RecordKind,
-    /// Its name.
-    pub name: Arc<str>,
-}
-
 /// `spec.failover`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Failover {
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FailoverPolicy {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
     /// Tiers join until this share of their placed pools is healthy.
@@ -167,17 +155,13 @@ impl PolicyStatus {
 }
 
 impl Policy {
-    /// A policy with these targets. They replace [`TrafficPolicy::target_refs`].
-    pub fn new(targets: Vec<RecordId>, spec: TrafficPolicy) -> Self {
-        let target_refs = targets.iter().map(TargetRef::from).collect();
-        Self { targets, spec: Arc::new(TrafficPolicy { target_refs, ..spec }), ..Self::default() }
-    }
+    /// How long the targets of an unreadable cluster are kept by default while they pass their check.
+    pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
 
     /// Returns it with the version in its status.
     #[must_use]
     pub fn with_last_valid(&self, policy: Arc<Self>, generation: Option<i64>) -> Self {
-        let spec = if policy.spec == self.spec { &policy.spec } else { &self.spec }.clone();
-        Self { spec, last_valid: Some((policy, generation)), ..self.clone() }
+        Self { last_valid: Some((policy, generation)), ..self.clone() }
     }
 
     /// Returns [`Policy::selected_by`] of all its targets.
@@ -194,16 +178,22 @@ impl Policy {
         });
         [target.clone()].into_iter().chain(object)
     }
-}
 
-impl From<&RecordId> for TargetRef {
-    fn from(record: &RecordId) -> Self {
-        let RecordKey { kind, name } = record.into();
-        Self { kind, name: name.name }
+    /// Whether an answer has one pool. Affinity without weights picks among equal pools.
+    pub fn picks_one_pool(&self) -> bool {
+        self.weights.is_some() || self.affinity == Affinity::ClientSubnet
     }
-}
 
-impl TrafficPolicy {
+    /// Returns the steps that run for each query at a global name or a host.
+    pub fn selection(&self) -> Selection {
+        Selection {
+            proximity: self.proximity,
+            one_pool: self.picks_one_pool(),
+            affinity: self.affinity,
+            max_addresses: self.max_addresses,
+        }
+    }
+
     /// Describes what an output of plain records leaves out, if anything.
     pub fn static_limitation(&self) -> Option<String> {
         let fields = [
@@ -212,20 +202,24 @@ impl TrafficPolicy {
             ("spec.affinity", self.affinity != Affinity::None),
             ("spec.maxAddresses", self.max_addresses.is_some()),
         ];
-        let fields: Vec<&str> = fields.into_iter().filter_map(|(field, is_set)| is_set.then_some(field)).collect();
-        (!fields.is_empty()).then(|| format!("{}: plain records list all active pools", fields.join(", ")))
-    }
-
-    /// How long the targets of an unreadable cluster are kept by default while they pass their check.
-    pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
-
-    /// Whether an answer has one pool. Affinity without weights picks among equal pools.
-    pub fn picks_one_pool(&self) -> bool {
-        self.weights.is_some() || self.affinity == Affinity::ClientSubnet
+        let mut paths: Vec<&str> = fields.into_iter().filter_map(|(path, is_set)| is_set.then_some(path)).collect();
+        paths.extend(self.added_fields().iter().filter(|field| field.varies_by_query).map(|field| field.path));
+        (!paths.is_empty()).then(|| plain_records_limitation(&paths.join(", ")))
     }
 }
 
-impl Failover {
+impl AddedField {
+    /// Describes what an output of plain records leaves out of this field, if anything.
+    pub fn static_limitation(self) -> Option<String> {
+        self.varies_by_query.then(|| plain_records_limitation(self.path))
+    }
+}
+
+fn plain_records_limitation(paths: &str) -> String {
+    format!("{paths}: plain records list all active pools")
+}
+
+impl FailoverPolicy {
     /// Returns the index of the first tier that includes a pool. `labels` is `None` for an external target.
     pub fn tier_of(&self, name: &str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> usize {
         let includes = |tier: &Tier| {

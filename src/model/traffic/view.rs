@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{AddressVerdict, Failover, Family, after};
+use super::{AddressVerdict, FailoverPolicy, Family, after};
 use crate::{ClusterName, Timestamp};
 
 /// Everything beside the objects that a [`Decision`](super::Decision) depends on. Servers with equal views decide alike.
@@ -86,7 +86,7 @@ impl HealthView {
 
 impl TierState {
     /// Advances the `failbackDelay` of each tier.
-    pub(super) fn track(&mut self, tiers: &BTreeMap<usize, TierHealth>, failover: &Failover, now: Timestamp) {
+    pub(super) fn track(&mut self, tiers: &BTreeMap<usize, TierHealth>, failover: &FailoverPolicy, now: Timestamp) {
         let health = |tier: &usize| tiers.get(tier).copied().unwrap_or(TierHealth::Undecided);
         let until = after(now, failover.failback_delay);
         let recovered = self.failed.extract_if(.., |tier| health(tier) == TierHealth::Healthy);

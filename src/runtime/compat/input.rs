@@ -19,7 +19,7 @@ use mcdns_model::{
     ClusterName, RecordKey,
     compat::{Diagnostic, HostWord, Observation, convert},
     discovery::DiscoveryOptions,
-    traffic::{Confirmation, Drain, ProbeKey, ProbeResult},
+    traffic::{Confirmation, Drain, ProbeResult},
 };
 use mcdns_state::{HistoryLimits, Recovered, StateDirectory, StateError};
 
@@ -58,7 +58,7 @@ pub enum Change {
     /// inventory itself has just reported.
     Objects(Vec<Observation>, Option<HostWord>),
     /// Results of probes that differ from the last ones reported.
-    Probes(Vec<(ProbeKey, ProbeResult)>),
+    Probes(Vec<(mcdns_model::compat::ProbeKey, ProbeResult)>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.
@@ -239,10 +239,10 @@ macro_rules! convert_events {
     };
 }
 
-convert_events!(successor: super::input => internal, probes |(key, result)| (key.into(), result), held_down [].into());
+convert_events!(successor: super::input => internal, probes |(key, result)| ((&key).into(), result), held_down [].into());
 convert_events!(
     released: internal => super::input,
-    probes |(probe, result)| (probe.key, result),
+    probes |(probe, result)| ((&probe).into(), result),
     without internal::Change::Lists(_) | internal::Change::Report(_) | internal::Change::Site(_)
 );
 

@@ -52,7 +52,7 @@ fn limitations(
     let outputs = [("DNSEndpoints", has_dns_endpoints && !names.is_empty()), ("zone transfers", is_transferred)];
     for (output, _) in outputs.into_iter().filter(|(_, is_used)| *is_used) {
         let limitation = |message| Limitation { policy: policy.clone(), output: output.to_owned(), message };
-        limitations.extend(governing.spec.static_limitation().map(limitation));
+        limitations.extend(governing.static_limitation().map(limitation));
     }
     limitations
 }

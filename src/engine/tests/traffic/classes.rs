@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{NamePolicy, NameState, RoutedPool, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, RecordKind, Resource, ResourceKind,
-    traffic::{Drain, DrainPhase, ExternalTarget, Failover, Policy, ReadinessPolicy, TrafficPolicy, WhenNone},
+    traffic::{Drain, DrainPhase, ExternalTarget, FailoverPolicy, Policy, ReadinessPolicy, WhenNone},
 };
 use mcdns_plan::WantedName;
 use proptest::{collection::vec, prelude::*, sample::select};
@@ -18,14 +18,14 @@ use crate::federation::{Federation, cluster_at, domain, resolves, service_alone,
 const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu/eu1")];
 
 /// A policy with `minEndpoints: 2` and `whenNone: Keep`.
-fn keeping(spec: TrafficPolicy) -> Observation {
+fn keeping(spec: Policy) -> Observation {
     let readiness = ReadinessPolicy { min_endpoints: NonZeroU32::new(2), when_none: Some(WhenNone::Keep) };
-    let policy = Policy { readiness, ..Policy::new(vec![record()], spec) };
+    let policy = Policy { readiness, ..spec };
     in_file(in_host(ResourceKind::TrafficPolicy, "web", Resource::TrafficPolicy(policy.into())))
 }
 
-fn tiered() -> TrafficPolicy {
-    TrafficPolicy { failover: tiers("a | b | c"), ..checked() }
+fn tiered() -> Policy {
+    Policy { failover: tiers("a | b | c"), ..checked() }
 }
 
 /// Sets the state of each cluster from a word: `+` is a ready endpoint, `-` an unready one and `0` none. With `?` the
@@ -42,7 +42,7 @@ fn set(federation: &mut Federation, states: &str) {
     federation.fail(&failing);
 }
 
-fn in_state(clusters: &str, spec: TrafficPolicy, states: &str) -> Federation {
+fn in_state(clusters: &str, spec: Policy, states: &str) -> Federation {
     let mut federation = federation(clusters, vec![keeping(spec)]);
     set(&mut federation, states);
     federation.wait_until(100);
@@ -72,7 +72,7 @@ proptest! {
         ("++", [1, 1]), ("++?", [4, 1]), ("+-", [2, 2]), ("+?", [4, 2]), ("++!", [1, 3]), ("+!", [2, 3]),
         ("-", [5, 5]), ("0", [6, 6]), ("++?!", [4, 7]), ("-?", [7, 7]),
     ]), 3), 1..6)) {
-        let spec = TrafficPolicy { health_check: checked().health_check.filter(|_| has_check), ..tiered() };
+        let spec = Policy { health_check: checked().health_check.filter(|_| has_check), ..tiered() };
         let mut federation = federation(THREE, vec![keeping(spec)]);
         for (step, states) in (1..).zip(steps) {
             set(&mut federation, &states.iter().map(|(state, _)| *state).collect::<Vec<_>>().join(" "));
@@ -129,7 +129,7 @@ fn a_cordoned_pool_is_in_no_class() {
 #[test]
 fn an_external_standby_takes_over_from_an_unreadable_cluster() {
     let vm = ExternalTarget { name: "vm".into(), addresses: vec![[10, 0, 0, 7].into()], ..ExternalTarget::default() };
-    let spec = TrafficPolicy { failover: tiers("a"), external_targets: vec![vm], ..policy() };
+    let spec = Policy { failover: tiers("a"), external_targets: vec![vm], ..policy() };
     let federation = in_state("a us/us1: 10.0.0.1", spec, "++?");
     assert_eq!(federation.content(""), "A 7");
     assert!(!federation.findings().contains(&"all-down".to_owned()));
@@ -150,7 +150,7 @@ fn endpoints_count_for_both_families(#[case] states: &str, #[case] content: &str
 #[case("++ ++ +", "A 1", "A 1")]
 #[case("- ++ -", "A 2", "A 2")]
 fn the_minimum_gives_no_traffic_to_weight_0(#[case] states: &str, #[case] global: &str, #[case] region: &str) {
-    let spec = TrafficPolicy { failover: tiers("a b | c"), weights: Some(weights(&[("*", 1), ("b", 0)])), ..policy() };
+    let spec = Policy { failover: tiers("a b | c"), weights: Some(weights(&[("*", 1), ("b", 0)])), ..policy() };
     let federation = in_state(THREE, spec, states);
     assert_eq!((federation.content(""), federation.content("us")), (global.into(), region.into()));
 }
@@ -192,8 +192,8 @@ fn a_simulation_does_not_count_a_standby_without_endpoints_as_healthy() {
 
 #[test]
 fn too_few_endpoints_start_the_failback_delay() {
-    let failover = Failover { failback_delay: Duration::from_secs(30), ..tiers("a | b") };
-    let mut federation = in_state(THREE, TrafficPolicy { failover, ..policy() }, "+ ++ ++");
+    let failover = FailoverPolicy { failback_delay: Duration::from_secs(30), ..tiers("a | b") };
+    let mut federation = in_state(THREE, Policy { failover, ..policy() }, "+ ++ ++");
     set(&mut federation, "++ ++ ++");
     for (seconds, content) in [(129, "A 2"), (130, "A 1")] {
         federation.wait_until(seconds);

@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 use mcdns_engine::{Engine, TrafficOptions};
 use mcdns_model::{
     Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
-    traffic::{Confirmation, Drain, DrainPhase, DrainStatus, TrafficPolicy},
+    traffic::{Confirmation, Drain, DrainPhase, DrainStatus, Policy},
 };
 
 use super::{THREE, checked, federation, in_file, in_host, level, nginx, tiers, weights, with_policy};
@@ -90,7 +90,7 @@ fn a_level_with_one_pool_is_steered_only_while_there_is_a_choice() {
 
 #[test]
 fn the_destination_takes_over_weight_and_tier() {
-    let policy = TrafficPolicy { failover: tiers("a b"), weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() };
+    let policy = Policy { failover: tiers("a b"), weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() };
     let mut federation = with_policy(THREE, policy);
     federation.start_drain(drain_to("a", "c"));
     federation.wait_until(230);

@@ -7,7 +7,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{EmptyLevels, NameState, Options, Scenario, SimulatedOutcome, Simulator, TrafficEventKind};
 use mcdns_model::{
     RecordKind, Timestamp,
-    traffic::{AddressVerdict, Drain, DrainPhase, Failover, ProbeResult, TrafficPolicy},
+    traffic::{AddressVerdict, Drain, DrainPhase, FailoverPolicy, Policy, ProbeResult},
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use rstest::rstest;
@@ -19,8 +19,8 @@ const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/e
 const SPLIT: &str = "a us/us1: 10.0.0.1; b us/us2: fd::2";
 const IPV4_STANDBY: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2";
 
-fn tiered() -> TrafficPolicy {
-    TrafficPolicy { failover: tiers("a | b"), ..checked() }
+fn tiered() -> Policy {
+    Policy { failover: tiers("a | b"), ..checked() }
 }
 
 fn global() -> OwnerName {
@@ -87,8 +87,8 @@ fn every_output_follows_the_failure_of_one_family() {
 
 #[rstest]
 #[case(tiered(), "spec.failover.tiers")]
-#[case(TrafficPolicy { weights: Some(weights(&[("a", 1)])), ..checked() }, "spec.weights")]
-fn a_family_that_only_a_standby_has_is_answered_and_reported(#[case] policy: TrafficPolicy, #[case] field: &str) {
+#[case(Policy { weights: Some(weights(&[("a", 1)])), ..checked() }, "spec.weights")]
+fn a_family_that_only_a_standby_has_is_answered_and_reported(#[case] policy: Policy, #[case] field: &str) {
     let federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2, fd::2", policy.clone());
     assert_eq!(federation.content(""), "A 1, AAAA fd::2");
     let expected = format!("{field} of TrafficPolicy test/web prefers a, which has no IPv6 address");
@@ -100,8 +100,8 @@ fn a_family_that_only_a_standby_has_is_answered_and_reported(#[case] policy: Tra
 #[case("10.0.0.1", "A 2, AAAA fd::1")]
 #[case("fd::1", "A 1, AAAA fd::2")]
 fn each_family_has_its_own_failback_delay_across_a_restart(#[case] failing: &str, #[case] delayed: &str) {
-    let failover = Failover { failback_delay: Duration::from_secs(30), ..tiers("a | b") };
-    let policy = TrafficPolicy { failover, ..checked() };
+    let failover = FailoverPolicy { failback_delay: Duration::from_secs(30), ..tiers("a | b") };
+    let policy = Policy { failover, ..checked() };
     let mut before = with_policy(DUAL, policy.clone());
     before.fail(&[failing]);
     before.fail(&[]);
@@ -149,7 +149,7 @@ fn a_drain_needs_a_healthy_destination_for_each_family() {
 
 #[test]
 fn a_destination_inherits_weight_only_in_the_families_of_the_drained_pool() {
-    let policy = TrafficPolicy { weights: Some(weights(&[("a", 2), ("*", 1)])), ..checked() };
+    let policy = Policy { weights: Some(weights(&[("a", 2), ("*", 1)])), ..checked() };
     let mut federation = with_policy(&DUAL.replace(", fd::1", ""), policy);
     drain(&mut federation, "a", Some("c"));
     federation.wait_until(1000);
@@ -192,7 +192,7 @@ fn a_held_down_address_ranks_between_passing_and_failing(#[case] failing: &[&str
     let mut federation = with_policy(DUAL, tiered());
     federation.fail(failing);
     let mut keys = federation.engine.traffic().probe_results().map(|(key, _)| key.clone());
-    let key = keys.find(|probe| probe.key.address == IpAddr::from([10, 0, 0, 2])).unwrap();
+    let key = keys.find(|probe| probe.address == IpAddr::from([10, 0, 0, 2])).unwrap();
     drop(keys);
     let results = vec![(key.clone(), ProbeResult::new(AddressVerdict::Failing))];
     federation.engine.apply_probes(results.clone(), &BTreeSet::new(), federation.now);
@@ -211,12 +211,13 @@ fn address(cluster: usize, family: usize) -> String {
     format!("{}{}", ["10.0.0.", "fd::"][family], cluster + 1)
 }
 
-fn any_policy() -> impl Strategy<Value = TrafficPolicy> {
+fn any_policy() -> impl Strategy<Value = Policy> {
     let weights = option::of(select(vec![weights(&[("a", 3), ("b", 1)]), weights(&[("c", 1)])]));
     let fields = (select(vec!["", "a | b", "c | a", "b c"]), 0..=100_u8, 0..3_u64, weights);
     fields.prop_map(|(text, min_healthy_percent, minutes, weights)| {
-        let failover = Failover { min_healthy_percent, failback_delay: Duration::from_mins(minutes), ..tiers(text) };
-        TrafficPolicy { failover, weights, ..checked() }
+        let failover =
+            FailoverPolicy { min_healthy_percent, failback_delay: Duration::from_mins(minutes), ..tiers(text) };
+        Policy { failover, weights, ..checked() }
     })
 }
 

@@ -7,7 +7,7 @@ use mcdns_model::{
     ConditionStatus, NamespacedName, Object, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind, Scope,
     ServiceRecordFact,
     traffic::{
-        AddressVerdict, ExternalTarget, Failover, Policy, ProbeLimits, ProbeResult, TargetRef, Tier, TrafficPolicy,
+        AddressVerdict, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, ProbeLimits, ProbeResult, Protocol, Tier,
     },
 };
 use rstest::rstest;
@@ -33,7 +33,7 @@ fn a_failing_address_leaves_all_levels_and_returns() {
 
 #[test]
 fn the_primary_keeps_its_traffic_if_no_address_passes() {
-    let mut federation = with_policy(THREE, TrafficPolicy { failover: tiers("a"), ..checked() });
+    let mut federation = with_policy(THREE, Policy { failover: tiers("a"), ..checked() });
     federation.fail(&["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     assert_eq!((federation.content(""), federation.content("eu")), ("A 1".into(), "A 3".into()));
     assert_eq!(federation.policy_conditions("web"), "!Healthy:FailedOpen");
@@ -43,7 +43,7 @@ fn the_primary_keeps_its_traffic_if_no_address_passes() {
 #[test]
 fn a_local_error_removes_nothing_and_vouches_for_nothing() {
     let clusters = "a us/us1: 10.0.0.1, 2001:db8::1; c eu/eu1: 10.0.0.3, 2001:db8::3";
-    let mut federation = with_policy(clusters, TrafficPolicy { failover: tiers("a"), ..checked() });
+    let mut federation = with_policy(clusters, Policy { failover: tiers("a"), ..checked() });
     federation.probe(|address| address.is_ipv6().then_some(AddressVerdict::Unknown));
     assert_eq!(federation.answers(""), "a=1+2001:db8::1");
     federation.probe(|address| (address.to_string() == "10.0.0.1").then_some(AddressVerdict::Failing));
@@ -63,7 +63,7 @@ fn a_new_address_waits_for_its_first_pass_but_a_new_check_removes_nothing() {
 
 #[test]
 fn an_unready_cluster_stays_while_it_passes_until_max_stale() {
-    let mut federation = with_policy(THREE, TrafficPolicy { max_stale: Some(Duration::from_hours(1)), ..checked() });
+    let mut federation = with_policy(THREE, Policy { max_stale: Some(Duration::from_hours(1)), ..checked() });
     federation.load(vec![cluster_at("c", "eu/eu1", ConditionStatus::False)]);
     federation.wait_until(3599);
     assert_eq!(federation.content(""), "A 1 2 3");
@@ -97,8 +97,8 @@ fn a_check_overrides_neither_cordon_nor_placement_nor_endpoints() {
 #[case(0, &["10.0.0.1", "10.0.0.2"], "A 3")]
 fn tiers_join_until_enough_pools_are_healthy(#[case] percent: u8, #[case] failing: &[&str], #[case] expected: &str) {
     let tiers = vec![Tier { regions: vec!["US".into()], ..Tier::default() }];
-    let failover = Failover { tiers, min_healthy_percent: percent, ..Failover::default() };
-    let mut federation = with_policy(THREE, TrafficPolicy { failover, ..checked() });
+    let failover = FailoverPolicy { tiers, min_healthy_percent: percent, ..FailoverPolicy::default() };
+    let mut federation = with_policy(THREE, Policy { failover, ..checked() });
     federation.fail(failing);
     assert_eq!(federation.content(""), expected);
     assert_eq!(federation.content("eu"), "A 3", "tiers skip region names");
@@ -106,7 +106,7 @@ fn tiers_join_until_enough_pools_are_healthy(#[case] percent: u8, #[case] failin
 
 #[test]
 fn tiers_follow_endpoints_without_a_check() {
-    let mut federation = with_policy(THREE, TrafficPolicy { failover: tiers("a | c"), ..policy() });
+    let mut federation = with_policy(THREE, Policy { failover: tiers("a | c"), ..policy() });
     assert_eq!(federation.content(""), "A 1");
     federation.load(vec![slice("a", "nginx-1", &[false])]);
     assert_eq!(
@@ -116,8 +116,8 @@ fn tiers_follow_endpoints_without_a_check() {
 }
 
 fn delayed() -> Federation {
-    let failover = Failover { failback_delay: Duration::from_secs(30), ..tiers("a | b | c") };
-    let mut federation = with_policy(THREE, TrafficPolicy { failover, ..checked() });
+    let failover = FailoverPolicy { failback_delay: Duration::from_secs(30), ..tiers("a | b | c") };
+    let mut federation = with_policy(THREE, Policy { failover, ..checked() });
     federation.fail(&["10.0.0.1"]);
     federation
 }
@@ -153,8 +153,8 @@ fn a_restart_keeps_verdicts_until_new_results_arrive() {
     let memory = serde_json::to_string(&before.engine.traffic().memory()).unwrap();
     let mut after = Federation { now: before.now, ..Federation::default() };
     after.engine.remember_traffic(serde_json::from_str(&memory).unwrap());
-    let failover = Failover { failback_delay: Duration::from_secs(30), ..tiers("a | b | c") };
-    let objects = vec![nginx(), file_policy(TrafficPolicy { failover, ..checked() })];
+    let failover = FailoverPolicy { failback_delay: Duration::from_secs(30), ..tiers("a | b | c") };
+    let objects = vec![nginx(), file_policy(Policy { failover, ..checked() })];
     after.load([base_objects(THREE), objects].concat());
     assert_eq!(after.content(""), "A 2");
     after.fail(&[]);
@@ -168,7 +168,7 @@ fn probes_start_and_stop_once() {
         federation.load(observations);
         let probes = federation.engine.take_traffic_update().probes.into_iter();
         probes
-            .map(|(probe, is_wanted)| format!("{}{}", if is_wanted { '+' } else { '-' }, probe.key.address))
+            .map(|(probe, is_wanted)| format!("{}{}", if is_wanted { '+' } else { '-' }, probe.address))
             .collect::<Vec<_>>()
     };
     assert_eq!(changes(vec![]), ["+10.0.0.1", "+10.0.0.2", "+10.0.0.3"]);
@@ -214,21 +214,23 @@ fn a_forbidden_address_is_reported_and_stays_in_the_answers() {
 fn a_failing_address_stays_out_when_an_edit_moves_it_to_a_slower_probe() {
     let set = |federation: &mut Federation, name: &str, retry: Option<u64>| {
         let name = NamespacedName::new("test", name);
-        let policy = Policy::new(vec![RecordId::object(RecordKind::Service, name.clone())], checked());
-        let policy = Policy { retry_interval: retry.map(Duration::from_millis), ..policy };
+        let check =
+            CheckPolicy { retry_interval: retry.map(Duration::from_millis), ..CheckPolicy::new(Protocol::Http, 80) };
+        let targets = vec![RecordId::object(RecordKind::Service, name.clone())];
+        let policy = Policy { targets, health_check: Some(check.into()), ..Policy::default() };
         let origin = Some(Origin { file: "host/traffic.yaml".into(), line: 1 });
         let object = Some(Object { origin, ..Object::new(Resource::TrafficPolicy(policy.into())) }.into());
         let key = ResourceKind::TrafficPolicy.key(Scope::Host, &name);
         federation.engine.load(&[Observation { key, object }], federation.now);
     };
     let target = ExternalTarget { name: "vm".into(), addresses: vec![[10, 0, 0, 1].into()], ..Default::default() };
-    let target_refs = vec![TargetRef { kind: RecordKind::Service, name: "other".into() }];
-    let other = file_policy(TrafficPolicy { target_refs, external_targets: vec![target], ..checked() });
+    let targets = vec![RecordId::object(RecordKind::Service, NamespacedName::new("test", "other"))];
+    let other = file_policy(Policy { targets, external_targets: vec![target], ..checked() });
     let mut federation = federation(THREE, vec![service_record("test", "other", ServiceRecordFact::default()), other]);
     set(&mut federation, "nginx", Some(300));
     federation.fail(&[]);
     let probes: Vec<_> = federation.engine.traffic().probe_results().map(|(probe, _)| probe.clone()).collect();
-    assert_eq!((probes.len(), &probes[0].key), (4, &probes[1].key));
+    assert_eq!((probes.len(), probes[0].address), (4, probes[1].address));
     let failure = (probes[1].clone(), ProbeResult::new(AddressVerdict::Failing));
     federation.engine.apply_probes(vec![failure], &[].into(), federation.now);
 

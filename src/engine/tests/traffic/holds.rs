@@ -3,7 +3,7 @@
 use mcdns_engine::{DeletionGuard, SharedHolds};
 use mcdns_model::{
     InventoryReport, Observation, Resource, ResourceKind, Scope, ServiceRecordFact,
-    traffic::{Drain, TrafficPolicy},
+    traffic::{Drain, Policy},
 };
 use serde_json::json;
 
@@ -16,7 +16,7 @@ fn records() -> Vec<Observation> {
 }
 
 fn standby() -> Observation {
-    host_policy("web", TrafficPolicy { failover: tiers("a"), ..policy() })
+    host_policy("web", Policy { failover: tiers("a"), ..policy() })
 }
 
 /// A federation whose host has lost its policy, and a moment later its records.
@@ -64,7 +64,7 @@ fn a_new_replica_adopts_the_policies_of_held_records() {
 
 /// [`standby`], and further policies without targets.
 fn policies(count: usize) -> Vec<Observation> {
-    let others = (1..count).map(|index| host_policy(&format!("other-{index}"), TrafficPolicy::default()));
+    let others = (1..count).map(|index| host_policy(&format!("other-{index}"), Policy::default()));
     std::iter::once(standby()).chain(others).collect()
 }
 
@@ -143,7 +143,7 @@ fn a_held_policy_yields_to_an_existing_one_until_it_returns() {
     let mut alone = federation(THREE, policies(1));
     delete(&mut alone, &policies(1), true);
     for mut federation in [alone, emptied()] {
-        federation.load(vec![host_policy("younger", TrafficPolicy { failover: tiers("b"), ..policy() })]);
+        federation.load(vec![host_policy("younger", Policy { failover: tiers("b"), ..policy() })]);
         assert_eq!(federation.content(""), "A 2");
         assert!(!federation.policy_conditions("web").contains("Conflict"));
         federation.load(policies(1));
@@ -153,7 +153,7 @@ fn a_held_policy_yields_to_an_existing_one_until_it_returns() {
 
 #[test]
 fn a_held_policy_fails_over_and_back_without_a_new_status() {
-    let policy = host_policy("web", TrafficPolicy { failover: tiers("a | b"), ..checked() });
+    let policy = host_policy("web", Policy { failover: tiers("a | b"), ..checked() });
     let mut federation = federation(THREE, vec![policy.clone()]);
     federation.fail(&[]);
     let health = federation.engine.inspect().policy_health(&policy.key.namespaced_name()).expect("a policy");

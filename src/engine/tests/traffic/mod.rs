@@ -17,9 +17,7 @@ use mcdns_dns::{OwnerName, display_rdata};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind,
     ServiceRecordFact, Timestamp,
-    traffic::{
-        AddressVerdict, Failover, HealthCheck, Policy, ProbeResult, Protocol, TargetRef, Tier, TrafficPolicy, Weights,
-    },
+    traffic::{AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeResult, Protocol, Tier, Weights},
 };
 
 use super::federation::{Federation, PREFIX, SYSTEM, base_objects, service_record};
@@ -35,18 +33,18 @@ fn nginx() -> Observation {
     service_record("test", "nginx", ServiceRecordFact::default())
 }
 
-fn policy() -> TrafficPolicy {
-    TrafficPolicy { target_refs: vec![TargetRef::from(&record())], ..TrafficPolicy::default() }
+fn policy() -> Policy {
+    Policy { targets: vec![record()], ..Policy::default() }
 }
 
-fn checked() -> TrafficPolicy {
-    TrafficPolicy { health_check: Some(Arc::new(HealthCheck::new(Protocol::Http, 80))), ..policy() }
+fn checked() -> Policy {
+    Policy { health_check: Some(Arc::new(CheckPolicy::new(Protocol::Http, 80))), ..policy() }
 }
 
 /// Tiers from `a b | c`.
-fn tiers(text: &str) -> Failover {
+fn tiers(text: &str) -> FailoverPolicy {
     let tier = |names: &str| Tier { clusters: names.split_whitespace().map(Into::into).collect(), ..Tier::default() };
-    Failover { tiers: text.split('|').map(tier).collect(), ..Failover::default() }
+    FailoverPolicy { tiers: text.split('|').map(tier).collect(), ..FailoverPolicy::default() }
 }
 
 fn weights(weights: &[(&str, u32)]) -> Weights {
@@ -65,13 +63,11 @@ fn in_file(observation: Observation) -> Observation {
     Observation { object, ..observation }
 }
 
-fn host_policy(name: &str, policy: TrafficPolicy) -> Observation {
-    let record = |target: &TargetRef| RecordId::object(target.kind, NamespacedName::new("test", &target.name));
-    let policy = Policy::new(policy.target_refs.iter().map(record).collect(), policy);
+fn host_policy(name: &str, policy: Policy) -> Observation {
     in_host(ResourceKind::TrafficPolicy, name, Resource::TrafficPolicy(policy.into()))
 }
 
-fn file_policy(policy: TrafficPolicy) -> Observation {
+fn file_policy(policy: Policy) -> Observation {
     in_file(host_policy("web", policy))
 }
 
@@ -83,7 +79,7 @@ fn federation(clusters: &str, more: Vec<Observation>) -> Federation {
 }
 
 /// A federation with a policy from a file, in which every address passes.
-fn with_policy(clusters: &str, policy: TrafficPolicy) -> Federation {
+fn with_policy(clusters: &str, policy: Policy) -> Federation {
     let mut federation = federation(clusters, vec![file_policy(policy)]);
     federation.fail(&[]);
     federation
@@ -98,10 +94,8 @@ impl Federation {
     /// Reports results for all probes: `verdict` returns that of an address, if there is one yet.
     fn probe(&mut self, verdict: impl Fn(IpAddr) -> Option<AddressVerdict>) {
         let results = self.engine.traffic().probe_results().filter_map(|(probe, _)| {
-            let result = ProbeResult {
-                reason: "connection refused".to_owned(),
-                ..ProbeResult::new(verdict(probe.key.address)?)
-            };
+            let result =
+                ProbeResult { reason: "connection refused".to_owned(), ..ProbeResult::new(verdict(probe.address)?) };
             Some((probe.clone(), result))
         });
         let results = results.collect();

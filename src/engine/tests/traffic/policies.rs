@@ -1,8 +1,8 @@
 //! Which policy governs a record, and bad input.
 
 use mcdns_model::{
-    LabelOperator, LabelRequirement, LabelSelector, NamespacedName, RecordKind,
-    traffic::{ExternalTarget, Failover, TargetRef, Tier, TrafficPolicy, Weights},
+    LabelOperator, LabelRequirement, LabelSelector, NamespacedName, RecordId, RecordKind,
+    traffic::{ExternalTarget, FailoverPolicy, Policy, Tier, Weights},
 };
 use rstest::rstest;
 
@@ -11,8 +11,7 @@ use crate::federation::{created, gone, ingress_record};
 
 #[test]
 fn the_oldest_policy_wins_until_it_is_deleted() {
-    let tiered =
-        |name, cluster, at| created(host_policy(name, TrafficPolicy { failover: tiers(cluster), ..policy() }), at);
+    let tiered = |name, cluster, at| created(host_policy(name, Policy { failover: tiers(cluster), ..policy() }), at);
     let mut federation = federation(THREE, vec![tiered("new", "a", 20), tiered("old", "c", 10)]);
     assert_eq!(federation.content(""), "A 3");
     assert_eq!(federation.policy_conditions("new"), "Conflict:RecordTaken !Healthy:NoRecords");
@@ -25,20 +24,20 @@ fn the_oldest_policy_wins_until_it_is_deleted() {
     assert_eq!(federation.engine.inspect().pools_of(&record()), None);
 }
 
-fn external(name: &str, address: &str) -> TrafficPolicy {
+fn external(name: &str, address: &str) -> Policy {
     let target = ExternalTarget {
         name: name.into(),
         addresses: vec![address.parse().expect("an address")],
         ..ExternalTarget::default()
     };
-    TrafficPolicy { external_targets: vec![target], ..policy() }
+    Policy { external_targets: vec![target], ..policy() }
 }
 
-fn with_tier(tier: Tier) -> TrafficPolicy {
-    TrafficPolicy { failover: Failover { tiers: vec![tier], ..Failover::default() }, ..policy() }
+fn with_tier(tier: Tier) -> Policy {
+    Policy { failover: FailoverPolicy { tiers: vec![tier], ..FailoverPolicy::default() }, ..policy() }
 }
 
-fn selecting(operator: LabelOperator) -> TrafficPolicy {
+fn selecting(operator: LabelOperator) -> Policy {
     let requirements = vec![LabelRequirement { key: "role".to_owned(), operator, values: Vec::new() }];
     with_tier(Tier { cluster_selector: Some(LabelSelector { requirements }), ..Tier::default() })
 }
@@ -49,19 +48,15 @@ fn selecting(operator: LabelOperator) -> TrafficPolicy {
     with_tier(Tier { regions: vec!["US".into(), "eu".into(), "mars".into()], ..Tier::default() }),
     "UnknownRegion", "spec.failover.tiers[0].regions"
 )]
-#[case(TrafficPolicy { failover: tiers("aa"), ..policy() }, "UnknownCluster", "spec.failover.tiers[0].clusters")]
-#[case(TrafficPolicy { weights: Some(weights(&[("x", 1)])), ..policy() }, "UnknownCluster", "spec.weights.clusters")]
+#[case(Policy { failover: tiers("aa"), ..policy() }, "UnknownCluster", "spec.failover.tiers[0].clusters")]
+#[case(Policy { weights: Some(weights(&[("x", 1)])), ..policy() }, "UnknownCluster", "spec.weights.clusters")]
 #[case(
-    TrafficPolicy { target_refs: vec![TargetRef { name: "other".into(), ..TargetRef::from(&record()) }], ..policy() },
+    Policy { targets: vec![RecordId { name: NamespacedName::new("test", "other"), ..record() }], ..policy() },
     "TargetNotFound", "spec.targetRefs[0]"
 )]
 #[case(external("a", "10.0.0.9"), "TargetLeftOut", "spec.externalTargets[0].name")]
 #[case(external("vm", "127.0.0.1"), "TargetLeftOut", "spec.externalTargets[0].addresses")]
-fn a_mistake_names_its_field_and_removes_no_answer(
-    #[case] policy: TrafficPolicy,
-    #[case] reason: &str,
-    #[case] field: &str,
-) {
+fn a_mistake_names_its_field_and_removes_no_answer(#[case] policy: Policy, #[case] reason: &str, #[case] field: &str) {
     let federation = federation(THREE, vec![file_policy(policy)]);
     assert_eq!(federation.content(""), "A 1 2 3");
     assert!(federation.policy_conditions("web").starts_with(&format!("Degraded:{reason}")));
@@ -77,7 +72,7 @@ fn a_selector_that_matches_is_not_reported() {
 #[test]
 fn every_mistake_is_a_finding_but_the_condition_stays_short() {
     let weights = Some(Weights::Static((0..100).map(|number| (format!("x{number}").into(), 1)).collect()));
-    let federation = federation(THREE, vec![file_policy(TrafficPolicy { weights, ..policy() })]);
+    let federation = federation(THREE, vec![file_policy(Policy { weights, ..policy() })]);
     assert_eq!(federation.engine.inspect().diagnose().len(), 100);
     let report = federation.engine.inspect().report_policy(&NamespacedName::new("test", "web")).unwrap();
     assert!(report.conditions.iter().any(|one| one.message.ends_with("; and 80 more")));
@@ -95,11 +90,11 @@ fn a_further_policy_for_a_record_does_not_touch_the_other_losers() {
 #[case(&["*.apps.example.com"], "mcdns-health-check.apps.example.com")]
 #[case(&["*.apps.example.com", "www.example.com"], "www.example.com")]
 fn probes_ask_for_a_host_of_the_record(#[case] hosts: &[&str], #[case] expected: &str) {
-    let target_refs = vec![TargetRef { kind: RecordKind::Ingress, name: "nginx".into() }];
-    let policy = file_policy(TrafficPolicy { target_refs, ..checked() });
+    let targets = vec![RecordId::object(RecordKind::Ingress, NamespacedName::new("test", "nginx"))];
+    let policy = file_policy(Policy { targets, ..checked() });
     let mut federation = federation(THREE, vec![ingress_record("nginx", hosts), policy]);
     let sent: Vec<_> =
-        federation.engine.traffic().probe_results().map(|(probe, _)| probe.key.check.host.as_deref()).collect();
+        federation.engine.traffic().probe_results().map(|(probe, _)| probe.check.host.as_deref()).collect();
     assert_eq!(sent, [Some(expected); 3]);
     federation.fail(&["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     assert!(federation.report().contains(&format!("{expected} as the host, which spec.healthCheck.host sets")));

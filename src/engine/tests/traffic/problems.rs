@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ConditionStatus, NamespacedName, RecordKind, Resource, ResourceKind,
     check::{Cause, Reason, Severity},
-    traffic::{Drain, Failover, TrafficPolicy},
+    traffic::{Drain, FailoverPolicy, Policy},
 };
 use rstest::rstest;
 
@@ -17,12 +17,12 @@ use crate::federation::{Federation, cluster_at, gone, service, service_alone, sl
 
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
 
-fn tiered() -> TrafficPolicy {
-    TrafficPolicy { failover: tiers("a | b"), ..checked() }
+fn tiered() -> Policy {
+    Policy { failover: tiers("a | b"), ..checked() }
 }
 
 /// Applies states such as `drained+zero up`, one word for each cluster.
-fn in_state(spec: Option<TrafficPolicy>, states: &str) -> Federation {
+fn in_state(spec: Option<Policy>, states: &str) -> Federation {
     let (mut federation, mut failing) = (federation(TWO, Vec::from_iter(spec.map(file_policy))), Vec::new());
     federation.fail(&[]);
     let clusters = [("a", "us/us1", "10.0.0.1"), ("b", "eu/eu1", "10.0.0.2")];
@@ -99,9 +99,9 @@ fn unready_pods_are_named_beside_a_missing_cluster(#[values("lost unready", "cor
 
 #[test]
 fn a_cluster_that_a_policy_counts_on_is_missed() {
-    let weighted = |weight| Some(TrafficPolicy { weights: Some(weights(&[("a", 1), ("b", weight)])), ..policy() });
+    let weighted = |weight| Some(Policy { weights: Some(weights(&[("a", 1), ("b", weight)])), ..policy() });
     assert_eq!([1, 0].map(|weight| problems(&in_state(weighted(weight), "up deleted"))), ["pool-down", ""]);
-    let federation = in_state(Some(TrafficPolicy { failover: tiers("a"), ..policy() }), "up deleted");
+    let federation = in_state(Some(Policy { failover: tiers("a"), ..policy() }), "up deleted");
     let message = "no standby is left: b does not have the object, or no source selects it there";
     assert_eq!(federation.message(RecordKind::Service, "Degraded"), message);
     assert_eq!(in_state(None, "drained+zero up").message(RecordKind::Service, "Degraded"), "a has no ready endpoint");
@@ -140,8 +140,8 @@ fn the_reason_of_an_update_names_a_failover_and_a_failback() {
     });
     assert_eq!([&over, &back], ["TrafficPolicy test/web failed over to b", "TrafficPolicy test/web failed back to a"]);
 
-    let failover = Failover { failback_delay: Duration::from_mins(1), ..tiers("a | b") };
-    let mut federation = with_policy(TWO, TrafficPolicy { failover, ..checked() });
+    let failover = FailoverPolicy { failback_delay: Duration::from_mins(1), ..tiers("a | b") };
+    let mut federation = with_policy(TWO, Policy { failover, ..checked() });
     federation.fail(&["10.0.0.1"]);
     federation.fail(&[]);
     assert_eq!(problems(&federation), "failed-over");

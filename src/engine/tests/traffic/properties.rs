@@ -10,7 +10,7 @@ use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{NameState, RecordUsage, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, Resource, ResourceKind,
-    traffic::{AddressVerdict, Drain, ExternalTarget, Failover, TrafficPolicy, Weights},
+    traffic::{AddressVerdict, Drain, ExternalTarget, FailoverPolicy, Policy, Weights},
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
@@ -28,15 +28,15 @@ enum Step {
     Wait(i64),
 }
 
-fn any_policy() -> impl Strategy<Value = TrafficPolicy> {
+fn any_policy() -> impl Strategy<Value = Policy> {
     let weights = select(vec![weights(&[("a", 3), ("b", 1)]), weights(&[("*", 1), ("a", 0)]), Weights::ReadyEndpoints]);
     let fields = (any::<[bool; 2]>(), select(vec!["", "a | b", "c vm | a", "b c"]), 0..=100_u8, option::of(weights));
     fields.prop_map(|([has_check, has_vm], text, min_healthy_percent, weights)| {
         let addresses = vec![[10, 0, 0, 7].into()];
         let vm =
             ExternalTarget { name: "vm".into(), addresses, region: Some("eu".into()), ..ExternalTarget::default() };
-        TrafficPolicy {
-            failover: Failover { min_healthy_percent, ..tiers(text) },
+        Policy {
+            failover: FailoverPolicy { min_healthy_percent, ..tiers(text) },
             weights,
             external_targets: has_vm.then_some(vm).into_iter().collect(),
             ..if has_check { checked() } else { policy() }

@@ -1,8 +1,6 @@
 //! A server's own verdicts decide its answers, and the leader's the content of zones.
 
-use mcdns_model::{
-    ConditionStatus, NamespacedName, Observation, Resource, ResourceKind, Timestamp, traffic::TrafficPolicy,
-};
+use mcdns_model::{ConditionStatus, NamespacedName, Observation, Resource, ResourceKind, Timestamp, traffic::Policy};
 
 use super::{THREE, checked, federation, host_policy, in_host, nginx, record, tiers};
 use crate::federation::{Federation, cluster_at, domain, resolves};
@@ -14,7 +12,7 @@ fn published_by(leader: &Federation) -> Observation {
 
 #[test]
 fn replicas_with_different_verdicts_have_the_same_content_unless_it_prefers_a_failing_address() {
-    let policy = || host_policy("web", TrafficPolicy { failover: tiers("a"), ..checked() });
+    let policy = || host_policy("web", Policy { failover: tiers("a"), ..checked() });
     let [mut leader, mut follower] = [(); 2].map(|()| federation(THREE, vec![policy()]));
     leader.fail(&["10.0.0.1"]);
     follower.fail(&[]);

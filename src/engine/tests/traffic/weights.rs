@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    EndpointsFact, NamespacedName, Observation, RecordKind, Resource, ResourceKind, Scope,
-    traffic::{ExternalTarget, TargetRef, TrafficPolicy, Weights},
+    EndpointsFact, NamespacedName, Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
+    traffic::{ExternalTarget, Policy, Weights},
 };
 
 use super::{THREE, checked, federation, file_policy, policy, record, weights, with_policy};
@@ -17,8 +17,7 @@ fn vm(weight: Option<u32>) -> Vec<ExternalTarget> {
 
 #[test]
 fn weight_zero_is_used_only_when_nothing_else_is_left() {
-    let mut federation =
-        with_policy(THREE, TrafficPolicy { weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() });
+    let mut federation = with_policy(THREE, Policy { weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() });
     assert_eq!((federation.answers(""), federation.content("")), ("a*80=1 b*20=2".into(), "A 1 2".into()));
     assert_eq!((federation.content("eu"), federation.answers("eu")), ("A 3".into(), "unsteered".into()));
     federation.fail(&["10.0.0.1", "10.0.0.2"]);
@@ -28,7 +27,7 @@ fn weight_zero_is_used_only_when_nothing_else_is_left() {
 #[test]
 fn an_external_target_is_a_pool_in_its_region() {
     let weights = Some(weights(&[("a", 80), ("*", 5)]));
-    let mut federation = with_policy(THREE, TrafficPolicy { weights, external_targets: vm(Some(7)), ..checked() });
+    let mut federation = with_policy(THREE, Policy { weights, external_targets: vm(Some(7)), ..checked() });
     assert_eq!(federation.answers(""), "a*80=1 b*5=2 c*5=3 vm*7=9");
     assert_eq!((federation.content("eu"), federation.content("eu1.eu")), ("A 3 9".into(), "A 3".into()));
     federation.fail(&["10.0.0.9"]);
@@ -37,14 +36,14 @@ fn an_external_target_is_a_pool_in_its_region() {
 
 #[test]
 fn a_record_can_consist_of_external_targets() {
-    let federation = with_policy("a us/us1: -", TrafficPolicy { external_targets: vm(None), ..policy() });
+    let federation = with_policy("a us/us1: -", Policy { external_targets: vm(None), ..policy() });
     assert_eq!((federation.content(""), federation.findings()), ("A 9".into(), vec![]));
     assert!(federation.conditions(RecordKind::Service).ends_with(" Ready:Published"));
 }
 
 #[test]
 fn answers_follow_ready_endpoints_and_the_status_skips_small_changes() {
-    let policy = TrafficPolicy { weights: Some(Weights::ReadyEndpoints), external_targets: vm(None), ..policy() };
+    let policy = Policy { weights: Some(Weights::ReadyEndpoints), external_targets: vm(None), ..policy() };
     let mut federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2", policy);
     let mut scale = |a: usize, b: usize| {
         federation.load(vec![slice("a", "nginx-1", &vec![true; a]), slice("b", "nginx-1", &vec![true; b])]);
@@ -59,8 +58,8 @@ fn answers_follow_ready_endpoints_and_the_status_skips_small_changes() {
 
 #[test]
 fn each_host_of_an_ingress_weighs_the_services_behind_it() {
-    let target_refs = vec![TargetRef { kind: RecordKind::Ingress, name: "nginx".into() }];
-    let policy = TrafficPolicy { target_refs, weights: Some(Weights::ReadyEndpoints), ..checked() };
+    let targets = vec![RecordId::object(RecordKind::Ingress, NamespacedName::new("test", "nginx"))];
+    let policy = Policy { targets, weights: Some(Weights::ReadyEndpoints), ..checked() };
     let rules = [("www.example.com", vec!["nginx".into(), "api".into()]), ("", vec!["api".into()])];
     let rules = Resource::IngressBackends(
         rules.into_iter().map(|(host, all)| (host.to_owned(), all)).collect::<BTreeMap<_, _>>(),
@@ -80,6 +79,6 @@ fn each_host_of_an_ingress_weighs_the_services_behind_it() {
             .engine
             .traffic()
             .probe_results()
-            .all(|(probe, _)| probe.key.check.host.as_deref() == Some("www.example.com"))
+            .all(|(probe, _)| probe.check.host.as_deref() == Some("www.example.com"))
     );
 }

@@ -297,8 +297,8 @@ impl Process {
     fn probe(&mut self, world: &World) {
         let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
             let fails = |site| world.lost.contains(&site) || world.failing == Some(site);
-            let is_lost = matches!(probe.key.address, IpAddr::V4(address) if fails(site_of(address)));
-            let is_refused = probe.key.check.port != PORT || world.refusing.contains(&probe.key.address);
+            let is_lost = matches!(probe.address, IpAddr::V4(address) if fails(site_of(address)));
+            let is_refused = probe.check.port != PORT || world.refusing.contains(&probe.address);
             let result =
                 ProbeResult::new(if is_lost || is_refused { AddressVerdict::Failing } else { AddressVerdict::Passing });
             known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))

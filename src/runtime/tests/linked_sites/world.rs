@@ -16,7 +16,7 @@ use mcdns_model::{
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
     report::Entry,
     site::{CopyMode, Link, Links, SiteName, SiteRole},
-    traffic::{HealthCheck, Policy, Protocol, TrafficPolicy},
+    traffic::{CheckPolicy, Policy, Protocol},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader};
 use mcdns_sites::{config::sole_copies, transport::Heartbeat};
@@ -186,14 +186,16 @@ pub(super) fn policy(version: u64) -> Resource {
 
 /// A policy with a health check. Versions differ in a field that changes no answer.
 pub(super) fn policy_for(records: Vec<RecordId>, version: u64) -> Resource {
-    let spec = TrafficPolicy {
-        health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, PORT))),
-
+    let check =
+        CheckPolicy { retry_interval: Some(Duration::from_millis(300)), ..CheckPolicy::new(Protocol::Tcp, PORT) };
+    let policy = Policy {
+        targets: records,
+        ttl: Some(30),
+        health_check: Some(Arc::new(check)),
         max_stale: Some(Duration::from_secs(86_400 + version)),
-        ..TrafficPolicy::default()
+        ..Policy::default()
     };
-    let retry_interval = Some(Duration::from_millis(300));
-    Resource::TrafficPolicy(Policy { retry_interval, ttl: Some(30), ..Policy::new(records, spec) }.into())
+    Resource::TrafficPolicy(policy.into())
 }
 
 impl World {

@@ -158,7 +158,7 @@ impl Replica {
             .state
             .engine()
             .probe_results()
-            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(probe.key.address))));
+            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(probe.address))));
         let changes = vec![Change::Probes(results.collect(), [].into())];
         self.has_probed = true;
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)));

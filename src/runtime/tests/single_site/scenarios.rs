@@ -1,6 +1,6 @@
 //! Fixed scenarios for the single-site simulation, with exact expected results.
 
-use mcdns_model::traffic::{TrafficPolicy, Weights};
+use mcdns_model::traffic::{Policy, Weights};
 
 use super::{
     HOST_ONLY, Site, Step,
@@ -108,7 +108,7 @@ fn an_unread_withdrawn_member_stays_published_only_at_names_with_health_checks()
 fn a_pool_of_weight_0_does_not_answer_for_an_unknown_one() {
     let mut site = Site::new();
     let weights = Some(Weights::Static([("ohio".into(), 1)].into()));
-    site.world.policy = Some(TrafficPolicy { weights, ..TrafficPolicy::default() });
+    site.world.policy = Some(Policy { weights, ..Policy::default() });
     site.lead_without(PRIMARY);
     assert_eq!(site.query(1, WEB), None);
     site.assert_outputs(WEB, &[PRIMARY]);

@@ -12,7 +12,7 @@ use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, ObjectKey, Observation, RecordId, Resource,
     ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
-    traffic::{Failover, HealthCheck, Policy, PolicyStatus, Protocol, Tier, TrafficPolicy},
+    traffic::{CheckPolicy, FailoverPolicy, Policy, PolicyStatus, Protocol, Tier},
 };
 use mcdns_report::Objects;
 
@@ -44,7 +44,7 @@ pub(super) struct World {
     /// A member that has been unready for longer than its grace period.
     pub(super) withdrawn: Option<usize>,
     /// Replaces the policy of [`WEB`].
-    pub(super) policy: Option<TrafficPolicy>,
+    pub(super) policy: Option<Policy>,
     pub(super) has_views: bool,
     addresses_used: u16,
 }
@@ -130,14 +130,15 @@ impl World {
         };
         let domain = DomainFact { domain: apex().to_string(), ..DomainFact::default() };
         let tiers = vec![Tier { clusters: vec![MEMBERS[PRIMARY].into()], ..Tier::default() }];
-        let spec = TrafficPolicy {
-            health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, 80))),
-            failover: Failover { tiers, ..Failover::default() },
-            ..TrafficPolicy::default()
+        let spec = Policy {
+            health_check: Some(Arc::new(CheckPolicy::new(Protocol::Tcp, 80))),
+            failover: FailoverPolicy { tiers, ..FailoverPolicy::default() },
+            ..Policy::default()
         };
         let key = |kind| ObjectKey::host(kind, "shop", "web");
-        let policy =
-            Resource::TrafficPolicy(Policy::new(vec![record_of(WEB)], self.policy.clone().unwrap_or(spec)).into());
+        let policy = Resource::TrafficPolicy(
+            Policy { targets: vec![record_of(WEB)], ..self.policy.clone().unwrap_or(spec) }.into(),
+        );
         let status = Resource::PolicyStatus(self.policy_status.clone().unwrap_or_default().into());
         let mut objects = MEMBERS.map(cluster).to_vec();
         objects.push(system(ResourceKind::Domain, "galactic", Resource::Domain(domain.into())));

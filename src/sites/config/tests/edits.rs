@@ -3,7 +3,7 @@
 use mcdns_model::{
     ClusterFact,
     site::{Link, SiteOptions},
-    traffic::{ExternalTarget, Policy, Tier, TrafficPolicy, Weights},
+    traffic::{ExternalTarget, Policy, Tier, Weights},
 };
 
 use super::*;
@@ -11,7 +11,7 @@ use crate::{SiteEvent, Sites};
 
 /// Builds a policy from words such as `tier:ohio`, `region:us`, `weight:ohio` and `external:vm`.
 fn policy(words: &str) -> Policy {
-    let (mut spec, mut weights) = (TrafficPolicy::default(), BTreeMap::new());
+    let (mut spec, mut weights) = (Policy::default(), BTreeMap::new());
     for (field, name) in words.split(' ').filter_map(|word| word.split_once(':')) {
         match field {
             "tier" => spec.failover.tiers.push(Tier { clusters: vec![name.into()], ..Tier::default() }),
@@ -21,7 +21,7 @@ fn policy(words: &str) -> Policy {
         }
     }
     spec.weights = (!weights.is_empty()).then_some(Weights::Static(weights));
-    Policy::new(Vec::new(), spec)
+    spec
 }
 
 fn policy_key() -> ObjectKey {

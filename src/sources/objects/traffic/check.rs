@@ -6,7 +6,7 @@ use mcdns_api::internal::HealthCheckSpec;
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     check::{Reason, shorten},
-    traffic::{HealthCheck, Protocol},
+    traffic::{CheckPolicy, Protocol},
 };
 use rustls::{
     RootCertStore,
@@ -29,7 +29,7 @@ const MAX_CA: usize = 64 << 10;
 
 /// Validates a health check and fills in its defaults. Fields that the protocol does not use are dropped, so that
 /// equivalent checks compare equal and share one probe.
-pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError>) -> Result<HealthCheck, FieldError> {
+pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError>) -> Result<CheckPolicy, FieldError> {
     let missing = |name, help| FieldError::missing(field(name)).help(help);
     let protocol = spec.protocol.as_ref().ok_or_else(|| missing("protocol", "write TCP, HTTP, HTTPS or GRPC"))?;
     let protocol = one_of(&field("protocol"), protocol, &PROTOCOLS)?;
@@ -39,7 +39,7 @@ pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError
         (None, Protocol::Https) => 443,
         (None, _) => return Err(missing("port", "add the port to probe; only HTTP and HTTPS have a default")),
     };
-    let mut check = HealthCheck::new(protocol, port);
+    let mut check = CheckPolicy::new(protocol, port);
     set_timing(&mut check, spec)?;
 
     let mut is_used = |name: &str, applies: bool, when: &str| {
@@ -83,12 +83,13 @@ pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError
         check_ca(ca)?;
         check.ca = Some(ca.into());
     }
+    check.retry_interval = retry_interval(spec, check.interval)?;
     Ok(check)
 }
 
 /// Validates `retryInterval`. Returns `None` if it is absent or equals its default, `interval`, so that equivalent
 /// checks compare equal and share one probe.
-pub(super) fn retry_interval(spec: &HealthCheckSpec, interval: Duration) -> Result<Option<Duration>, FieldError> {
+fn retry_interval(spec: &HealthCheckSpec, interval: Duration) -> Result<Option<Duration>, FieldError> {
     let field = field("retryInterval");
     let retry = duration(&field, spec.retry_interval.as_deref(), MIN_RETRY_INTERVAL..=MAX_INTERVAL)?;
     if retry > Some(interval) {
@@ -102,7 +103,7 @@ fn field(name: &str) -> String {
     format!("spec.healthCheck.{name}")
 }
 
-fn set_timing(check: &mut HealthCheck, spec: &HealthCheckSpec) -> Result<(), FieldError> {
+fn set_timing(check: &mut CheckPolicy, spec: &HealthCheckSpec) -> Result<(), FieldError> {
     let interval = duration(&field("interval"), spec.interval.as_deref(), MIN_INTERVAL..=MAX_INTERVAL)?;
     check.interval = interval.unwrap_or(check.interval);
     let timeout = duration(&field("timeout"), spec.timeout.as_deref(), Duration::from_millis(1)..=MAX_INTERVAL)?;

@@ -18,13 +18,10 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},
     level_label,
-    traffic::{Affinity, ExternalTarget, Failover, Policy, ReadinessPolicy, Tier, TrafficPolicy, Weights, WhenNone},
+    traffic::{Affinity, ExternalTarget, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone},
 };
 
-use super::{
-    check::{health_check, retry_interval},
-    check_length, check_unique, duration, each, number, one_of, read_spec,
-};
+use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
 use crate::objects::{
     field::{FieldError, Node, push_segment},
     kubefed,
@@ -52,8 +49,10 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
     let affinity = spec.affinity.map(|text| one_of("spec.affinity", &text, &AFFINITIES)).transpose()?;
     let ttl = spec.ttl.map(|ttl| number("spec.ttl", ttl, 1..=MAX_TTL)).transpose()?;
     let readiness = readiness(&spec.readiness.unwrap_or_default())?;
-    let policy = TrafficPolicy {
-        target_refs: Vec::new(),
+    let policy = Policy {
+        targets,
+        ttl,
+        readiness,
         health_check: check.map(|check| health_check(check, input.warnings)).transpose()?.map(Arc::new),
         max_stale: duration("spec.healthCheck.maxStale", max_stale, Duration::ZERO..=MAX_DELAY)?,
         failover: failover(&spec.failover.unwrap_or_default())?,
@@ -62,13 +61,10 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         affinity: affinity.unwrap_or_default(),
         max_addresses: max_addresses.and_then(NonZeroU16::new),
         external_targets,
-    };
-    let retry_interval = match (check, &policy.health_check) {
-        (Some(spec), Some(check)) => retry_interval(spec, check.interval)?,
-        _ => None,
+        last_valid: None,
     };
     input.warnings.extend(without_effect(&policy));
-    Ok(Some(Resource::TrafficPolicy(Policy { ttl, retry_interval, readiness, ..Policy::new(targets, policy) }.into())))
+    Ok(Some(Resource::TrafficPolicy(policy.into())))
 }
 
 fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {
@@ -112,10 +108,10 @@ fn readiness(spec: &ReadinessSpec) -> Result<ReadinessPolicy, FieldError> {
     })
 }
 
-fn failover(spec: &api::Failover) -> Result<Failover, FieldError> {
+fn failover(spec: &api::Failover) -> Result<FailoverPolicy, FieldError> {
     let percent = spec.min_healthy_percent.unwrap_or(0);
     let delay = duration("spec.failover.failbackDelay", spec.failback_delay.as_deref(), Duration::ZERO..=MAX_DELAY)?;
-    Ok(Failover {
+    Ok(FailoverPolicy {
         tiers: each("spec.failover.tiers", &spec.tiers, tier)?,
         min_healthy_percent: number("spec.failover.minHealthyPercent", percent, 0..=100)?,
         failback_delay: delay.unwrap_or_default(),
@@ -206,7 +202,7 @@ fn label(field: &str, text: &str) -> Result<Arc<str>, FieldError> {
 }
 
 /// Returns warnings about valid fields that change nothing.
-fn without_effect(policy: &TrafficPolicy) -> Vec<FieldError> {
+fn without_effect(policy: &Policy) -> Vec<FieldError> {
     let mut warnings = Vec::new();
     let mut first_tiers = BTreeMap::new();
     for (index, tier) in policy.failover.tiers.iter().enumerate() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mcdns_model::{
     Timestamp,
-    traffic::{DrainPhase, Failover, TrafficPolicy},
+    traffic::{DrainPhase, FailoverPolicy, Policy},
 };
 use proptest::{collection::vec, prelude::*, sample::select};
 
@@ -112,8 +112,8 @@ fn a_drain_that_starts_after_a_step_back_does_not_undo_an_earlier_one() {
 #[test]
 fn a_failback_delay_follows_elapsed_time() {
     for step in [-3600, -3, 3600] {
-        let failover = Failover { failback_delay: Duration::from_secs(100), ..tiers("a | b") };
-        let mut server = with_policy(THREE, TrafficPolicy { failover, ..checked() });
+        let failover = FailoverPolicy { failback_delay: Duration::from_secs(100), ..tiers("a | b") };
+        let mut server = with_policy(THREE, Policy { failover, ..checked() });
         server.fail(&["10.0.0.1"]);
         server.fail(&[]);
         server.elapse(50);

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, NamespaceRule, ObjectKey, RecordId, Resource, ResourceKind,
-    ServiceRecordFact,
-    discovery::SYSTEM_NAMESPACE,
-    traffic::{Policy, TrafficPolicy},
+    ServiceRecordFact, discovery::SYSTEM_NAMESPACE, traffic::Policy,
 };
 
 use super::{
@@ -143,7 +141,7 @@ impl Mistake {
             Self::MisspellSetting => world.values[site].domain = Some("galatic"),
             Self::ApplyOldDomain => world.put(site, domain_key(), domain("example.com", &["shop"])),
             Self::ApplyOldPolicy => {
-                let policy = Policy::new(shop_records(), TrafficPolicy::default());
+                let policy = Policy { targets: shop_records(), ..Policy::default() };
                 world.put(site, policy_key(), Resource::TrafficPolicy(policy.into()));
             }
             Self::UseDefaultValues => {

@@ -12,7 +12,7 @@ use mcdns_model::{
     IngressRecordFact, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Timestamp, WorkloadKind,
     WorkloadRef,
     discovery::{AnnotatedService, Annotations, ServiceFact, ServiceType, SliceFact, targets},
-    traffic::{Failover, HealthCheck, Policy, Protocol, ReadinessPolicy, Tier, TrafficPolicy},
+    traffic::{CheckPolicy, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier},
 };
 
 use super::super::world::{AGENT, PORT, SITES, World, name_of, region_of};
@@ -246,7 +246,7 @@ impl Team {
         if let Some(standby) = self.standby().filter(|_| self.mistake != Some(Mistake::DeletePolicies)) {
             all.insert(key(ResourceKind::TrafficPolicy, "app"), Resource::TrafficPolicy(self.policy(standby).into()));
             for name in (1..10).filter(|_| self.number == SHOP).map(|number| format!("idle-{number}")) {
-                let policy = Policy::new(vec![self.record(&name)], TrafficPolicy::default());
+                let policy = Policy { targets: vec![self.record(&name)], ..Policy::default() };
                 all.insert(key(ResourceKind::TrafficPolicy, &name), Resource::TrafficPolicy(policy.into()));
             }
         }
@@ -269,13 +269,16 @@ impl Team {
             (_, clusters) => Tier { clusters, ..Tier::default() },
         };
         let port = if self.mistake == Some(Mistake::WrongPort) { 8080 } else { PORT };
-        let spec = TrafficPolicy {
-            health_check: self.has_check().then(|| HealthCheck::new(Protocol::Tcp, port).into()),
-            failover: Failover { tiers: vec![tier(&PRIMARIES[self.number]), tier(&[standby])], ..Failover::default() },
-            ..TrafficPolicy::default()
+        let spec = Policy {
+            health_check: self.has_check().then(|| CheckPolicy::new(Protocol::Tcp, port).into()),
+            failover: FailoverPolicy {
+                tiers: vec![tier(&PRIMARIES[self.number]), tier(&[standby])],
+                ..FailoverPolicy::default()
+            },
+            ..Policy::default()
         };
         let min_endpoints = NonZeroU32::new(MIN_ENDPOINTS.into()).filter(|_| self.number == WIKI);
         let readiness = ReadinessPolicy { min_endpoints, when_none: None };
-        Policy { ttl: Some(30), readiness, ..Policy::new(vec![self.record("app")], spec) }
+        Policy { targets: vec![self.record("app")], ttl: Some(30), readiness, ..spec }
     }
 }

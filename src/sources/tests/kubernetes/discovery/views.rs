@@ -182,7 +182,7 @@ fn each_view_fails_over_and_back_by_itself() {
     );
     let fail = |files: &mut Files, failing: &str| {
         let results = files.engine.probe_results().map(|(probe, _)| {
-            let fails = probe.key.address.to_string() == failing;
+            let fails = probe.address.to_string() == failing;
             (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
         });
         files.engine.apply_probes(results.collect(), &BTreeSet::new(), Some(files.now));
