@@ -146,7 +146,10 @@ pub mod redact {
 
 /// Which targets of which clusters a record uses.
 pub mod steering {
-    pub use mcdns_model::steering::{Candidate, Choice, Chosen, Contribution, Offer, Target, TargetProblem, choose};
+    pub use mcdns_model::{
+        compat::{Candidate, Chosen, Contribution, Offer, choose},
+        steering::{Choice, Target, TargetProblem},
+    };
 }
 
 /// Decoding of text files.
@@ -158,13 +161,13 @@ pub mod text {
 pub mod traffic {
     pub use mcdns_model::{
         compat::{
-            Decision, Failover, HealthCheck, HealthView, PolicyStatus, Pool, PoolDecision, ProbeKey, RecordHealth,
-            Removal, TargetRef, TrafficPolicy,
+            Decision, Eligibility, Failover, HealthCheck, HealthView, PolicyStatus, Pool, PoolDecision, ProbeKey,
+            RecordHealth, Removal, TargetRef, TrafficPolicy,
         },
         traffic::{
             AddressVerdict, Affinity, AnswerPool, Confirmation, Drain, DrainEffect, DrainPhase, DrainStatus,
-            Eligibility, ExternalTarget, Location, ProbeLimits, ProbeResult, Protocol, ReadyEndpoints, ReportedPool,
-            Selection, Stage, SteeredName, Tier, Vote, Weights,
+            ExternalTarget, Location, ProbeLimits, ProbeResult, Protocol, ReadyEndpoints, ReportedPool, Selection,
+            Stage, SteeredName, Tier, Vote, Weights,
         },
     };
 }

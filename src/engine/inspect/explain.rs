@@ -4,11 +4,7 @@ use std::collections::BTreeMap;
 
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::{
-    RecordId, ResourceKind,
-    health::Health,
-    steering::{Choice, Contribution},
-};
+use mcdns_model::{RecordId, ResourceKind, health::Health, steering::Choice, traffic::Location};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -17,7 +13,7 @@ use crate::{
     adapters::{NameTemplate, Workload},
     layer::{Claimant, ComputedRecord, WantedContent, Winner},
     options::EmptyLevels,
-    traffic::Coverage,
+    traffic::{ClusterResult, Coverage},
 };
 
 /// The conditions in the status of each record, as `Type=Status Reason: message`.
@@ -321,18 +317,19 @@ impl Inspector<'_> {
         conditions.extend(held.iter().map(ToString::to_string));
 
         let computed = self.layer.context().compute(&key, true).unwrap_or_default();
-        let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
+        let traffic = &computed.traffic;
+        let coverage = role.coverage(name);
         let clusters: Vec<ClusterExplanation> = computed
-            .chosen
-            .contributions
+            .traffic
+            .clusters
             .iter()
             .map(|one| self.explain_cluster(one, &coverage, &key, &computed, written.is_some()))
             .collect();
         let state = self.layer.records().get(&key);
         // This server's answers take precedence over the zone's content.
-        let steered = traffic.filter(|_| self.steered_answers(name, &coverage, &computed).is_some());
+        let is_steered = !traffic.is_plain() && self.steered_answers(name, &coverage, &computed).is_some();
         let holds = match state.and_then(|state| state.wanted(name)) {
-            _ if let Some(traffic) = steered => {
+            _ if is_steered => {
                 let answering = traffic.answering(&coverage);
                 let located = traffic
                     .pools
@@ -410,46 +407,36 @@ impl Inspector<'_> {
     /// Explains one cluster, which gives its addresses only to the levels that it is in.
     fn explain_cluster(
         &self,
-        one: &Contribution,
+        one: &ClusterResult,
         coverage: &Coverage,
         key: &RecordId,
         computed: &ComputedRecord,
         is_inferred: bool,
     ) -> ClusterExplanation {
-        let locality = self.facts.clusters().states.get(&one.cluster).map(|state| &state.locality);
-        let region = locality.and_then(|locality| locality.region.as_deref());
-        let here = match coverage {
-            Coverage::Global | Coverage::Host(_) => true,
-            Coverage::Level { region: label, availability_zone, .. } => {
-                let has = |label| locality.is_some_and(|locality| locality.availability_zones.contains(label));
-                region == Some(label) && availability_zone.as_ref().is_none_or(has)
-            }
-        };
+        let traffic = &computed.traffic;
+        let here = coverage.includes(&one.pool);
         let elsewhere = one.choice.is_used() && !here;
         let mut used = one.choice.is_used() && here;
         let (choice, workload) = (one.choice.describe(computed.terms), self.layer.model().workload(key));
-        let mut reason = match self.facts.clusters().states.get(&one.cluster) {
+        let mut reason = match self.facts.clusters().states.get(one.name()) {
             _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
             // A status does not say why a cluster has no target.
             Some(state) if state.cordoned => Choice::Cordoned.to_string(),
             Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
             _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
         };
-        let expected =
-            workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(&one.cluster));
+        let expected = workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(one.name()));
         reason.extend(expected.map(|object| format!(" ({object})")));
         if let Some(why) = workload
             .filter(|_| matches!(one.choice, Choice::NoReadyEndpoint { .. }))
-            .and_then(|it| self.layer.context().down_hops(it, &one.cluster))
+            .and_then(|it| self.layer.context().down_hops(it, one.name()))
         {
             reason = why;
         }
         if elsewhere {
             reason = format!("{reason}, but it is not at this level");
         }
-        if let Some(traffic) = computed.traffic.as_deref().filter(|_| here)
-            && let Some(index) = traffic.pools.iter().position(|pool| pool.name == one.cluster)
-        {
+        if here && let Some(index) = traffic.pools.iter().position(|pool| pool.name == *one.name()) {
             let removal = traffic.removal(index, coverage).map(|(_, why)| why);
             reason = match &removal {
                 None if !used && (traffic.pools[index].backends.are_down() || traffic.own().failed_open()) => {
@@ -464,17 +451,17 @@ impl Inspector<'_> {
             used = removal.is_none();
         }
         if let Some(shared) = workload.and_then(Workload::shared_host)
-            && !shared.pooled.clusters.contains_key(&one.cluster)
+            && !shared.pooled.clusters.contains_key(one.name())
         {
             reason = format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace);
         }
         if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
-            reason = self.why_excluded(key, &one.cluster).unwrap_or(reason);
+            reason = self.why_excluded(key, one.name()).unwrap_or(reason);
         }
-        for problem in &one.problems {
+        for problem in &one.load_balancer.problems {
             reason = format!("{reason}; {problem}");
         }
-        let state = self.facts.clusters().states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
+        let state = self.facts.clusters().states.get(one.name()).filter(|_| one.choice != Choice::NotPlaced);
         // Every discovered name depends on Services.
         let kinds = workload
             .map(Workload::member_kinds)
@@ -482,18 +469,15 @@ impl Inspector<'_> {
         if let Some(unreadable) = state.and_then(|state| state.unreadable_for(kinds?)) {
             reason = format!("{reason}; {unreadable}");
         }
-        reason.extend(workload.and_then(|it| it.exporters(&one.cluster)).map(|exporters| format!(" ({exporters})")));
-        reason.extend(self.facts.site_of(workload, &one.cluster).map(|site| format!("; reported by site {site}")));
-        let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
-        let mut targets: Vec<String> = one.targets.iter().map(ToString::to_string).collect();
+        reason.extend(workload.and_then(|it| it.exporters(one.name())).map(|exporters| format!(" ({exporters})")));
+        reason.extend(self.facts.site_of(workload, one.name()).map(|site| format!("; reported by site {site}")));
+        let addresses: Vec<String> = one.load_balancer.addresses.iter().map(ToString::to_string).collect();
+        let mut targets: Vec<String> = one.load_balancer.targets.iter().map(ToString::to_string).collect();
         targets.retain(|target| !addresses.contains(target));
         targets.extend(addresses);
         ClusterExplanation {
-            cluster: one.cluster.to_string(),
-            locality: locality.map_or_else(String::new, |locality| {
-                let zones: Vec<&str> = locality.availability_zones.iter().map(AsRef::as_ref).collect();
-                format!("{}/{}", region.unwrap_or("-"), if zones.is_empty() { "-".to_owned() } else { zones.join(",") })
-            }),
+            cluster: one.name().to_string(),
+            locality: describe_location(&one.pool.location),
             used,
             targets: if one.choice == Choice::NotPlaced { Vec::new() } else { targets },
             reason,
@@ -551,4 +535,11 @@ impl std::fmt::Display for NameRole {
             Self::Host => f.write_str("host"),
         }
     }
+}
+
+/// Returns `REGION/AVAILABILITY-ZONES`, with `-` for a part that is missing.
+fn describe_location(location: &Location) -> String {
+    let zones: Vec<&str> = location.availability_zones.iter().map(AsRef::as_ref).collect();
+    let zones = if zones.is_empty() { "-".to_owned() } else { zones.join(",") };
+    format!("{}/{zones}", location.region.as_deref().unwrap_or("-"))
 }

@@ -158,9 +158,10 @@ impl Inspector<'_> {
     ) -> Option<Arc<SteeredName>> {
         self.layer.snapshot().steering().get(name).cloned().or_else(|| {
             let is_level = matches!(coverage, Coverage::Level { .. }) && computed.has_addresses_at(name);
-            let evaluation =
-                computed.traffic.as_ref().filter(|one| one.is_steered && is_level && !self.layer.is_reserved(name))?;
-            evaluation.steered(coverage, computed.ttl, true).map(Arc::new)
+            if !is_level || !computed.traffic.is_steered || self.layer.is_reserved(name) {
+                return None;
+            }
+            computed.traffic.steered(coverage, computed.ttl, true).map(Arc::new)
         })
     }
 
@@ -173,8 +174,11 @@ impl Inspector<'_> {
     ) -> Option<TrafficExplanation> {
         let (key, name, coverage) = self.traffic_subject(name)?;
         let computed = self.layer.context().compute(&key, false)?;
+        if !computed.traffic.is_steered {
+            return None;
+        }
         let steered = self.steered_answers(&name, &coverage, &computed);
-        let evaluation = computed.traffic.filter(|one| one.is_steered)?;
+        let evaluation = computed.traffic;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
         let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
         let steered =
@@ -332,7 +336,7 @@ impl EvaluationAtName<'_> {
     fn drains(&self, record: &RecordId) -> String {
         let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
-            let (_, effect, _) = self.evaluation.effects.iter().find(|(name, ..)| *name == drain.name)?;
+            let effect = self.evaluation.drains.iter().find(|one| one.name == drain.name)?.effect;
             let (name, cluster) = (&drain.name, &drain.spec.cluster);
             Some(match (drain.phase(), effect) {
                 (None, _) => format!("drain {name} has not started"),

@@ -15,6 +15,7 @@ use super::Inspector;
 use crate::{
     layer::{Presence, RecordState, RecordUsage},
     store::Lookup,
+    traffic::{Evaluation, min_endpoints},
 };
 
 /// A record as an overview lists it.
@@ -99,16 +100,18 @@ impl<'a> Inspector<'a> {
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
-        let minimum = self.layer.context().evaluator().min_endpoints(self.layer.model().workload(key)?);
-        let served = self.served().filter(|_| !computed.shortages.is_empty());
-        let served: Vec<_> = served.filter_map(|view| view.layer.context().compute(key, false)?.traffic).collect();
-        let kept: BTreeSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
-        let pools = computed.traffic?.pools.into_iter().filter(|pool| !pool.is_external && !pool.targets.is_empty());
+        let minimum = min_endpoints(&computed.traffic.policy);
+        let mut served = Vec::new();
+        if computed.traffic.clusters.iter().any(|one| one.pool.backends != Backends::Enough) {
+            served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
+        }
+        let kept: BTreeSet<_> = served.iter().flat_map(Evaluation::kept_pools).map(|pool| &pool.name).collect();
+        let pools = computed.traffic.pools.into_iter().filter(|pool| !pool.is_external && !pool.targets.is_empty());
         let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
             let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
             // Counts above `minEndpoints` change no class, so they cause no write.
             ready_endpoints.total = match pool.backends {
-                Backends::Unready | Backends::Empty => Some(0),
+                Backends::Unready(_) | Backends::Empty => Some(0),
                 Backends::Scarce(ready) => Some(ready),
                 _ => ready_endpoints.total.max((minimum > 1 && computed.has_levels).then_some(minimum)),
             };

@@ -9,11 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::{
-    layer::ComputedRecord,
-    options::EmptyLevels,
-    traffic::{Coverage, Evaluation, is_present},
-};
+use crate::{layer::ComputedRecord, options::EmptyLevels, traffic::Coverage};
 
 /// Where the names of one record lead.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -62,12 +58,11 @@ impl Inspector<'_> {
     /// Returns the levels of the record that answers a name, and the shares at that name for a client.
     pub fn routing(&self, name: &OwnerName, clients: &ClientMap, client: Option<IpAddr>) -> Option<NameRouting> {
         let (key, _, coverage) = self.traffic_subject(name)?;
-        let context = self.layer.context();
-        let mut computed = context.compute(&key, false)?;
-        let evaluation = context.take_evaluation(&mut computed);
+        let computed = self.layer.context().compute(&key, false)?;
+        let evaluation = &computed.traffic;
         let client = client.map(|address| address.to_canonical());
         let cluster = client.and_then(|address| clients.cluster_of(address).0).filter(|_| coverage == Coverage::Global);
-        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).unwrap_or(&evaluation);
+        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).unwrap_or(evaluation);
         let position = client.map(|address| clients.locate(address));
         let shares = own.wanted_shares(&coverage, position.as_ref());
         let shares = shares.into_iter().zip(own.actual_shares(&coverage, position.as_ref()));
@@ -75,25 +70,18 @@ impl Inspector<'_> {
             .pools
             .iter()
             .zip(shares)
-            .filter(|(pool, (_, actual))| *actual > 0.0 || coverage.includes(pool) && is_present(pool));
+            .filter(|(pool, (_, actual))| *actual > 0.0 || coverage.includes(pool) && pool.is_present());
         let split = |(pool, (wanted, actual)): (&Pool, _)| PoolSplit { pool: pool.name.to_string(), wanted, actual };
         let global = self.layer.records().get(&key)?.global_of(name);
-        Some(NameRouting {
-            levels: self.levels_of(&evaluation, &computed, global),
-            shares: shares.map(split).collect(),
-        })
+        Some(NameRouting { levels: self.levels_of(&computed, global), shares: shares.map(split).collect() })
     }
 
-    fn levels_of(
-        &self,
-        evaluation: &Evaluation,
-        computed: &ComputedRecord,
-        global: Option<&OwnerName>,
-    ) -> Vec<LevelRouting> {
+    fn levels_of(&self, computed: &ComputedRecord, global: Option<&OwnerName>) -> Vec<LevelRouting> {
         let Some((global, names)) = computed.levels().find(|(one, _)| Some(*one) == global) else { return Vec::new() };
+        let evaluation = &computed.traffic;
         let level = |name: OwnerName, coverage: Coverage| {
             let answering: Vec<String> = evaluation.answering(&coverage).into_iter().map(ToString::to_string).collect();
-            let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && is_present(pool));
+            let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && pool.is_present());
             let (region, availability_zone, above) = match coverage {
                 Coverage::Level { region, availability_zone, above } => {
                     (Some(region.into()), availability_zone.map(Into::into), Some(above))

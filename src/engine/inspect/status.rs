@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, ResourceKind,
     health::Health,
-    steering::{Choice, Contribution, TargetProblem},
+    steering::{Choice, TargetProblem},
     traffic::{Family, Removal},
 };
 
@@ -16,6 +16,7 @@ use crate::{
     condition::{RecordCondition, condition},
     layer::{ComputedRecord, Refusal, WantedContent, no_names, why_no_targets},
     options::StatusEntries,
+    traffic::ClusterResult,
 };
 
 /// Status of a record, in the shape of KubeFed with conditions added.
@@ -49,7 +50,8 @@ impl Inspector<'_> {
     /// Status of a record; none if there is no such record.
     pub fn status_of(&self, key: &RecordId) -> Option<RecordStatus> {
         let workload = self.layer.model().workload(key)?;
-        let mut computed = self.layer.context().compute_claim(workload, &workload.claim()?, true);
+        let computed = self.layer.context().compute_claim(key, workload, &workload.claim()?, true);
+        let mut items: Vec<_> = computed.traffic.clusters.iter().map(ClusterResult::status_items).collect();
         let mut by_view = Vec::new();
         for inspector in self.each_view().filter(|inspector| inspector.layer.is_present(key)) {
             let Some(own) = inspector.layer.context().compute(key, true) else { continue };
@@ -57,18 +59,24 @@ impl Inspector<'_> {
                 |one: RecordCondition| RecordCondition { message: inspector.with_view_name(one.message), ..one };
             by_view.push([inspector.conflict(key), inspector.ready(key, &own)].map(named));
             // A view keeps its last cluster even if that is unready, and servers that read only the host need it too.
-            let pairs = computed.chosen.contributions.iter_mut().zip(own.chosen.contributions);
-            pairs.filter(|(all, _)| all.items.is_empty()).for_each(|(all, own)| all.items = own.items);
+            for (items, in_view) in items.iter_mut().zip(&own.traffic.clusters) {
+                if items.is_empty() {
+                    *items = in_view.status_items();
+                }
+            }
         }
-        let contributions = computed.chosen.contributions.iter();
-        let clusters = contributions
-            .filter(|one| self.facts.options().status_entries == StatusEntries::All || !one.items.is_empty())
-            .map(|one| {
-                let locality = self.facts.clusters().states.get(&one.cluster).map(|state| &state.locality);
+        let clusters = computed
+            .traffic
+            .clusters
+            .iter()
+            .zip(items)
+            .filter(|(_, items)| self.facts.options().status_entries == StatusEntries::All || !items.is_empty())
+            .map(|(one, items)| {
+                let locality = self.facts.clusters().states.get(one.name()).map(|state| &state.locality);
                 let locality = locality.filter(|_| computed.has_levels);
                 ClusterEntry {
-                    cluster: one.cluster.clone(),
-                    items: one.items.clone(),
+                    cluster: one.name().clone(),
+                    items,
                     region: locality.and_then(|locality| locality.written_region.clone()),
                     availability_zones: locality.map_or_else(Vec::new, |one| one.written_availability_zones.clone()),
                 }
@@ -161,7 +169,7 @@ impl Inspector<'_> {
     fn unready(&self, computed: &ComputedRecord) -> Vec<String> {
         let (mut messages, used) = (Vec::new(), computed.used_pools());
         for one in relevant_clusters(computed) {
-            let Some(state) = self.facts.clusters().states.get(&one.cluster) else { continue };
+            let Some(state) = self.facts.clusters().states.get(one.name()) else { continue };
             // A cordon matters more than being unready.
             if state.health == Health::Ready || state.cordoned {
                 continue;
@@ -171,13 +179,13 @@ impl Inspector<'_> {
                 Choice::KeptAllDown => {
                     ", and its last known targets are kept because every cluster with targets is unready"
                 }
-                Choice::Withdrawn if used.iter().any(|(pool, _)| **pool == one.cluster) => {
+                Choice::Withdrawn if used.iter().any(|(pool, _)| *pool == one.name()) => {
                     ", and its last known targets are kept while they pass their health check"
                 }
                 Choice::Withdrawn => ", and its targets are withdrawn",
                 _ => "",
             };
-            messages.push(format!("cluster {} is {}{then}", one.cluster, state.health.as_str()));
+            messages.push(format!("cluster {} is {}{then}", one.name(), state.health.as_str()));
         }
         messages
     }
@@ -185,15 +193,15 @@ impl Inspector<'_> {
     /// Messages about the record's cordoned clusters.
     fn cordoned(&self, computed: &ComputedRecord) -> Vec<String> {
         let cordoned = relevant_clusters(computed)
-            .filter(|one| self.facts.clusters().states.get(&one.cluster).is_some_and(|state| state.cordoned));
-        cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.cluster)).collect()
+            .filter(|one| self.facts.clusters().states.get(one.name()).is_some_and(|state| state.cordoned));
+        cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.name())).collect()
     }
 
     /// Messages about the record's clusters where objects that it needs cannot be read.
     fn unreadable(&self, computed: &ComputedRecord, kinds: &[ResourceKind]) -> Vec<String> {
         let unreadable = relevant_clusters(computed)
-            .filter_map(|one| Some((one, self.facts.clusters().states.get(&one.cluster)?.unreadable_for(kinds)?)));
-        unreadable.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
+            .filter_map(|one| Some((one, self.facts.clusters().states.get(one.name())?.unreadable_for(kinds)?)));
+        unreadable.map(|(one, what)| format!("cluster {}: {what}", one.name())).collect()
     }
 
     /// Messages about clusters that the record's placement names but the host does not have.
@@ -203,11 +211,11 @@ impl Inspector<'_> {
     }
 
     fn without_locality(&self, computed: &ComputedRecord) -> Vec<String> {
-        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+        let placed = computed.traffic.clusters.iter().filter(|one| one.choice != Choice::NotPlaced);
         placed
-            .filter_map(|one| self.facts.clusters().states.get(&one.cluster).map(|state| (one, state)))
+            .filter_map(|one| self.facts.clusters().states.get(one.name()).map(|state| (one, state)))
             .flat_map(|(one, state)| {
-                state.locality.missing().into_iter().map(|missing| format!("cluster {}: {missing}", one.cluster))
+                state.locality.missing().into_iter().map(|missing| format!("cluster {}: {missing}", one.name()))
             })
             .collect()
     }
@@ -247,8 +255,8 @@ impl Inspector<'_> {
 
 /// Returns the clusters whose outages concern a record: those of its placement, unless they are known to lack its
 /// object. If all of them lack it, all count, because an outage may be the reason.
-fn relevant_clusters(computed: &ComputedRecord) -> impl Iterator<Item = &Contribution> {
-    let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+fn relevant_clusters(computed: &ComputedRecord) -> impl Iterator<Item = &ClusterResult> {
+    let placed = computed.traffic.clusters.iter().filter(|one| one.choice != Choice::NotPlaced);
     let is_nowhere = placed.clone().all(|one| one.choice == Choice::Absent);
     placed.filter(move |one| is_nowhere || one.choice != Choice::Absent)
 }
@@ -280,15 +288,18 @@ fn accepted(computed: &ComputedRecord) -> RecordCondition {
 
 /// Messages about host names that are unresolved, or about all other unusable targets.
 fn target_problems(computed: &ComputedRecord, unresolved: bool) -> Vec<String> {
-    let problems =
-        computed.chosen.contributions.iter().flat_map(|one| one.problems.iter().map(move |problem| (one, problem)));
+    let problems = computed
+        .traffic
+        .clusters
+        .iter()
+        .flat_map(|one| one.load_balancer.problems.iter().map(move |problem| (one, problem)));
     let problems = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)) == unresolved);
-    problems.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
+    problems.map(|(one, problem)| format!("cluster {}: {problem}", one.name())).collect()
 }
 
 /// Messages about the pools that traffic management has removed from the zone's content for a matching reason.
 fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
-    let pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
+    let pools = computed.traffic.pools.iter().zip(&computed.traffic.published.pools);
     let removed =
         pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
     removed
@@ -297,9 +308,12 @@ fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) 
 }
 
 fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
-    let failed = computed.traffic.iter().filter(|traffic| traffic.published.failed_open());
-    let addresses = failed.map(|traffic| Family::address_noun(traffic.published.only_failed_family()));
-    addresses.map(|address| format!("no {address} passes its health check, so the check is ignored")).collect()
+    let published = &computed.traffic.published;
+    if !published.failed_open() {
+        return Vec::new();
+    }
+    let address = Family::address_noun(published.only_failed_family());
+    vec![format!("no {address} passes its health check, so the check is ignored")]
 }
 
 fn left_out(computed: &ComputedRecord) -> Vec<String> {
@@ -308,8 +322,8 @@ fn left_out(computed: &ComputedRecord) -> Vec<String> {
 }
 
 fn unobserved(computed: &ComputedRecord) -> Vec<String> {
-    let unobserved = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Unobserved);
-    unobserved.map(|one| format!("cluster {} is not observed", one.cluster)).collect()
+    let unobserved = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Unobserved);
+    unobserved.map(|one| format!("cluster {} is not observed", one.name())).collect()
 }
 
 /// `1 address`, `2 addresses`.

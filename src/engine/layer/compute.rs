@@ -24,7 +24,7 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
-    steering::{Choice, Chosen, Terms},
+    steering::{Choice, Terms},
 };
 
 use super::{
@@ -36,7 +36,7 @@ use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     names::LevelNames,
     options::{DEFAULT_TTL, EmptyLevels},
-    traffic::{Evaluation, Shortages},
+    traffic::Evaluation,
     wire::{address_rrsets, alias_rrset},
 };
 
@@ -115,12 +115,9 @@ pub(crate) struct ComputedRecord {
     pub(crate) too_large: Vec<(OwnerName, Mistake)>,
     /// Names that the namespace may not claim or their zone cannot have.
     removed: BTreeSet<OwnerName>,
-    /// The choice among clusters without a policy or a drain.
-    pub(crate) chosen: Chosen,
-    pub(crate) shortages: Shortages,
     pub(crate) presence: Presence,
-    /// Set if a policy or a drain applies, or no cluster is ready; it then decides the addresses.
-    pub(crate) traffic: Option<Box<Evaluation>>,
+    /// Its pools, and which of them answer.
+    pub(crate) traffic: Evaluation,
 }
 
 impl ComputedRecord {
@@ -140,17 +137,13 @@ impl ComputedRecord {
     /// count, because its EndpointSlices get a new label later than it does.
     pub(super) fn has_backends(&self) -> bool {
         let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
-        self.chosen.contributions.iter().any(|one| !is_empty(one.choice))
-            || self
-                .traffic
-                .iter()
-                .flat_map(|traffic| &traffic.pools)
-                .any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
+        self.traffic.clusters.iter().any(|one| !is_empty(one.choice))
+            || self.traffic.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
     }
 
     /// Whether its names are kept although no endpoint is ready.
     pub(crate) fn is_idle(&self) -> bool {
-        self.traffic.as_deref().is_some_and(Evaluation::is_idle)
+        self.traffic.is_idle()
     }
 
     /// Whether a name that the record asks for was not admitted.
@@ -165,11 +158,7 @@ impl ComputedRecord {
 
     /// Returns the clusters and external targets in use at any name, each with its addresses.
     pub(crate) fn used_pools(&self) -> Vec<(&ClusterName, &BTreeSet<IpAddr>)> {
-        let Some(traffic) = &self.traffic else {
-            let used = self.chosen.contributions.iter().filter(|one| one.choice.is_used());
-            return used.map(|one| (&one.cluster, &one.addresses)).collect();
-        };
-        let pools = traffic.pools.iter().zip(&traffic.published.pools);
+        let pools = self.traffic.pools.iter().zip(&self.traffic.published.pools);
         let used =
             pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
         used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
@@ -183,7 +172,8 @@ impl ComputedRecord {
 
     /// Sets the TTL to the lower of the record's and the policy's. 0 means unset. A record whose TTL is out of range is
     /// refused.
-    fn set_ttl(&mut self, written: i64, of_policy: Option<Ttl>) {
+    fn set_ttl(&mut self, written: i64) {
+        let of_policy = self.traffic.policy.ttl;
         self.ttl = match Ttl::try_from(written) {
             Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
             Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
@@ -192,38 +182,34 @@ impl ComputedRecord {
                 DEFAULT_TTL
             }
         };
-        if let Some(limit) = self.chosen.ttl_limit {
+        if let Some(limit) = self.traffic.ttl_limit() {
             self.ttl = self.ttl.min(limit);
         }
         self.undrained_ttl = self.ttl;
-        if let Some(limit) = self.traffic.as_ref().and_then(|traffic| traffic.ttl_limit) {
+        if let Some(limit) = self.traffic.drain_ttl {
             self.ttl = self.ttl.min(limit);
         }
     }
 }
 
 impl Context<'_> {
-    /// Computes a record, if it exists. With `all_clusters`, the contributions also list clusters without targets,
+    /// Computes a record, if it exists. With `all_clusters`, the evaluation also lists clusters without targets,
     /// which the status needs. This does not change the names.
     pub(crate) fn compute(&self, key: &RecordId, all_clusters: bool) -> Option<ComputedRecord> {
         let workload = self.model.workload(key)?;
-        Some(self.compute_claim(workload, &workload.claim()?, all_clusters))
+        Some(self.compute_claim(key, workload, &workload.claim()?, all_clusters))
     }
 
     /// Like `compute`, for a claim that has already been looked up.
     pub(crate) fn compute_claim(
         &self,
+        key: &RecordId,
         workload: Workload<'_>,
         claim: &NameClaim<'_>,
         all_clusters: bool,
     ) -> ComputedRecord {
-        let (mut chosen, shortages) = self.evaluator().choose_targets(workload, all_clusters);
-        let traffic = self.evaluator().evaluate(workload, claim, &chosen, &shortages).map(Box::new);
-        if let Some(traffic) = &traffic {
-            traffic.revise(&mut chosen, &shortages);
-        }
-        let mut computed =
-            ComputedRecord { chosen, shortages, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
+        let traffic = self.evaluator().evaluate(key, workload, claim, all_clusters);
+        let mut computed = ComputedRecord { traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
@@ -257,7 +243,7 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.set_ttl(claim.ttl, self.policy_ttl(&computed));
+        computed.set_ttl(claim.ttl);
         if computed.in_force() {
             admitting.for_each(|domain| self.add_level_names(claim, template, domain, &mut computed));
             self.admit_names(claim, &mut computed);
@@ -291,9 +277,7 @@ impl Context<'_> {
         let ttl = computed.ttl;
         let levels = LevelNames { prefix: &prefix, apex: &domain.apex };
         computed.globals.push((global.clone(), domain.apex.clone()));
-        let addresses = self
-            .managed_addresses(computed)
-            .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
+        let addresses = self.addresses_by_name(computed);
         let expanded = self.zones.by_apex(&domain.apex).is_some_and(|zone| zone.expanded);
         // A fallback would reveal a service of another view.
         let falls_back =
@@ -349,37 +333,15 @@ impl Context<'_> {
         }
     }
 
-    /// Addresses by name, if an evaluation decides them.
-    fn managed_addresses(&self, computed: &ComputedRecord) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
-        let names = self.published_targets(computed.traffic.as_ref()?, computed).into_iter();
-        Some(names.map(|(name, targets)| (name, targets.into_iter().flat_map(|one| one.addresses).collect())).collect())
-    }
-
-    /// Addresses by name: global, region and each availability zone of every cluster in use.
-    fn addresses_by_level(
-        &self,
-        chosen: &Chosen,
-        levels: &LevelNames<'_>,
-        global: &OwnerName,
-    ) -> BTreeMap<OwnerName, BTreeSet<IpAddr>> {
-        let mut addresses: BTreeMap<OwnerName, BTreeSet<IpAddr>> = BTreeMap::new();
-        for contribution in chosen.contributions.iter().filter(|contribution| contribution.choice.is_used()) {
-            let Some(state) = self.facts.clusters().states.get(&contribution.cluster) else { continue };
-            let mut names = vec![global.clone()];
-            if let Some(region) = &state.locality.region {
-                names.extend(levels.region(region));
-                let zones = state.locality.availability_zones.iter();
-                names.extend(zones.filter_map(|label| levels.availability_zone(label, region)));
-            }
-            for name in names {
-                addresses.entry(name).or_default().extend(&contribution.addresses);
-            }
-        }
-        addresses
+    /// Returns the addresses in the zone's content at each name that has any.
+    fn addresses_by_name(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, BTreeSet<IpAddr>> {
+        let names = self.coverage(computed).into_iter();
+        let addresses = names.map(|(name, coverage)| (name, computed.traffic.published_addresses(&coverage)));
+        addresses.filter(|(_, addresses)| !addresses.is_empty()).collect()
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
-        computed.set_ttl(claim.ttl, self.policy_ttl(&computed));
+        computed.set_ttl(claim.ttl);
         if !computed.in_force() {
             return computed;
         }
@@ -412,10 +374,7 @@ impl Context<'_> {
                 computed.claims.push(Claim { name, family: false });
             }
         }
-        let addresses = self.managed_addresses(&computed).unwrap_or_else(|| {
-            let all: BTreeSet<IpAddr> = computed.used_pools().into_iter().flat_map(|(_, all)| all).copied().collect();
-            seen.into_iter().filter(|_| !all.is_empty()).map(|name| (name, all.clone())).collect()
-        });
+        let addresses = self.addresses_by_name(&computed);
         let ttl = computed.ttl;
         computed.wanted.extend(
             addresses.into_iter().map(|(name, all)| (name, WantedContent::Addresses(address_rrsets(&all, ttl).into()))),

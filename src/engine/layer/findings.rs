@@ -36,9 +36,9 @@ impl Context<'_> {
             .too_large
             .iter()
             .map(|(name, one)| one.clone().diagnostic(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
-        let probes = computed.traffic.iter().flat_map(|traffic| self.evaluator().probe_findings(traffic));
-        let probes = probes.chain(computed.traffic.as_ref().and_then(|traffic| traffic.family_finding()));
+        let probes = self.evaluator().probe_findings(&computed.traffic).into_iter();
         let probes = probes
+            .chain(computed.traffic.family_finding())
             .chain(self.evaluator().unusable_outside_pools(workload))
             .chain(self.replacement_findings(workload.record_id().as_ref()))
             .chain(self.hop_findings(workload, computed));
@@ -50,8 +50,8 @@ impl Context<'_> {
             let help = host_correction(&omitted.name).unwrap_or_else(|| usual.to_owned());
             findings.push(locate(omitted.finding(omitted.reason)).help(help));
         }
-        for contribution in &computed.chosen.contributions {
-            for problem in &contribution.problems {
+        for one in &computed.traffic.clusters {
+            for problem in &one.load_balancer.problems {
                 let (reason, help) = match problem {
                     TargetProblem::Unresolved(_) => (
                         Reason::Code(FindingCode::HostNameUnresolved),
@@ -62,15 +62,15 @@ impl Context<'_> {
                         "the load balancer must show an address or a host name that clients can reach",
                     ),
                 };
-                let message = format!("target in {}: {problem}", contribution.cluster);
+                let message = format!("target in {}: {problem}", one.name());
                 let (TargetProblem::Unresolved(target)
                 | TargetProblem::Unreachable(target)
                 | TargetProblem::Unreadable(target)) = problem;
                 let finding = about(reason, message).help(help).with_dns_name(target);
-                findings.push(at_target_annotation(finding, workload, &contribution.cluster));
+                findings.push(at_target_annotation(finding, workload, one.name()));
             }
         }
-        if computed.chosen.all_down && computed.in_force() {
+        if computed.traffic.is_all_down() && computed.in_force() {
             let message = "every cluster with targets is unready; the last known targets stay in use".to_owned();
             findings.push(about(Reason::AllClustersUnready, message));
         }
@@ -229,7 +229,7 @@ pub(crate) fn no_names(computed: &ComputedRecord) -> Option<&'static str> {
 }
 
 fn is_cordoned(computed: &ComputedRecord) -> bool {
-    computed.chosen.contributions.iter().any(|one| one.choice == Choice::Cordoned)
+    computed.traffic.clusters.iter().any(|one| one.choice == Choice::Cordoned)
 }
 
 /// Returns the message for a record without a usable target.
@@ -244,7 +244,7 @@ fn no_targets(computed: &ComputedRecord) -> &'static str {
 /// [`no_targets`] with the different reasons of the clusters. They name neither clusters nor numbers, so the text stays
 /// the same while endpoints come and go.
 pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
-    let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
+    let (what, clusters) = (no_targets(computed), &computed.traffic.clusters);
     let kept = if computed.is_idle() { "; the name keeps its addresses" } else { "" };
     if is_cordoned(computed) {
         return format!("{what}{kept}");
@@ -253,7 +253,7 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
         return format!("{what}: none of its addresses is in this view");
     }
     let mut reasons: Vec<String> = Vec::new();
-    for choice in contributions.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {
+    for choice in clusters.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {
         let reason = match choice {
             Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),
             choice => choice.describe(computed.terms).into_owned(),
@@ -262,7 +262,7 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
             reasons.push(reason);
         }
     }
-    match (contributions.is_empty(), reasons.is_empty()) {
+    match (clusters.is_empty(), reasons.is_empty()) {
         (true, _) => format!("{what}: there are no clusters"),
         (false, true) => format!("{what}: the placement selects no cluster"),
         (false, false) => format!("{what}: {}{kept}", reasons.join("; ")),

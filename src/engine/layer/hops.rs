@@ -14,6 +14,7 @@ use super::{Context, compute::ComputedRecord};
 use crate::{
     adapters::Workload,
     store::{IfDown, Lookup, host_names},
+    traffic::ClusterResult,
 };
 
 /// Sets the path of a shared host in one cluster. `behind` are the exports behind its addresses, and `routes` all that
@@ -117,9 +118,9 @@ impl Context<'_> {
 
     /// Reports the clusters that stay in use although a hop is down, published cluster IPs, and the loops among targets.
     pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
-        let (contributions, mut findings) = (&computed.chosen.contributions, Vec::new());
-        let kept = computed.traffic.iter().flat_map(|traffic| traffic.kept_pools());
-        for pool in kept.filter(|pool| !pool.backends.are_idle()) {
+        let clusters = &computed.traffic.clusters;
+        let mut findings = Vec::new();
+        for pool in computed.traffic.kept_pools().filter(|pool| !pool.backends.are_idle()) {
             findings.extend(self.down_hops(workload, &pool.name).map(|why| {
                 let message =
                     format!("{} stays in the answer because no other cluster can serve, but {why}", pool.name);
@@ -129,7 +130,7 @@ impl Context<'_> {
                 ))
             }));
         }
-        for cluster in contributions.iter().filter(|one| !one.addresses.is_empty()).map(|one| &one.cluster) {
+        for cluster in clusters.iter().filter(|one| !one.load_balancer.addresses.is_empty()).map(ClusterResult::name) {
             if let Lookup::Found(export) = workload.export_in(cluster)
                 && export.target_annotation.is_none()
                 && export.views.is_none()
@@ -143,7 +144,7 @@ impl Context<'_> {
                 ));
             }
         }
-        let targets = contributions.iter().flat_map(|one| &one.targets);
+        let targets = clusters.iter().flat_map(|one| &one.load_balancer.targets);
         let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));
         findings.extend(looping.collect::<BTreeSet<_>>().into_iter().map(|host| {
             let message = format!("the target {host} leads back to itself, so the resolver is asked for it");

@@ -14,7 +14,7 @@ use mcdns_model::{
 };
 
 use super::{Context, compute::ComputedRecord};
-use crate::{small::SmallMap, traffic::has_ready_cluster};
+use crate::small::SmallMap;
 
 /// The names and targets that each record has had since a list became unknown, by DNSEndpoint name.
 #[derive(Debug, Default)]
@@ -55,33 +55,29 @@ impl KnownTargets {
         if !context.facts.may_lack_targets(key) {
             return;
         }
-        let (mut names, mut seen, mut usable, mut waiting) =
-            (Vec::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-
-        match computed.map(|computed| (computed, computed.traffic.as_deref())) {
-            Some((computed, Some(traffic))) if !traffic.pools.is_empty() => {
-                names.extend(context.coverage(traffic, computed).into_keys());
-                for (index, (pool, decided)) in traffic.pools.iter().zip(&traffic.published.pools).enumerate() {
-                    if decided.removal != Some(Removal::Pending) {
-                        seen.extend(pool.targets.iter().cloned().flat_map(with_addresses));
-                    }
-                    if decided.is_in_levels() {
-                        usable.extend(traffic.kept_targets(&decided.addresses, index).flat_map(with_addresses));
-                    }
+        let mut names = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut usable = BTreeSet::new();
+        let mut waiting = BTreeSet::new();
+        if let Some(computed) = computed {
+            let traffic = &computed.traffic;
+            names.extend(context.coverage(computed).into_keys());
+            names.extend(traffic.clusters.iter().flat_map(|one| context.names_of(computed, one.name())));
+            for (pool, decided) in traffic.pools.iter().zip(&traffic.published.pools) {
+                if decided.removal != Some(Removal::Pending) {
+                    seen.extend(pool.targets.iter().cloned().flat_map(with_addresses));
+                }
+                if decided.is_in_levels() {
+                    usable.extend(pool.targets_with(&decided.addresses).flat_map(with_addresses));
                 }
             }
-            Some((computed, traffic)) => {
-                let evaluator = context.evaluator();
-                for one in &computed.chosen.contributions {
-                    names.extend(context.names_of(computed, &one.cluster));
-                    seen.extend(evaluator.cluster_targets(one).flat_map(with_addresses));
-                    // Standbys that wait for an unknown primary are wanted nowhere, but have not failed.
-                    let kept = if traffic.is_some() { &mut waiting } else { &mut usable };
-                    let targets = evaluator.cluster_targets(one);
-                    kept.extend(targets.filter(|_| one.choice.is_used()).flat_map(with_addresses));
+            // Standbys that wait for an unknown primary are no pools yet. They are wanted nowhere, but have not failed.
+            if traffic.pools.is_empty() {
+                for one in &traffic.clusters {
+                    let targets = if one.choice.is_used() { &mut waiting } else { &mut seen };
+                    targets.extend(one.pool.targets.iter().cloned().flat_map(with_addresses));
                 }
             }
-            None => {}
         }
         let record = self
             .0
@@ -102,9 +98,9 @@ impl KnownTargets {
         key: &RecordId,
         computed: &ComputedRecord,
     ) -> bool {
-        let has_check = computed.traffic.as_ref().is_some_and(|traffic| traffic.check.is_some());
+        let has_check = computed.traffic.check.is_some();
         context.facts.are_unknown_withdrawn()
-            && has_ready_cluster(&computed.chosen)
+            && computed.traffic.has_ready_cluster()
             && computed.wanted.keys().any(|name| computed.has_addresses_at(name))
             && (!has_check || self.of(key).is_some_and(|record| record.has_lost))
     }

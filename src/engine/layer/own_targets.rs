@@ -13,7 +13,7 @@ use mcdns_dns::{OwnerName, RecordType, display_rdata};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     discovery::targets,
-    steering::{Choice, Contribution},
+    steering::Choice,
     traffic::{AddressVerdict, Removal},
 };
 
@@ -23,6 +23,7 @@ use super::{
 use crate::{
     adapters::Workload,
     store::{Lookup, OwnTarget, OwnTargets, host_names},
+    traffic::ClusterResult,
 };
 
 type Hosts = BTreeSet<Arc<str>>;
@@ -141,11 +142,11 @@ impl LayerReader<'_> {
             target.global = targets(computed.globals.first().map(|(global, _)| global.to_string()));
             return Some(target);
         }
-        for one in &computed.chosen.contributions {
-            if self.context.names_of(&computed, &one.cluster).contains(name) {
+        for one in &computed.traffic.clusters {
+            if self.context.names_of(&computed, one.name()).contains(name) {
                 target.clusters.extend(local_part(workload, &computed, one));
                 // The users of the name must wait for the resolver too.
-                let unread = one.targets.iter().filter(|target| {
+                let unread = one.load_balancer.targets.iter().filter(|target| {
                     (one.choice == Choice::NoAddress || computed.wanted.is_empty()) && self.model().is_unread(target)
                 });
                 target.global.extend(targets(unread.map(ToString::to_string)));
@@ -170,26 +171,23 @@ impl LayerReader<'_> {
 fn local_part(
     workload: Workload<'_>,
     computed: &ComputedRecord,
-    one: &Contribution,
+    one: &ClusterResult,
 ) -> Option<(ClusterName, (Vec<LoadBalancerItem>, bool))> {
-    let items = match workload.export_in(&one.cluster) {
+    let items = match workload.export_in(one.name()) {
         Lookup::Found(export) => export.addresses,
-        Lookup::Unread => workload.reported_in(&one.cluster)?,
+        Lookup::Unread => workload.reported_in(one.name())?,
         Lookup::Absent => return None,
     };
-    let fails = |address| {
-        computed
-            .traffic
-            .as_ref()
-            .is_some_and(|traffic| traffic.published_health.verdict(address) == AddressVerdict::Failing)
-    };
-    let passing: Vec<_> = one.addresses.iter().filter(|address| !fails(**address)).map(ToString::to_string).collect();
-    let mut pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
+    let fails = |address| computed.traffic.published_health.verdict(address) == AddressVerdict::Failing;
+    let passing: Vec<_> =
+        one.load_balancer.addresses.iter().filter(|address| !fails(**address)).map(ToString::to_string).collect();
+    let mut pools = computed.traffic.pools.iter().zip(&computed.traffic.published.pools);
     let is_drained =
-        pools.any(|(pool, decided)| pool.name == one.cluster && matches!(decided.removal, Some(Removal::Drained(_))));
+        pools.any(|(pool, decided)| pool.name == *one.name() && matches!(decided.removal, Some(Removal::Drained(_))));
     let is_down = is_drained
         || matches!(one.choice, Choice::NoReadyEndpoint { .. } | Choice::NoLoadBalancer)
-        || !one.addresses.is_empty() && passing.is_empty();
-    let items = if is_down || passing.len() == one.addresses.len() { items.to_vec() } else { targets(passing) };
-    Some((one.cluster.clone(), (items, is_down)))
+        || !one.load_balancer.addresses.is_empty() && passing.is_empty();
+    let items =
+        if is_down || passing.len() == one.load_balancer.addresses.len() { items.to_vec() } else { targets(passing) };
+    Some((one.name().clone(), (items, is_down)))
 }

@@ -27,22 +27,23 @@ pub(crate) enum Presence {
 impl<'a> Context<'a> {
     /// Classifies a record whose targets have been chosen.
     pub(super) fn presence(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Presence {
-        let contributions = &computed.chosen.contributions;
+        let clusters = &computed.traffic.clusters;
         let is_inside = |cluster| match workload.export_in(cluster) {
             Lookup::Found(export) => self.model.has_any(cluster, export.addresses) == Some(true),
             _ => false,
         };
         if self.model.view.is_none()
-            || contributions.iter().any(|one| match one.choice {
-                Choice::NoReadyEndpoint { .. } => is_inside(&one.cluster),
-                _ => !one.addresses.is_empty(),
+            || clusters.iter().any(|one| match one.choice {
+                Choice::NoReadyEndpoint { .. } => is_inside(one.name()),
+                _ => !one.load_balancer.addresses.is_empty(),
             })
-            || computed.traffic.iter().flat_map(|traffic| &traffic.pools).any(|pool| !pool.targets.is_empty())
+            || computed.traffic.pools.iter().any(|pool| !pool.targets.is_empty())
         {
             Presence::Present
-        } else if contributions.iter().flat_map(|one| &one.targets).any(|target| self.model.is_unread(target)) {
+        } else if clusters.iter().flat_map(|one| &one.load_balancer.targets).any(|target| self.model.is_unread(target))
+        {
             Presence::Unresolved
-        } else if contributions.iter().any(|one| one.choice == Choice::NotPlaced) {
+        } else if clusters.iter().any(|one| one.choice == Choice::NotPlaced) {
             Presence::Elsewhere
         } else {
             Presence::Empty
@@ -74,7 +75,9 @@ impl<'a> Context<'a> {
             }
         }
         all.extend(workload.reported().iter().map(|(cluster, items)| (cluster, &items[..])));
-        all.extend(self.evaluator().reported_pools(workload).iter().map(|pool| (&pool.cluster, &pool.items[..])));
+        if let Some(key) = workload.record_id() {
+            all.extend(self.evaluator().reported_pools(&key).iter().map(|pool| (&pool.cluster, &pool.items[..])));
+        }
         all
     }
 }

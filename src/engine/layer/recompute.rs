@@ -305,9 +305,9 @@ impl Layer {
         let context = self.scope.context(step.facts, step.traffic);
         let workload = context.model.workload(key)?;
         let claim = workload.claim()?;
-        let computed = context.compute_claim(workload, &claim, false);
+        let computed = context.compute_claim(key, workload, &claim, false);
         let (findings, no_targets) = context.record_findings(workload, &claim, &computed);
-        let targets = computed.chosen.contributions.iter().flat_map(|contribution| &contribution.targets);
+        let targets = computed.traffic.clusters.iter().flat_map(|one| &one.load_balancer.targets);
         let hosts = targets.filter_map(|target| match target {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,

@@ -6,12 +6,8 @@ use std::{
 };
 
 use mcdns_answer::Snapshot;
-use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{
-    RecordId,
-    steering::ClusterTarget,
-    traffic::{Decision, SteeredName},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::{RecordId, steering::ClusterTarget, traffic::SteeredName};
 
 use super::{
     AffectedNames, Context, LayerReader,
@@ -25,12 +21,12 @@ use crate::{
 
 impl Context<'_> {
     /// Returns the names at which the pools of an accepted record can appear.
-    pub(crate) fn coverage(&self, evaluation: &Evaluation, computed: &ComputedRecord) -> BTreeMap<OwnerName, Coverage> {
+    pub(crate) fn coverage(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, Coverage> {
         if !computed.has_levels {
             let hosts = computed.claims.iter().map(|claim| &claim.name);
             return hosts.map(|name| (name.clone(), Coverage::Host(name.to_string()))).collect();
         }
-        computed.levels().flat_map(|(global, levels)| self.level_coverage(evaluation, global, &levels)).collect()
+        computed.levels().flat_map(|(global, levels)| self.level_coverage(&computed.traffic, global, &levels)).collect()
     }
 
     fn level_coverage(
@@ -60,48 +56,19 @@ impl Context<'_> {
     }
 
     /// Returns the targets in the zone's content at each name that has any.
-    pub(crate) fn published_targets(
-        &self,
-        evaluation: &Evaluation,
-        computed: &ComputedRecord,
-    ) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
-        let names = self.coverage(evaluation, computed).into_iter();
-        let targets = names.map(|(name, coverage)| (name, evaluation.published_targets(&coverage)));
+    pub(crate) fn published_targets(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
+        let names = self.coverage(computed).into_iter();
+        let targets = names.map(|(name, coverage)| (name, computed.traffic.published_targets(&coverage)));
         targets.filter(|(_, targets)| !targets.is_empty()).collect()
-    }
-
-    /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.
-    pub(crate) fn take_evaluation(&self, computed: &mut ComputedRecord) -> Evaluation {
-        if let Some(evaluation) = computed.traffic.take() {
-            return *evaluation;
-        }
-        let pools = computed
-            .chosen
-            .contributions
-            .iter()
-            .filter_map(|one| self.evaluator().cluster_pool(one, &computed.shortages));
-        let mut evaluation = Evaluation { pools: pools.collect(), terms: computed.terms, ..Evaluation::default() };
-        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.health, &[])));
-        evaluation
-    }
-
-    /// Returns `spec.ttl` of the policy that governs a record.
-    pub(super) fn policy_ttl(&self, computed: &ComputedRecord) -> Option<Ttl> {
-        self.facts.policy_with_object(computed.traffic.as_ref()?.source.as_ref()?)?.1.ttl
     }
 
     /// Returns this server's answers at the names of a record. Each shares its allocation with equal answers that are
     /// already served, or with those of the previous name: a region often has the same as its availability zones.
-    fn steered_names(
-        &self,
-        evaluation: &Evaluation,
-        computed: &ComputedRecord,
-        served: &Snapshot,
-    ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
-        let names = self.coverage(evaluation, computed).into_iter();
+    fn steered_names(&self, computed: &ComputedRecord, served: &Snapshot) -> BTreeMap<OwnerName, Arc<SteeredName>> {
+        let names = self.coverage(computed).into_iter();
         let mut previous = None;
         let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
-            let steered = evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
+            let steered = computed.traffic.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
             if matches!(coverage, Coverage::Level { .. }) && repeats_content(&steered, computed.wanted.get(&name)) {
                 return None;
             }
@@ -114,7 +81,7 @@ impl Context<'_> {
     }
 
     /// Returns the traffic state to keep for a computed record. A record that is not in force probes nothing and blocks
-    /// no drain. `served` is the layer's snapshot, if clients get answers from it.
+    /// no drain, and one without a policy or a drain needs no such state. `served` is the layer's snapshot, if clients get answers from it.
     pub(super) fn record_traffic(
         &self,
         key: &RecordId,
@@ -122,16 +89,22 @@ impl Context<'_> {
         served: Option<&Snapshot>,
     ) -> Option<RecordTraffic> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
-        let evaluation = computed.traffic.as_deref().filter(|one| is_active && one.is_steered)?;
+        let evaluation = &computed.traffic;
+        if !is_active || !evaluation.is_steered {
+            return None;
+        }
         // Only the lead of a shared host has its policy, and so knows where the traffic can go.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
-        let effects = evaluation.effects.iter().filter(|_| leads && served.is_some());
-        let effects = effects.map(|(drain, effect, remaining)| {
+        let effects = evaluation.drains.iter().filter(|_| leads && served.is_some());
+        let effects = effects.map(|drain| {
             let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
             let names = computed.levels().map(|(global, _)| global).chain(hosts);
-            (drain.clone(), RecordEffect::new(*effect, computed.undrained_ttl, names, remaining.clone()))
+            (
+                drain.name.clone(),
+                RecordEffect::new(drain.effect, computed.undrained_ttl, names, drain.remaining.clone()),
+            )
         });
-        let steered = served.map(|snapshot| self.steered_names(evaluation, computed, snapshot).into());
+        let steered = served.map(|snapshot| self.steered_names(computed, snapshot).into());
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
     }
 }

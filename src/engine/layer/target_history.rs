@@ -39,7 +39,7 @@ impl TargetHistory {
 
     /// Returns the targets that the record no longer has in any cluster or pool.
     pub(crate) fn former(&self, key: &RecordId, computed: &ComputedRecord) -> BTreeSet<Target> {
-        let pools = computed.traffic.iter().flat_map(|traffic| &traffic.pools);
+        let pools = computed.traffic.pools.iter();
         let mut current = offered(computed);
         current.extend(pools.flat_map(|pool| &pool.targets).cloned().flat_map(with_addresses));
         self.without(key, &current).cloned().collect()
@@ -51,6 +51,6 @@ impl TargetHistory {
 }
 
 fn offered(computed: &ComputedRecord) -> BTreeSet<Target> {
-    let all = computed.chosen.contributions.iter();
+    let all = computed.traffic.clusters.iter().map(|one| &one.load_balancer);
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned())).collect()
 }

@@ -37,7 +37,7 @@ use super::{
     compute::{ComputedRecord, Refusal},
     known_targets::KnownTargets,
 };
-use crate::{names::NameSet, store::Lookup, traffic::has_ready_cluster};
+use crate::{names::NameSet, store::Lookup};
 
 /// The minimum wait for the addresses of a host name. It is long enough for several lookups.
 const MIN_WAIT_SECONDS: i64 = 120;
@@ -164,8 +164,8 @@ impl Context<'_> {
         if !refused.is_empty() {
             names = names.expand().filter(|name| !refused.contains(name)).collect();
         }
-        let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
-        let known = ready.filter(|_| may_end).flat_map(|one| one.addresses.iter().copied()).collect();
+        let ready = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Ready);
+        let known = ready.filter(|_| may_end).flat_map(|one| one.load_balancer.addresses.iter().copied()).collect();
         Some(Box::new(UnsettledNames { why: why.into(), names, is_negative, known }))
     }
 
@@ -177,22 +177,22 @@ impl Context<'_> {
         let has_nothing = computed.used_pools().is_empty() && !self.is_plain_service_record(key);
         let is_awaited =
             |host: &str| is_unread(host) || has_nothing && !matches!(self.model.addresses_of(host), Lookup::Found(_));
-        let contributions = &computed.chosen.contributions;
-        let has_ready_cluster = has_ready_cluster(&computed.chosen);
-        let (mut hosts, mut clusters) = (BTreeSet::new(), BTreeSet::new());
-        for one in contributions {
+        let clusters = &computed.traffic.clusters;
+        let has_ready_cluster = computed.traffic.has_ready_cluster();
+        let (mut hosts, mut affected) = (BTreeSet::new(), BTreeSet::new());
+        for one in clusters {
             let matters = match one.choice {
                 // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
                 Choice::Withdrawn | Choice::NoReadyEndpoint { .. } => !has_ready_cluster,
                 choice => choice.is_used() || choice == Choice::NoAddress,
             };
-            let unknown = one.targets.iter().filter_map(|target| match target {
+            let unknown = one.load_balancer.targets.iter().filter_map(|target| match target {
                 Target::HostName(host) if is_awaited(host) => Some(host.clone()),
                 _ => None,
             });
             for host in unknown.filter(|_| matters) {
                 hosts.insert(host);
-                clusters.insert(&one.cluster);
+                affected.insert(one.name());
             }
         }
         let first = hosts.first()?;
@@ -200,9 +200,9 @@ impl Context<'_> {
             0 => String::new(),
             more => format!(" (nor for {more} more)"),
         };
-        let has_addresses = contributions.iter().any(|one| one.choice.is_used() && !one.addresses.is_empty());
-        let names = if has_addresses && !computed.chosen.all_down {
-            clusters.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
+        let has_addresses = clusters.iter().any(|one| one.choice.is_used() && !one.load_balancer.addresses.is_empty());
+        let names = if has_addresses && !computed.traffic.is_all_down() {
+            affected.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
         } else {
             self.all_names_of(computed)
         };

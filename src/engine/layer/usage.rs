@@ -1,17 +1,15 @@
 //! The health of a record and the shares of its pools, for overviews.
 
-use std::net::IpAddr;
-
 use mcdns_model::{
     ClusterName,
-    steering::{Choice, Contribution},
-    traffic::{AddressVerdict, Backends, Pool, Removal},
+    steering::Choice,
+    traffic::{AddressVerdict, Backends, Exclusion, Removal},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::compute::ComputedRecord;
-use crate::traffic::{Coverage, Evaluation, count_as_f64, is_down};
+use crate::traffic::{Coverage, Evaluation};
 
 /// The health of the names of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -75,15 +73,15 @@ pub(crate) enum PoolFault {
 }
 
 impl PoolFault {
-    fn of_choice(choice: Choice, backends: Option<Backends>) -> Option<Self> {
+    fn of_choice(choice: Choice, backends: Backends) -> Option<Self> {
         Some(match (choice, backends) {
-            (_, Some(Backends::Blocked)) => Self::Blocked,
+            (_, Backends::Blocked) => Self::Blocked,
             (Choice::NoReadyEndpoint { endpoints: 0 }, _) => Self::Empty,
             (Choice::NoReadyEndpoint { .. }, _) => Self::Unready,
             (Choice::KeptInGrace | Choice::KeptAllDown | Choice::Withdrawn, _) => Self::ClusterLost,
             (Choice::NoAddress | Choice::NoLoadBalancer, _) => Self::NoAddress,
             (Choice::Absent, _) => Self::Absent,
-            (_, Some(Backends::Scarce(_))) => Self::Scarce,
+            (_, Backends::Scarce(_)) => Self::Scarce,
             _ => return None,
         })
     }
@@ -93,7 +91,7 @@ impl PoolFault {
         let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
         let mut families = traffic.own().families.iter().filter_map(|family| family.pool(index));
         let is_recovering = families.any(|one| one.removal == Some(Removal::Recovering));
-        Self::of_choice(pool.eligibility.choice, Some(pool.backends))
+        Self::of_choice(traffic.choice(index), pool.backends)
             .or_else(|| pool.addresses().into_iter().any(fails).then_some(Self::CheckFailing))
             .or(is_recovering.then_some(Self::Recovering))
     }
@@ -114,60 +112,66 @@ impl PoolFault {
     }
 }
 
+impl PoolUsage {
+    fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {
+        let pool = &traffic.pools[index];
+        let decided = &traffic.own().pools[index];
+        let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
+        let is_down = match pool.backends {
+            Backends::Enough => is_down(traffic.choice(index)) || pool.addresses().into_iter().any(fails),
+            // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
+            Backends::Blocked => !traffic.kept_pools().any(|kept| kept.name == pool.name),
+            _ => true,
+        };
+        Self {
+            name: pool.name.clone(),
+            parts: parts(percent),
+            is_down,
+            fault: PoolFault::of_pool(traffic, index),
+            can_answer: decided.is_in_levels() || decided.is_reserve(),
+            tier: pool.tier.try_into().unwrap_or(u8::MAX),
+        }
+    }
+}
+
+/// Whether the cluster, its backends or its load balancer has failed.
+fn is_down(choice: Choice) -> bool {
+    use Choice::{KeptAllDown, KeptInGrace, NoAddress, NoLoadBalancer, NoReadyEndpoint, Withdrawn};
+    matches!(choice, KeptInGrace | KeptAllDown | Withdrawn | NoReadyEndpoint { .. } | NoAddress | NoLoadBalancer)
+}
+
 impl RecordUsage {
     /// All traffic of a record.
     pub const WHOLE: u32 = 1_000_000;
 
     pub(super) fn of(computed: &ComputedRecord) -> Self {
-        let is_down = |choice| is_down(choice) || choice == Choice::NoLoadBalancer;
-        let contributions = &computed.chosen.contributions;
-        let traffic = computed.traffic.as_deref();
-        let pools: Box<[PoolUsage]> = if let Some(traffic) = traffic {
-            let fails = |address: &IpAddr| traffic.health.verdict(*address) == AddressVerdict::Failing;
-            let usage = |(index, (pool, percent)): (usize, (&Pool, f64))| PoolUsage {
-                fault: PoolFault::of_pool(traffic, index),
-                can_answer: traffic.own().pools.get(index).is_some_and(|one| one.is_in_levels() || one.is_reserve()),
-                tier: pool.tier.try_into().unwrap_or(u8::MAX),
-                name: pool.name.clone(),
-                parts: parts(percent),
-                is_down: match pool.backends {
-                    Backends::Enough => is_down(pool.eligibility.choice) || pool.addresses().iter().any(fails),
-                    // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
-                    Backends::Blocked => !traffic.kept_pools().any(|kept| kept.name == pool.name),
-                    _ => true,
-                },
-            };
-            traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).enumerate().map(usage).collect()
-        } else {
-            let used = |one: &Contribution| count_as_f64(one.addresses.len() * usize::from(one.choice.is_used()));
-            let total = contributions.iter().map(used).sum::<f64>().max(1.0);
-            let usage = |one: &Contribution| PoolUsage {
-                name: one.cluster.clone(),
-                parts: parts(100.0 * used(one) / total),
-                is_down: is_down(one.choice),
-                fault: PoolFault::of_choice(one.choice, computed.shortages.get(&one.cluster).map(|one| one.0)),
-                can_answer: one.choice.is_used(),
-                tier: 0,
-            };
-            contributions.iter().filter(|one| !one.targets.is_empty() || is_down(one.choice)).map(usage).collect()
-        };
-        let verdicts = || traffic.into_iter().flat_map(|traffic| traffic.health.addresses.values().copied());
+        let traffic = &computed.traffic;
+        let mut pools = Vec::with_capacity(traffic.pools.len());
+        for (index, percent) in traffic.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
+            let pool = &traffic.pools[index];
+            // Without a policy, nothing counts on a cluster that lacks the workload.
+            let is_expected = pool.is_present() || pool.exclusion == Some(Exclusion::NoLoadBalancer);
+            if is_expected || !traffic.is_plain() {
+                pools.push(PoolUsage::of(traffic, index, percent));
+            }
+        }
+        let has_passing = traffic.health.addresses.values().any(|verdict| *verdict == AddressVerdict::Passing);
         let state = if pools.iter().all(|pool| pool.parts == 0) {
             NameState::NoAddresses
-        } else if computed.is_idle() {
+        } else if traffic.is_idle() {
             NameState::NoReadyEndpoints
-        } else if traffic.is_some_and(|traffic| traffic.own().failed_open()) {
+        } else if traffic.own().failed_open() {
             NameState::FailedOpen
-        } else if computed.chosen.all_down && !verdicts().any(|verdict| verdict == AddressVerdict::Passing) {
+        } else if traffic.is_all_down() && !has_passing {
             NameState::AllUnready
-        } else if traffic.is_some_and(Evaluation::is_failed_over) {
+        } else if traffic.is_failed_over() {
             NameState::FailedOver
         } else if pools.iter().any(|pool| pool.is_down) {
             NameState::Degraded
         } else {
             NameState::Healthy
         };
-        Self { state, pools }
+        Self { state, pools: pools.into() }
     }
 }
 

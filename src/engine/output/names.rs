@@ -226,20 +226,7 @@ impl ServedView<'_> {
 
     fn targets_by_name(&self, key: &RecordId) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
         let context = self.layer.context();
-        let Some(computed) = context.compute(key, false) else { return BTreeMap::new() };
-        if let Some(traffic) = &computed.traffic {
-            return context.published_targets(traffic, &computed);
-        }
-        let mut by_name: BTreeMap<OwnerName, BTreeSet<ClusterTarget>> = BTreeMap::new();
-        for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
-            let names = context.names_of(&computed, &contribution.cluster);
-            for target in context.evaluator().cluster_targets(contribution) {
-                for name in &names {
-                    by_name.entry(name.clone()).or_default().insert(target.clone());
-                }
-            }
-        }
-        by_name.into_iter().map(|(name, targets)| (name, targets.into_iter().collect())).collect()
+        context.compute(key, false).map(|computed| context.published_targets(&computed)).unwrap_or_default()
     }
 }
 

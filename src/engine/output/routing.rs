@@ -12,16 +12,15 @@ use mcdns_dns::OwnerName;
 use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    health::Standing,
-    steering::{Candidate, Choice, ClusterTarget, Offer, Target, choose_with},
-    traffic::{AddedField, AddressVerdict, Decision, DrainEffect, DrainPhase, HealthView, ReadyEndpoints, Removal},
+    steering::{Choice, ClusterTarget, LoadBalancer, Target},
+    traffic::{AddedField, AddressVerdict, Decider, Decision, DrainEffect, HealthView, ReadyEndpoints, Removal},
 };
 use mcdns_plan::WantedName;
 
 use super::ServedView;
 use crate::{
     store::{IfDown, Lookup},
-    traffic::{Coverage, DrainState, Evaluation, merge_addresses},
+    traffic::{Coverage, DrainState, Evaluation, RecordDrains, merge_addresses},
 };
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
@@ -99,7 +98,7 @@ impl Evaluation {
             }
         }
         let routed = merge_addresses(entries).into_iter().map(|((index, rank, weight, regions), addresses)| {
-            let targets = self.kept_targets(&addresses, index).collect();
+            let targets = self.pools[index].targets_with(&addresses).collect();
             RoutedPool { name: self.pools[index].name.clone(), targets, rank, weight, regions }
         });
         routed.filter(|pool| !pool.targets.is_empty()).collect()
@@ -166,24 +165,19 @@ impl ServedView<'_> {
             return failed;
         };
         failed.extend(self.layers.target_history().former(&record, &computed));
-        let mut down = Vec::new();
-        for one in &computed.chosen.contributions {
-            match (one.choice, workload.export_in(&one.cluster)) {
-                (Choice::Withdrawn, _) => down.push(one.clone()),
-                // With `whenNone: Deny`, such a contribution has no targets.
+        let traffic = &computed.traffic;
+        for one in &traffic.clusters {
+            let down = match (one.choice, workload.export_in(one.name())) {
+                (Choice::Withdrawn, _) => one.load_balancer.clone(),
+                // With `whenNone: Deny`, the evaluation has no load balancer for such a cluster.
                 (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
-                    let items = model.resolve(&one.cluster, export.addresses, IfDown::Local).items;
-                    let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(&items));
-                    let ready = [Candidate { cluster, standing: Standing::Counted, offer }];
-                    down.extend(choose_with(&ready, &model.host_addresses, loopback).contributions);
+                    let items = model.resolve(one.name(), export.addresses, IfDown::Local).items;
+                    LoadBalancer::new(&items, &model.host_addresses, loopback, None).unwrap_or_default()
                 }
-                _ => {}
-            }
+                _ => continue,
+            };
+            failed.extend(down.addresses.into_iter().map(Target::Address).chain(down.targets));
         }
-        for one in down {
-            failed.extend(one.addresses.into_iter().map(Target::Address).chain(one.targets));
-        }
-        let Some(traffic) = &computed.traffic else { return failed };
         for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {
             let addresses = one.addresses.iter().copied();
             let failing =
@@ -234,11 +228,11 @@ impl ServedView<'_> {
     }
 
     /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can appear.
-    fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Box<Evaluation>, BTreeMap<OwnerName, Coverage>)> {
+    fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Evaluation, BTreeMap<OwnerName, Coverage>)> {
         self.layer.records().get(record)?.traffic.as_ref()?;
         let computed = self.layer.context().compute(record, false)?;
-        let coverages = self.layer.context().coverage(computed.traffic.as_ref()?, &computed);
-        Some((computed.traffic?, coverages))
+        let coverages = self.layer.context().coverage(&computed);
+        Some((computed.traffic, coverages))
     }
 
     /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.
@@ -251,15 +245,15 @@ impl ServedView<'_> {
         for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
             *verdict = AddressVerdict::Passing;
         }
-        let withdrawn = self.traffic.drains().applying(record, self.layer.model()).into_iter().filter(|drain| {
-            drain.phase().is_some_and(DrainPhase::is_withdrawn)
-                && evaluation.pools.iter().any(|pool| pool.name == drain.spec.cluster)
-        });
+        let applying = self.traffic.drains().applying(record, self.layer.model());
+        let withdrawn = RecordDrains::new(&applying, &evaluation.pools).withdrawn();
         let unblocked = withdrawn
+            .into_iter()
             .zip(&evaluation.published.drains)
             .filter(|(_, effect)| matches!(effect, DrainEffect::Moved | DrainEffect::Idle));
-        let drains: Vec<_> = unblocked.map(|(drain, _)| &*drain.spec).collect();
-        let mut decision = Decision::new(&evaluation.pools, &evaluation.policy, &view, &drains);
+        let drains: Vec<_> = unblocked.map(|(drain, _)| drain).collect();
+        let decider = Decider { pools: &evaluation.pools, policy: &evaluation.policy, has_all_pools: true };
+        let mut decision = decider.decide(&view, &drains);
         // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
         if matches!(&evaluation.published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {
             decision.families.pop();

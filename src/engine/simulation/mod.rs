@@ -34,7 +34,7 @@ use crate::{
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
     small::SmallMap,
-    traffic::{Coverage, DrainScope, Evaluation, RemainingAddress},
+    traffic::{Coverage, DrainScope, Evaluation, RemainingAddress, remaining_addresses},
 };
 
 /// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
@@ -101,7 +101,7 @@ impl Simulator {
         self.observe(&[]);
         let mut pools = PoolAddresses::new();
         for inspector in self.0.served() {
-            for (pool, is_up) in evaluations(&inspector).flat_map(|(_, _, one)| self.with_health(one)) {
+            for (pool, is_up) in computed_records(&inspector).flat_map(|(_, one)| self.with_health(one.traffic)) {
                 let key = (pool.name.clone(), pool.location.region.as_deref().map(str::to_owned));
                 pools.entry(key).or_default().extend(pool.addresses().into_iter().zip(repeat(is_up)));
             }
@@ -258,8 +258,9 @@ impl Simulator {
 
     fn answers_in(&self, inspector: &Inspector<'_>, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
         let (layer, mut all) = (inspector.layer, BTreeMap::new());
-        for (key, computed, evaluation) in evaluations(inspector) {
-            let mut names = layer.context().coverage(&evaluation, &computed);
+        for (key, computed) in computed_records(inspector) {
+            let evaluation = &computed.traffic;
+            let mut names = layer.context().coverage(&computed);
             let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Prefix(_)));
             names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
             let is_own = |name: &OwnerName| {
@@ -267,18 +268,19 @@ impl Simulator {
             };
             let own = names.iter().filter(|(name, _)| is_own(name));
             let mut record = RecordAnswers {
-                names: own.map(|(name, at)| (name.clone(), self.answers_at(&evaluation, &names, at))).collect(),
+                names: own.map(|(name, at)| (name.clone(), self.answers_at(evaluation, &names, at))).collect(),
                 ttl: computed.ttl,
                 is_idle: evaluation.is_idle(),
-                checked: self.checked(&evaluation).into(),
+                checked: self.checked(evaluation).into(),
                 ..RecordAnswers::default()
             };
             if !record.names.is_empty() {
-                record.remaining = evaluation.remaining_addresses(key, evaluation.own(), |pool| removed.contains(pool));
+                record.remaining =
+                    remaining_addresses(key, &evaluation.pools, evaluation.own(), |pool| removed.contains(pool));
             }
-            for contribution in computed.chosen.contributions {
-                record.unresolved.extend(contribution.problems.into_iter().filter_map(|problem| match problem {
-                    TargetProblem::Unresolved(host) => Some((contribution.cluster.clone(), host)),
+            for one in &evaluation.clusters {
+                record.unresolved.extend(one.load_balancer.problems.iter().filter_map(|problem| match problem {
+                    TargetProblem::Unresolved(host) => Some((one.name().clone(), host.clone())),
                     _ => None,
                 }));
             }
@@ -328,7 +330,7 @@ impl Simulator {
                 answers.extend(evaluation.family_at(decision, family, at).into_iter().map(|one| {
                     let pool = &evaluation.pools[one.index];
                     let passes = |address: &IpAddr| evaluation.health.verdict(*address) == AddressVerdict::Passing;
-                    let is_up = pool.eligibility.choice == Choice::Ready || pool.addresses().iter().any(passes);
+                    let is_up = evaluation.choice(one.index) == Choice::Ready || pool.addresses().iter().any(passes);
                     ((pool.name.clone(), family.family), is_up && !family.failed_open)
                 }));
             }
@@ -441,12 +443,8 @@ impl Simulator {
 }
 
 /// Computes every record.
-fn evaluations<'a>(inspector: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, ComputedRecord, Evaluation)> {
-    inspector.layer.records().keys().filter_map(|key| {
-        let mut computed = inspector.layer.context().compute(key, false)?;
-        let evaluation = inspector.layer.context().take_evaluation(&mut computed);
-        Some((key, computed, evaluation))
-    })
+fn computed_records<'a>(inspector: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, ComputedRecord)> {
+    inspector.layer.records().keys().filter_map(|key| Some((key, inspector.layer.context().compute(key, false)?)))
 }
 
 fn pools_in(answers: &AnsweringPools) -> impl Iterator<Item = &ClusterName> {

@@ -6,18 +6,17 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     check::{Diagnostic, Reason},
     export::{ClientPolicy, Export},
-    steering::Choice,
-    traffic::{Backends, Decision, Drain, DrainEffect, ExternalTarget, Policy, Pool, Removal, Weights},
+    traffic::{Backends, Decider, DrainEffect, Exclusion, ExternalTarget, Policy, Pool, Removal, Weights},
 };
 
-use super::{Evaluator, evaluate::Evaluation};
+use super::{Evaluator, drains::RecordDrains, evaluate::Rules, evaluation::Evaluation, pools::Candidates};
 use crate::{adapters::Workload, store::Lookup};
 
 /// The value of [`Export::weight`] that equals one ready endpoint.
 const ENDPOINT_WEIGHT: u32 = 100;
 
 impl<'a> Evaluator<'a> {
-    /// Whether a record needs an evaluation even without a TrafficPolicy or a drain.
+    /// Whether a record is steered even without a TrafficPolicy or a drain.
     pub(super) fn implies_traffic(&self, key: &RecordId, workload: Workload<'_>) -> bool {
         self.client_policies(key).next().is_some()
             || workload.stored_exports().any(|one| one.export.outside.is_some() || one.export.weight.is_some())
@@ -32,24 +31,24 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Adds a pool for each export outside the clusters. The weights of exports apply unless the policy has its own.
-    pub(super) fn add_exports(&self, evaluation: &mut Evaluation, workload: Workload<'_>) {
+    pub(super) fn add_exports(&self, candidates: &mut Candidates, workload: Workload<'_>) {
         let export =
             |pool: &ClusterName| if let Lookup::Found(export) = workload.export_in(pool) { Some(export) } else { None };
         for export in workload.clusters().into_iter().filter_map(export) {
-            let is_taken = evaluation.policy.external_targets.iter().any(|target| target.name == export.cluster);
-            evaluation.pools.extend(self.outside_pool(&export, &evaluation.policy).filter(|_| !is_taken));
+            let is_taken = candidates.policy.external_targets.iter().any(|target| target.name == export.cluster);
+            candidates.pools.extend(self.outside_pool(&export, &candidates.policy).filter(|_| !is_taken));
         }
         let is_weighted = |pool: &Pool| export(&pool.name).is_some_and(|export| export.weight.is_some());
-        if evaluation.policy.weights.is_some() || !evaluation.pools.iter().any(is_weighted) {
+        if candidates.policy.weights.is_some() || !candidates.pools.iter().any(is_weighted) {
             return;
         }
-        for pool in &mut evaluation.pools {
+        for pool in &mut candidates.pools {
             let (weight, endpoints) = export(&pool.name).map_or((None, None), |one| (one.weight, one.endpoints));
             let ready = endpoints.map_or(1, |count| u32::try_from(count.ready).unwrap_or(u32::MAX));
             pool.weight = weight.unwrap_or(ready.saturating_mul(ENDPOINT_WEIGHT));
         }
-        let weights = evaluation.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect();
-        Arc::make_mut(&mut evaluation.policy).weights = Some(Weights::Static(weights));
+        let weights = candidates.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect();
+        Arc::make_mut(&mut candidates.policy).weights = Some(Weights::Static(weights));
     }
 
     fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &Policy) -> Option<Pool> {
@@ -65,7 +64,7 @@ impl<'a> Evaluator<'a> {
         };
         let mut pool = self.external_pool(&target, policy);
         if endpoints.ready == 0 {
-            pool.eligibility.choice = Choice::NoReadyEndpoint { endpoints: endpoints.total };
+            pool.exclusion = Some(Exclusion::NoReadyEndpoint { endpoints: endpoints.total });
         }
         Some(pool)
     }
@@ -82,44 +81,57 @@ impl<'a> Evaluator<'a> {
         addresses.filter(|address| self.loopback().usable(*address).is_none()).map(finding).collect()
     }
 
-    /// Evaluates a record for the clients of each cluster that has a policy. `drains` has those of each stage.
+    /// Evaluates a record for the clients of each cluster that has a policy. A TrafficPolicy takes precedence.
     pub(super) fn evaluate_clients(
         &self,
-        key: &RecordId,
+        rules: &Rules<'_>,
         general: &Evaluation,
-        drains: &[Vec<&Drain>],
+        drains: &RecordDrains<'_>,
     ) -> BTreeMap<ClusterName, Evaluation> {
-        let policies = self.client_policies(key);
+        if rules.governing.is_some() {
+            return BTreeMap::new();
+        }
+        let policies = self.client_policies(rules.key);
         policies.map(|(cluster, policy)| (cluster.clone(), general.for_clients(policy, drains))).collect()
     }
 }
 
 impl Evaluation {
     /// Applies a policy to the same pools.
-    fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &[Vec<&Drain>]) -> Self {
-        let (policy, mut pools) = (Arc::clone(&implied.policy), self.pools.clone());
+    fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &RecordDrains<'_>) -> Self {
+        let policy = Arc::clone(&implied.policy);
+        let mut pools = self.pools.clone();
         for (pool, general) in pools.iter_mut().zip(&self.own().pools) {
             pool.tier = policy.failover.tier_of(&pool.name, pool.location.region.as_deref(), None);
             pool.weight = policy.weights.as_ref().map_or(1, |weights| weights.of_cluster(&pool.name, None, 0));
             if !implied.allows(&pool.name) {
-                (pool.eligibility.choice, pool.backends) = (Choice::NotPlaced, Backends::Enough);
-            } else if let Some(Removal::Ineligible(choice)) = general.removal {
+                pool.exclusion = Some(Exclusion::NotPlaced);
+                pool.backends = Backends::Enough;
+            } else if let Some(Removal::Ineligible(exclusion)) = general.removal {
                 // The class is that of the whole workload.
-                (pool.eligibility.choice, pool.targets) = (choice, Vec::new());
+                pool.exclusion = Some(exclusion);
+                pool.targets.clear();
             }
         }
-        let stage = |((percent, general), drains): (&(u8, Decision), &Vec<&Drain>)| {
-            let own = Decision::new(&pools, &policy, &self.health, drains);
+        let decider = Decider { pools: &pools, policy: &policy, has_all_pools: true };
+        let mut stages = Vec::new();
+        for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {
+            let own = decider.decide(&self.health, &drains);
             // A drain must move these clients too, even if their policy allows no other pool.
-            let mut effects = own.drains.iter().zip(&general.drains);
-            let is_blocked = effects.any(|effects| {
+            let is_blocked = own.drains.iter().zip(&general.drains).any(|effects| {
                 matches!(effects, (DrainEffect::LastPool | DrainEffect::DestinationUnhealthy, DrainEffect::Moved))
             });
-            (*percent, if is_blocked { general.clone() } else { own })
-        };
-        let stages = self.stages.iter().zip(drains).map(stage).collect();
-        let (effects, client_policy) = (self.effects.clone(), Some(Arc::clone(implied)));
-        Self { policy, pools, stages, effects, client_policy, terms: self.terms, ..Self::default() }
+            stages.push((*percent, if is_blocked { general.clone() } else { own }));
+        }
+        Self {
+            policy,
+            pools,
+            stages,
+            drains: self.drains.clone(),
+            client_policy: Some(Arc::clone(implied)),
+            terms: self.terms,
+            ..Self::default()
+        }
     }
 }
 

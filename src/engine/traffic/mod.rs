@@ -6,23 +6,28 @@
 //! | `policies.rs` | which policy governs a record |
 //! | `probes.rs` | which probes must run, and their results |
 //! | `drains/` | which drains apply, and their progress |
-//! | `targets.rs` | the targets of a record in each cluster |
-//! | `evaluate.rs`, `implied.rs` | the pools of a record, and the decision among them |
+//! | `evaluate.rs` | the steps from the exports of a record to the decision among its pools |
+//! | `pools.rs`, `implied.rs` | the pools of a record, with their tiers and weights |
+//! | `health.rs` | the verdicts and active tiers at this server |
+//! | `evaluation.rs`, `clusters.rs` | the result, and what statuses say about each cluster |
 //! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
 //! | `remaining.rs` | the addresses of a removed pool that others still serve |
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
 
+mod clusters;
 mod drains;
 mod evaluate;
+mod evaluation;
+mod health;
 mod implied;
 mod input;
 mod names;
 mod policies;
+mod pools;
 mod probes;
 mod remaining;
 mod shares;
-mod targets;
 mod track;
 
 use std::{
@@ -39,18 +44,19 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::{
+    clusters::ClusterResult,
+    drains::{DrainInputs, DrainScope, DrainState, RecordDrains, RecordEffect},
+    evaluation::Evaluation,
+    names::{Coverage, merge_addresses},
+    pools::min_endpoints,
+    remaining::remaining_addresses,
+    track::{RecordHealthState, RecordTraffic, TrackedHealth},
+};
 pub use self::{
     drains::{AppliedDrain, DrainCheckpoint, SharedDrain},
     remaining::RemainingAddress,
     track::{TrafficEvent, TrafficEventKind},
-};
-pub(crate) use self::{
-    drains::{DrainInputs, DrainScope, DrainState, RecordEffect},
-    evaluate::Evaluation,
-    names::{Coverage, merge_addresses},
-    shares::{count_as_f64, is_down, is_present},
-    targets::{Shortages, has_ready_cluster},
-    track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };
 use self::{
     drains::{DrainMemory, Drains},

@@ -14,7 +14,7 @@ use mcdns_model::{
     traffic::{AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Stage, SteeredName},
 };
 
-use super::evaluate::Evaluation;
+use super::evaluation::Evaluation;
 use crate::wire::{address_rrsets, alias_rrset};
 
 /// Which pools belong at a name.
@@ -85,7 +85,8 @@ impl Evaluation {
         let has_remaining = |family: &FamilyDecision, at: &Coverage| {
             family.pools().any(|(index, decided)| decided.is_in_levels() && at.includes(&self.pools[index]))
         };
-        let is_lost = self.falls_back
+        let is_lost = self.climbs
+            && !self.is_plain()
             && decision.families.iter().any(|other| other.family != family.family && has_remaining(other, coverage))
             && !has_remaining(family, coverage)
             && self
@@ -141,25 +142,24 @@ impl Evaluation {
         weights.fold(0, u32::saturating_add)
     }
 
-    /// Returns the targets of a pool, with only these addresses.
-    pub(crate) fn kept_targets(&self, kept: &BTreeSet<IpAddr>, index: usize) -> impl Iterator<Item = ClusterTarget> {
-        self.pools[index].targets.iter().filter_map(move |target| {
-            let addresses = &target.addresses & kept;
-            (!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() })
-        })
-    }
-
     /// Returns the pools in any of this server's answers at a name.
     pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
         let remaining = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
         remaining.map(|one| &self.pools[one.index].name).collect()
     }
 
+    /// Returns the addresses in the zone's content at a name.
+    pub(crate) fn published_addresses(&self, coverage: &Coverage) -> BTreeSet<IpAddr> {
+        let pools = self.pools_at(&self.published, coverage).into_iter();
+        pools.flat_map(|one| &one.decided.addresses).copied().collect()
+    }
+
     /// Returns the targets in the zone's content at a name, sorted.
     pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
         let remaining =
             merge_addresses(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
-        let targets: BTreeSet<_> = remaining.iter().flat_map(|(index, kept)| self.kept_targets(kept, *index)).collect();
+        let targets: BTreeSet<_> =
+            remaining.iter().flat_map(|(index, kept)| self.pools[*index].targets_with(kept)).collect();
         targets.into_iter().collect()
     }
 

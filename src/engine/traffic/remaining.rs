@@ -5,11 +5,12 @@
 
 use std::{borrow::Borrow, collections::BTreeSet};
 
-use mcdns_model::{ClusterName, RecordId, traffic::Decision};
+use mcdns_model::{
+    ClusterName, RecordId,
+    traffic::{Decision, Pool},
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::Evaluation;
 
 /// Most addresses in a message.
 const MAX_LISTED: usize = 5;
@@ -42,25 +43,23 @@ impl RemainingAddress {
     }
 }
 
-impl Evaluation {
-    /// Returns the addresses that a decision still serves, although it removes the selected pools that have them.
-    pub(crate) fn remaining_addresses(
-        &self,
-        record: &RecordId,
-        decision: &Decision,
-        is_selected: impl Fn(&ClusterName) -> bool,
-    ) -> BTreeSet<RemainingAddress> {
-        let pools = || self.pools.iter().zip(&decision.pools);
-        let removed = pools().filter(|(pool, decided)| is_selected(&pool.name) && !decided.is_in_levels());
-        let removed: BTreeSet<_> = removed.flat_map(|(pool, _)| pool.addresses()).collect();
-        let mut remaining = BTreeSet::new();
-        for (index, (pool, decided)) in pools().enumerate().filter(|(_, (_, decided))| decided.is_in_levels()) {
-            remaining.extend(self.kept_targets(&(&decided.addresses & &removed), index).map(|kept| RemainingAddress {
-                address: kept.target.to_string(),
-                record: record.to_string(),
-                pool: pool.name.clone(),
-            }));
-        }
-        remaining
+/// Returns the addresses that a decision still serves, although it removes the selected pools that have them.
+pub(crate) fn remaining_addresses(
+    record: &RecordId,
+    pools: &[Pool],
+    decision: &Decision,
+    is_selected: impl Fn(&ClusterName) -> bool,
+) -> BTreeSet<RemainingAddress> {
+    let pools = || pools.iter().zip(&decision.pools);
+    let removed = pools().filter(|(pool, decided)| is_selected(&pool.name) && !decided.is_in_levels());
+    let removed: BTreeSet<_> = removed.flat_map(|(pool, _)| pool.addresses()).collect();
+    let mut remaining = BTreeSet::new();
+    for (pool, decided) in pools().filter(|(_, decided)| decided.is_in_levels()) {
+        remaining.extend(pool.targets_with(&(&decided.addresses & &removed)).map(|kept| RemainingAddress {
+            address: kept.target.to_string(),
+            record: record.to_string(),
+            pool: pool.name.clone(),
+        }));
     }
+    remaining
 }

@@ -7,13 +7,10 @@
 use std::collections::BTreeMap;
 
 use mcdns_answer::clients::{Position, Site};
-use mcdns_model::{
-    steering::Choice,
-    traffic::{Family, Pool},
-};
+use mcdns_model::traffic::{Family, Pool};
 
 use super::{
-    evaluate::Evaluation,
+    evaluation::Evaluation,
     names::{Coverage, PoolAtName},
 };
 
@@ -58,7 +55,7 @@ impl Evaluation {
     fn preferred(&self, family: Family, coverage: &Coverage) -> Vec<ShareCandidate<'_>> {
         let is_allowed = |pool: &Pool| self.client_policy.as_ref().is_none_or(|policy| policy.allows(&pool.name));
         let located = self.pools.iter().enumerate().filter(|(_, pool)| family.may_be_in(pool));
-        let located = located.filter(|(_, pool)| coverage.includes(pool) && is_present(pool) && is_allowed(pool));
+        let located = located.filter(|(_, pool)| coverage.includes(pool) && pool.is_present() && is_allowed(pool));
         let mut tiers = BTreeMap::<usize, Vec<ShareCandidate<'_>>>::new();
         for (index, pool) in located {
             let tier = if matches!(coverage, Coverage::Level { .. }) { 0 } else { pool.tier };
@@ -108,16 +105,6 @@ impl Evaluation {
     }
 }
 
-/// Whether a cluster would be used if it and its backends were up.
-pub(crate) fn is_down(choice: Choice) -> bool {
-    use Choice::{KeptAllDown, KeptInGrace, NoAddress, NoReadyEndpoint, Withdrawn};
-    matches!(choice, KeptInGrace | KeptAllDown | Withdrawn | NoReadyEndpoint { .. } | NoAddress)
-}
-
-pub(crate) fn is_present(pool: &Pool) -> bool {
-    !pool.targets.is_empty() || is_down(pool.eligibility.choice)
-}
-
-pub(crate) fn count_as_f64(addresses: usize) -> f64 {
+fn count_as_f64(addresses: usize) -> f64 {
     f64::from(u32::try_from(addresses).unwrap_or(u32::MAX))
 }

@@ -15,7 +15,7 @@ use mcdns_model::{
     traffic::{AddressVerdict, CheckPolicy, Family, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
 };
 
-use super::{Evaluator, LayerId, Traffic, drains::RecordEffect, evaluate::Evaluation};
+use super::{Coverage, Evaluator, LayerId, Traffic, drains::RecordEffect, evaluation::Evaluation};
 use crate::small::SmallMap;
 
 /// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
@@ -149,7 +149,7 @@ impl Evaluation {
         let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
         self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
             || self.health.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
-            || self.check.is_some() && self.pools.iter().any(|pool| is_stale(pool.eligibility.choice))
+            || self.check.is_some() && (0..self.pools.len()).any(|index| is_stale(self.choice(index)))
     }
 
     /// The regions of the pools that have addresses, including standbys; none without proximity.
@@ -244,8 +244,9 @@ impl Evaluator<'_> {
         }
         let damped =
             self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
+        let active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
         let tracked = TrackedHealth {
-            health: evaluation.health.clone(),
+            health: HealthView { active_pools, ..evaluation.health.clone() },
             retry_interval: evaluation.check.as_ref().and_then(|check| check.retry_interval),
             kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),

@@ -3,6 +3,7 @@
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
+mod choice;
 mod clusters;
 mod convert;
 mod extension;
@@ -17,6 +18,6 @@ mod records;
 mod tests;
 
 pub use self::{
-    clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, policies::*, pools::*,
-    records::*,
+    choice::*, clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, policies::*,
+    pools::*, records::*,
 };

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, net::IpAddr};
 use crate::{
     ClusterName,
     steering::{Choice, ClusterTarget, Terms},
-    traffic::{self, Eligibility, Location},
+    traffic::{self, Location},
 };
 
 /// One cluster that a record is placed in, or one external target.
@@ -25,6 +25,15 @@ pub struct Pool {
     pub tier: usize,
     /// Its weight; 1 without `weights`. With `ReadyEndpoints`, the hosts of an ingress record differ from this.
     pub weight: u32,
+}
+
+/// The result of the first step for one pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Eligibility {
+    /// What a record without a policy does with the pool.
+    pub choice: Choice,
+    /// Whether the cluster was last read longer ago than `maxStale`.
+    pub is_expired: bool,
 }
 
 /// What happens to one pool.
@@ -87,7 +96,7 @@ impl Removal {
     /// Says why the pool is not in an answer.
     pub fn describe(&self, terms: Terms) -> String {
         let successor = match self {
-            Self::Ineligible(choice) => traffic::Removal::Ineligible(*choice),
+            Self::Ineligible(choice) => return choice.describe(terms).into_owned(),
             Self::Expired => traffic::Removal::Expired,
             Self::Failing => traffic::Removal::Failing,
             Self::Pending => traffic::Removal::Pending,

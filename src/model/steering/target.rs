@@ -10,6 +10,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use serde::Serialize;
 
+use super::LoadBalancer;
 use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, check::mistakes::ends_in_number};
 
 /// What steering chooses: one thing that clients can be sent to.
@@ -33,14 +34,6 @@ pub enum TargetProblem {
     Unresolved(Arc<str>),
 }
 
-/// Load balancer items in normal form: what status shows, the targets in them, and what was left out.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Normalised {
-    pub(super) items: Vec<LoadBalancerItem>,
-    pub(super) targets: Vec<Target>,
-    pub(super) problems: Vec<TargetProblem>,
-}
-
 /// Whether loopback addresses are targets, as in demos and tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loopback {
@@ -60,6 +53,14 @@ pub struct ClusterTarget {
     pub target: Target,
     /// The address itself, or what the host name resolves to now; never empty.
     pub addresses: BTreeSet<IpAddr>,
+}
+
+impl ClusterTarget {
+    /// A target that is a single address.
+    #[doc(hidden)]
+    pub fn of_address(cluster: &ClusterName, address: IpAddr) -> Self {
+        Self { cluster: cluster.clone(), target: Target::Address(address), addresses: [address].into() }
+    }
 }
 
 impl Loopback {
@@ -102,8 +103,8 @@ impl Target {
 
 /// Sorts by (`ip`, `hostname`), drops duplicates and empty items. The two fields are interpreted by their content, so
 /// an address in `hostname` is an address.
-pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> Normalised {
-    let mut result = Normalised::default();
+pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> LoadBalancer {
+    let mut result = LoadBalancer::default();
     for item in written {
         let mut targets = item.texts().filter(|text| !text.is_empty()).filter_map(|text| {
             let read = read(text, loopback);
@@ -171,7 +172,7 @@ impl fmt::Display for Target {
 mod tests {
     use super::*;
 
-    fn normalise(written: &[LoadBalancerItem]) -> Normalised {
+    fn normalise(written: &[LoadBalancerItem]) -> LoadBalancer {
         super::normalise(written, Loopback::Refused)
     }
 
@@ -209,6 +210,6 @@ mod tests {
 
     #[test]
     fn an_item_with_neither_field_is_dropped() {
-        assert_eq!(normalise(&[item("", "")]), Normalised::default());
+        assert_eq!(normalise(&[item("", "")]), LoadBalancer::default());
     }
 }

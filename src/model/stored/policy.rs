@@ -57,7 +57,7 @@ impl PolicyAdditions {
         let Self {} = self;
     }
 
-    /// Returns those of the fields that route traffic.
+    /// Returns those of the fields that route traffic. Publishers are asked whether they can express them.
     fn routing_fields(self) -> Vec<AddedField> {
         let Self {} = self;
         Vec::new()

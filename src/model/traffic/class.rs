@@ -4,7 +4,8 @@
 //! Even the last class is better than a denial, which resolvers cache: Route 53's for 900 seconds by default. A class
 //! depends on no history, so servers with equal inputs agree.
 
-use crate::health::Standing;
+use super::{Exclusion, Pool, Removal};
+use crate::{health::Standing, steering::Choice};
 
 /// The class of a pool in one address family, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,8 +35,8 @@ pub enum Backends {
     Scarce(u32),
     /// Some are ready, but a proxy or another hop before them is down.
     Blocked,
-    /// There are endpoints, but none is ready.
-    Unready,
+    /// There are this many endpoints, but none is ready.
+    Unready(usize),
     /// There are no endpoints.
     Empty,
 }
@@ -52,21 +53,69 @@ pub(super) enum Check {
     Expired,
 }
 
+/// The best state among the clusters that have addresses and working backends for a record.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BestCluster {
+    /// One is ready.
+    Ready,
+    /// None is ready, but one is in its grace period.
+    InGrace,
+    /// The grace periods of all are over.
+    Withdrawn,
+    /// There is no such cluster.
+    #[default]
+    None,
+}
+
+impl BestCluster {
+    /// Returns the best state among these pools.
+    pub fn of<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Self {
+        let state = |pool: &Pool| match pool.standing {
+            _ if pool.is_external || pool.exclusion.is_some() || pool.backends.are_down() => Self::None,
+            Standing::Counted => Self::Ready,
+            Standing::InGrace { .. } => Self::InGrace,
+            Standing::Withdrawn => Self::Withdrawn,
+            Standing::Cordoned => Self::None,
+        };
+        pools.into_iter().map(state).min().unwrap_or_default()
+    }
+
+    /// Whether the last known state of a cluster still counts. If no cluster is ready, the fault is probably ours, and
+    /// the order in which they were lost means nothing. All clusters then count until the last grace period is over.
+    pub(super) fn trusts(self, cluster: Standing) -> bool {
+        cluster != Standing::Withdrawn || self == Self::InGrace
+    }
+
+    /// Returns what statuses say about a pool, given the step of the decision that has removed it, if any.
+    pub fn choice(self, pool: &Pool, removal: Option<&Removal>) -> Choice {
+        let exclusion = match removal {
+            Some(Removal::Ineligible(exclusion)) => Some(*exclusion),
+            _ => pool.exclusion.or(pool.backends.exclusion()),
+        };
+        match (exclusion, pool.standing) {
+            (Some(exclusion), _) => exclusion.into(),
+            (None, Standing::Counted) => Choice::Ready,
+            (None, _) if self != Self::Ready => Choice::KeptAllDown,
+            (None, Standing::InGrace { .. }) => Choice::KeptInGrace,
+            (None, _) => Choice::Withdrawn,
+        }
+    }
+}
+
 impl Class {
-    /// Returns the class of a pool that is placed and has an address. A cordoned pool has none.
-    pub(super) fn of(backends: Backends, cluster: Standing, check: Check) -> Option<Self> {
+    /// Returns the class of a pool that is not excluded.
+    pub(super) fn of(backends: Backends, cluster: Standing, best: BestCluster, check: Check) -> Self {
         use Backends::{Blocked, Empty, Enough, Scarce, Unready};
-        let is_up = check == Check::Passing || check == Check::None && cluster != Standing::Withdrawn;
-        Some(match (backends, cluster) {
-            (_, Standing::Cordoned) => return None,
+        let is_up = check == Check::Passing || check == Check::None && best.trusts(cluster);
+        match (backends, cluster) {
             (Enough, _) if is_up => Self::Healthy,
             (Scarce(_), _) if is_up => Self::Scarce,
             (Enough | Scarce(_) | Blocked, Standing::Counted) => Self::Failing,
             (Enough | Scarce(_) | Blocked, _) if !matches!(check, Check::Failing | Check::Expired) => Self::Unreadable,
-            (Unready, Standing::Counted) => Self::Unready,
+            (Unready(_), Standing::Counted) => Self::Unready,
             (Empty, Standing::Counted) => Self::Empty,
             _ => Self::Lost,
-        })
+        }
     }
 
     /// Returns the class without regard to the number of endpoints, which counts only after drains and weight 0.
@@ -84,7 +133,7 @@ impl Backends {
     pub fn of(ready: usize, total: usize, minimum: u32) -> Self {
         match u32::try_from(ready) {
             Ok(0) if total == 0 => Self::Empty,
-            Ok(0) => Self::Unready,
+            Ok(0) => Self::Unready(total),
             Ok(ready) if ready < minimum => Self::Scarce(ready),
             _ => Self::Enough,
         }
@@ -92,12 +141,21 @@ impl Backends {
 
     /// Whether no endpoint is ready.
     pub fn are_idle(self) -> bool {
-        matches!(self, Self::Unready | Self::Empty)
+        matches!(self, Self::Unready(_) | Self::Empty)
     }
 
     /// Whether no request reaches a ready endpoint.
     pub fn are_down(self) -> bool {
         self.are_idle() || self == Self::Blocked
+    }
+
+    /// Returns the reason that statuses give for backends that are down.
+    pub(super) fn exclusion(self) -> Option<Exclusion> {
+        match self {
+            Self::Enough | Self::Scarce(_) => None,
+            Self::Unready(endpoints) => Some(Exclusion::NoReadyEndpoint { endpoints }),
+            Self::Empty | Self::Blocked => Some(Exclusion::NoReadyEndpoint { endpoints: 0 }),
+        }
     }
 }
 
@@ -121,20 +179,26 @@ mod tests {
             (Backends::Scarce(1), &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
             (Backends::Blocked, &every[..3], [Failing, Unreadable, Unreadable]),
             (Backends::Blocked, &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
-            (Backends::Unready, every, [Unready, Lost, Lost]),
+            (Backends::Unready(1), every, [Unready, Lost, Lost]),
             (Backends::Empty, every, [Empty, Lost, Lost]),
         ] {
             for &check in checks {
-                let class = |cluster| Class::of(backends, cluster, check);
-                assert_eq!(clusters.map(class), classes.map(Some), "{backends:?}, {check:?}");
-                assert_eq!(class(Standing::Cordoned), None);
+                let class = |cluster| Class::of(backends, cluster, BestCluster::Ready, check);
+                assert_eq!(clusters.map(class), classes, "{backends:?}, {check:?}");
             }
         }
     }
 
     #[test]
+    fn without_a_ready_cluster_all_share_the_last_grace_period() {
+        let class = |best| Class::of(Backends::Enough, Standing::Withdrawn, best, Check::None);
+        let states = [BestCluster::Ready, BestCluster::InGrace, BestCluster::Withdrawn];
+        assert_eq!(states.map(class), [Unreadable, Healthy, Unreadable]);
+    }
+
+    #[test]
     fn the_minimum_itself_is_enough() {
         let all = [(0, 0), (0, 5), (2, 5), (3, 5)].map(|(ready, total)| Backends::of(ready, total, 3));
-        assert_eq!(all, [Backends::Empty, Backends::Unready, Backends::Scarce(2), Backends::Enough]);
+        assert_eq!(all, [Backends::Empty, Backends::Unready(5), Backends::Scarce(2), Backends::Enough]);
     }
 }

@@ -6,14 +6,26 @@ use std::{
 };
 
 use super::{
-    AddressVerdict, Drain, FailoverPolicy, Family, HealthView, Policy, Pool, TierState,
+    AddressVerdict, BestCluster, Drain, Exclusion, FailoverPolicy, Family, HealthView, Policy, Pool, TierState,
     class::{Check, Class},
     view::TierHealth,
 };
 use crate::{
     ClusterName, Timestamp,
+    health::Standing,
     steering::{Choice, Terms},
 };
+
+/// The inputs of a [`Decision`] that are the same at every server.
+#[derive(Debug, Clone, Copy)]
+pub struct Decider<'a> {
+    /// The pools of a record.
+    pub pools: &'a [Pool],
+    /// Its policy; the default if it has none.
+    pub policy: &'a Policy,
+    /// False while a member that has never been read may have a further pool.
+    pub has_all_pools: bool,
+}
 
 /// What happens to each pool of a record.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,7 +69,7 @@ pub struct PoolDecision {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Removal {
     /// It would not be used without a policy either.
-    Ineligible(Choice),
+    Ineligible(Exclusion),
     /// Its cluster was last read longer ago than `maxStale`.
     Expired,
     /// It fails its health check.
@@ -92,19 +104,24 @@ pub enum DrainEffect {
     DestinationUnhealthy,
 }
 
-impl Decision {
-    /// Selects the best class of pools, and applies drains and failover.
-    pub fn new(pools: &[Pool], policy: &Policy, view: &HealthView, drains: &[&Drain]) -> Self {
-        let mut families = best_class(pools, policy, view);
+impl Decider<'_> {
+    /// Decides which pools answer, given a server's view of their health and the drains that apply.
+    pub fn decide(&self, view: &HealthView, drains: &[&Drain]) -> Decision {
+        let mut families = keep_best_class(self.pools, self.policy, view);
         // In order, so that a later drain never gives traffic back to the cluster of an earlier one.
-        let drains = drains.iter().map(|drain| apply_drain(&mut families, pools, drain)).collect();
-        prefer_more_endpoints(&mut families, pools);
+        let drains = drains.iter().map(|drain| apply_drain(&mut families, self.pools, drain)).collect();
+        prefer_more_endpoints(&mut families, self.pools);
         for one in &mut families {
-            one.fail_over(&policy.failover, view.tiers_of(one.family));
+            one.fail_over(&self.policy.failover, view.tiers_of(one.family));
         }
-        Self::of(families, drains)
+        if !self.has_all_pools {
+            remove_failing_pools(&mut families, view);
+        }
+        Decision::of(families, drains)
     }
+}
 
+impl Decision {
     fn of(families: Vec<FamilyDecision>, drains: Vec<DrainEffect>) -> Self {
         let summary = |index: usize| {
             let all = families.iter().filter_map(|one| one.pool(index));
@@ -126,28 +143,26 @@ impl Decision {
         let failed = self.families.iter().find(|one| one.failed_open)?;
         self.families.iter().any(FamilyDecision::is_healthy).then_some(failed.family)
     }
+}
 
-    /// Undoes failing open, which needs the knowledge that no address passes. Beside a healthy family it stays, because
-    /// the name would be answered without the failed one.
-    #[must_use]
-    pub fn without_failing_pools(mut self, view: &HealthView) -> Self {
-        if self.families.iter().any(FamilyDecision::is_healthy) {
-            return self;
-        }
-        for one in &mut self.families {
-            for pool in one.pools.iter_mut().flatten().filter(|pool| pool.is_in_levels()) {
-                if pool.addresses.iter().all(|address| view.verdict(*address) == AddressVerdict::Failing) {
-                    pool.removal = Some(Removal::Failing);
-                }
+/// Removes the pools that fail their check, because an unknown pool may pass it. Beside a healthy family they stay, or
+/// the name would be answered without the failed family.
+fn remove_failing_pools(families: &mut [FamilyDecision], view: &HealthView) {
+    if families.iter().any(FamilyDecision::is_healthy) {
+        return;
+    }
+    for one in families {
+        for pool in one.pools.iter_mut().flatten().filter(|pool| pool.is_in_levels()) {
+            if pool.addresses.iter().all(|address| view.verdict(*address) == AddressVerdict::Failing) {
+                pool.removal = Some(Removal::Failing);
             }
-            one.failed_open &= one.has_answer();
         }
-        Self::of(self.families, self.drains)
+        one.failed_open &= one.has_answer();
     }
 }
 
 /// Removes the pools that are not in the best [coarse](Class::coarse) class.
-fn best_class(pools: &[Pool], policy: &Policy, view: &HealthView) -> Vec<FamilyDecision> {
+fn keep_best_class(pools: &[Pool], policy: &Policy, view: &HealthView) -> Vec<FamilyDecision> {
     let view = policy.health_check.is_some().then_some(view);
     let mut families = Family::ALL.map(|family| FamilyDecision::new(family, pools, view));
     let best_of = |index| families.iter().filter_map(|one| one.pool(index)?.class).min().map(Class::coarse);
@@ -174,7 +189,7 @@ fn best_class(pools: &[Pool], policy: &Policy, view: &HealthView) -> Vec<FamilyD
 
 /// Removes the pools that have too few endpoints for the best class. That gives no traffic to a pool of weight 0.
 fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
-    // As in `best_class`, IPv6 leaves the pools that IPv4 has left.
+    // As in `keep_best_class`, IPv6 leaves the pools that IPv4 has left.
     let mut removed = BTreeSet::new();
     for family in families {
         let has_weight = |index: usize, pool: &PoolDecision| {
@@ -190,8 +205,7 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
         for (index, (decided, pool)) in family.pools.iter_mut().zip(pools).enumerate() {
             let Some(decided) = decided.as_mut().filter(|decided| decided.is_live()) else { continue };
             if removed.contains(&index) {
-                let idle = pool.backends.are_idle().then_some(Removal::Ineligible(pool.eligibility.choice));
-                decided.removal = idle.or(Some(Removal::Scarce));
+                decided.removal = Some(pool.backends.exclusion().map_or(Removal::Scarce, Removal::Ineligible));
             } else if !has_weight(index, decided) && vacated.iter().any(|(tier, _)| *tier <= decided.tier) {
                 let is_near = vacated.iter().any(|(_, region)| **region == pool.location.region);
                 decided.removal = Some(Removal::Weightless { is_near });
@@ -203,7 +217,7 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
 /// Returns what the check says about the addresses that a pool has in one family.
 fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
     let Some(view) = view.filter(|_| pool.is_probed()) else {
-        return if pool.eligibility.is_expired { Check::Expired } else { Check::None };
+        return if pool.is_expired { Check::Expired } else { Check::None };
     };
     let addresses = pool.targets.iter().flat_map(|target| &target.addresses);
     let verdicts = addresses.map(|address| (family.contains(*address), view.verdict(*address)));
@@ -243,7 +257,8 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
 
 impl FamilyDecision {
     fn new(family: Family, pools: &[Pool], view: Option<&HealthView>) -> Self {
-        let pools = pools.iter().map(|pool| PoolDecision::new(pool, family, view)).collect();
+        let best = BestCluster::of(pools);
+        let pools = pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
         Self { family, failed_open: false, active_tiers: None, pools }
     }
 
@@ -335,20 +350,24 @@ impl FamilyDecision {
 
 impl PoolDecision {
     /// Classifies a pool, and removes it unless it is healthy. `view` is `None` without a check.
-    fn new(pool: &Pool, family: Family, view: Option<&HealthView>) -> Option<Self> {
+    fn new(pool: &Pool, family: Family, best: BestCluster, view: Option<&HealthView>) -> Option<Self> {
         if !family.may_be_in(pool) {
             return None;
         }
-        let (choice, check) = (pool.eligibility.choice, check_of(pool, family, view));
-        let is_offered = choice.is_used() || choice == Choice::Withdrawn || pool.backends.are_down();
-        let class = Class::of(pool.backends, pool.standing, check).filter(|_| is_offered && family.is_in(pool));
+        let check = check_of(pool, family, view);
+        let is_candidate = pool.exclusion.is_none() && family.is_in(pool);
+        let class = is_candidate.then(|| Class::of(pool.backends, pool.standing, best, check));
         let removal = match check {
+            _ if let Some(exclusion) = pool.exclusion.or(pool.backends.exclusion()) => {
+                Some(Removal::Ineligible(exclusion))
+            }
             _ if class.map(Class::coarse) == Some(Class::Healthy) => None,
-            _ if class.is_none() || pool.backends.are_down() => Some(Removal::Ineligible(choice)),
             Check::Expired => Some(Removal::Expired),
             Check::Failing => Some(Removal::Failing),
-            Check::Pending if choice.is_used() => Some(Removal::Pending),
-            _ => Some(Removal::Ineligible(Choice::Withdrawn)),
+            Check::Pending if pool.standing != Standing::Withdrawn || best != BestCluster::Ready => {
+                Some(Removal::Pending)
+            }
+            _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),
         };
         let may_serve = |address| {
             view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
@@ -382,7 +401,7 @@ impl PoolDecision {
             Some(
                 Removal::Failing
                 | Removal::Expired
-                | Removal::Ineligible(Choice::Withdrawn | Choice::NoReadyEndpoint { .. }),
+                | Removal::Ineligible(Exclusion::Withdrawn | Exclusion::NoReadyEndpoint { .. }),
             ) => TierHealth::Failed,
             Some(_) => TierHealth::Undecided,
         }
@@ -408,7 +427,7 @@ impl HealthView {
             decision.fail_over(&policy.failover, &state);
             TierState { active: decision.active_tiers, ..state }
         };
-        let mut families = best_class(pools, policy, self);
+        let mut families = keep_best_class(pools, policy, self);
         prefer_more_endpoints(&mut families, pools);
         let mut states = families.into_iter().map(settle);
         let (first, second) = (states.next().unwrap_or_default(), states.next());
@@ -440,7 +459,7 @@ impl Removal {
     /// Says why the pool is not in an answer.
     pub fn describe(&self, terms: Terms) -> String {
         let text = match self {
-            Self::Ineligible(choice) => return choice.describe(terms).into_owned(),
+            Self::Ineligible(exclusion) => return Choice::from(*exclusion).describe(terms).into_owned(),
             Self::Expired => "the cluster was last read longer ago than healthCheck.maxStale",
             Self::Failing => "it fails its health check",
             Self::Pending => "it has not passed its first health check yet",

@@ -7,6 +7,8 @@
 //!   └──────────────────── Decision, per change ───────────┘   └────── SteeredName, per query ─────┘
 //! ```
 //!
+//! [`Decider::decide`] runs the steps of a change, also for a record without a policy.
+//!
 //! Each record is decided twice. This server's own [`HealthView`] gives its query answers. The view that the leader has
 //! published gives the zone's content, and so its serial, transfers and publishers.
 
@@ -22,8 +24,8 @@ mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeLimits, ProbeResult, Protocol, Vote};
-pub use class::Backends;
-pub use decision::{Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
+pub use class::{Backends, BestCluster};
+pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
@@ -31,7 +33,7 @@ pub use policy::{
     AddedField, Affinity, ExternalTarget, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, Tier,
     Weights, WhenNone,
 };
-pub use pool::{Eligibility, Location, Pool, ReadyEndpoints, ReportedPool};
+pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
 pub use view::{HealthView, TierState};
 
 use std::time::Duration;

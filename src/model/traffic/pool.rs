@@ -11,7 +11,7 @@ use super::Backends;
 use crate::{
     ClusterName, LoadBalancerItem,
     health::Standing,
-    steering::{Choice, ClusterTarget},
+    steering::{Choice, ClusterTarget, LoadBalancer},
 };
 
 /// One cluster that a record is placed in, or one external target.
@@ -25,8 +25,10 @@ pub struct Pool {
     pub location: Location,
     /// Its targets that have addresses.
     pub targets: Vec<ClusterTarget>,
-    /// Whether it may receive traffic before health is considered.
-    pub eligibility: Eligibility,
+    /// Set if it cannot answer even if all other pools fail. Otherwise it has targets.
+    pub exclusion: Option<Exclusion>,
+    /// Whether its cluster was last read longer ago than `maxStale`.
+    pub is_expired: bool,
     /// The state of its cluster. An external target counts as ready.
     pub standing: Standing,
     /// What is behind its addresses.
@@ -48,13 +50,28 @@ pub struct Location {
     pub availability_zones: BTreeSet<Box<str>>,
 }
 
-/// The result of the first step for one pool.
+/// Why the state of its cluster or workload keeps a pool out of the answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Eligibility {
-    /// What a record without a policy does with the pool.
-    pub choice: Choice,
-    /// Whether the cluster was last read longer ago than `maxStale`.
-    pub is_expired: bool,
+pub enum Exclusion {
+    /// The workload is not placed in the cluster, or has no address in the view.
+    NotPlaced,
+    /// Nothing is known about the member.
+    Unobserved,
+    /// The member has no such object.
+    Absent,
+    /// No backend is ready.
+    NoReadyEndpoint {
+        /// How many endpoints there are.
+        endpoints: usize,
+    },
+    /// The object has no load balancer yet.
+    NoLoadBalancer,
+    /// No target of the load balancer has an address.
+    NoAddress,
+    /// The cluster is unready, and its grace period is over.
+    Withdrawn,
+    /// A person has cordoned the cluster.
+    Cordoned,
 }
 
 /// The ready endpoints of a record in one cluster.
@@ -80,6 +97,62 @@ pub struct ReportedPool {
 }
 
 impl Pool {
+    /// The pool of a cluster, in the first tier and without targets. Continue with [`Pool::excluded`] or
+    /// [`Pool::with_load_balancer`].
+    pub fn new(location: Location, standing: Standing) -> Self {
+        Self {
+            name: location.cluster.clone(),
+            is_external: false,
+            location,
+            targets: Vec::new(),
+            exclusion: Some(Exclusion::Absent),
+            is_expired: false,
+            standing,
+            backends: Backends::Enough,
+            tier: 0,
+            weight: 1,
+        }
+    }
+
+    /// Returns it as a pool that cannot answer.
+    #[must_use]
+    pub fn excluded(self, exclusion: Exclusion) -> Self {
+        Self { exclusion: Some(exclusion), ..self }
+    }
+
+    /// Returns it with a load balancer, its [targets](LoadBalancer::targets_in), and what is behind it.
+    #[must_use]
+    pub fn with_load_balancer(
+        self,
+        load_balancer: &LoadBalancer,
+        targets: Vec<ClusterTarget>,
+        backends: Backends,
+    ) -> Self {
+        let exclusion = match self.standing {
+            standing if standing != Standing::Cordoned && !targets.is_empty() => None,
+            _ if backends.are_down() => backends.exclusion(),
+            _ if load_balancer.targets.is_empty() => Some(Exclusion::NoLoadBalancer),
+            Standing::Cordoned => Some(Exclusion::Cordoned),
+            Standing::Withdrawn => Some(Exclusion::Withdrawn),
+            Standing::Counted | Standing::InGrace { .. } => Some(Exclusion::NoAddress),
+        };
+        Self { targets, exclusion, backends, ..self }
+    }
+
+    /// Returns its targets, with only these addresses.
+    pub fn targets_with(&self, kept: &BTreeSet<IpAddr>) -> impl Iterator<Item = ClusterTarget> {
+        self.targets.iter().filter_map(move |target| {
+            let addresses = &target.addresses & kept;
+            (!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() })
+        })
+    }
+
+    /// Whether it has targets, or would have some if its cluster and its backends were up.
+    pub fn is_present(&self) -> bool {
+        use Exclusion::{NoAddress, NoReadyEndpoint, Withdrawn};
+        !self.targets.is_empty() || matches!(self.exclusion, Some(NoReadyEndpoint { .. } | NoAddress | Withdrawn))
+    }
+
     /// Returns the addresses of all its targets.
     pub fn addresses(&self) -> BTreeSet<IpAddr> {
         self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
@@ -88,7 +161,22 @@ impl Pool {
     /// Whether its addresses are probed. A cordoned cluster is, so that it can return at once. Backends that are down
     /// are not, because a restart would then count as flapping.
     pub fn is_probed(&self) -> bool {
-        !self.eligibility.is_expired && !self.backends.are_down()
+        !self.is_expired && !self.backends.are_down()
+    }
+}
+
+impl From<Exclusion> for Choice {
+    fn from(exclusion: Exclusion) -> Self {
+        match exclusion {
+            Exclusion::NotPlaced => Self::NotPlaced,
+            Exclusion::Unobserved => Self::Unobserved,
+            Exclusion::Absent => Self::Absent,
+            Exclusion::NoReadyEndpoint { endpoints } => Self::NoReadyEndpoint { endpoints },
+            Exclusion::NoLoadBalancer => Self::NoLoadBalancer,
+            Exclusion::NoAddress => Self::NoAddress,
+            Exclusion::Withdrawn => Self::Withdrawn,
+            Exclusion::Cordoned => Self::Cordoned,
+        }
     }
 }
 

@@ -99,6 +99,25 @@ proptest! {
     }
 
     #[test]
+    fn an_empty_policy_changes_neither_the_answers_nor_the_clusters_in_the_status(
+        observations in vec(any_observation(), 1..10),
+        seconds in 0..120_i64,
+    ) {
+        let is_no_policy = |one: &Observation| one.key.kind != ResourceKind::TrafficPolicy;
+        let observations: Vec<_> = observations.into_iter().filter(is_no_policy).collect();
+        let results = [None, Some(file_policy(policy()))].map(|policy| {
+            let mut federation = federation(THREE, Vec::from_iter(policy));
+            for observation in &observations {
+                federation.load(vec![observation.clone()]);
+            }
+            federation.wait_until(seconds);
+            let status = federation.engine.inspect().status_of(&record()).map(|status| status.clusters);
+            (LEVELS.map(|at| federation.content(at)), status)
+        });
+        prop_assert_eq!(&results[0], &results[1]);
+    }
+
+    #[test]
     fn shares_add_up_and_name_the_pools_that_answer(
         observations in vec(prop_oneof![any_observation(), any_drain()], 1..8),
         failing in any::<u8>(),

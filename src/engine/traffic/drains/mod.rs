@@ -5,6 +5,7 @@
 
 mod advance;
 mod clock;
+mod record;
 mod scope;
 mod sites;
 
@@ -22,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use self::scope::RecordSelector;
 pub use self::sites::{AppliedDrain, SharedDrain};
-pub(crate) use self::{advance::DrainInputs, scope::DrainScope};
+pub(crate) use self::{advance::DrainInputs, record::RecordDrains, scope::DrainScope};
 use super::{LayeredRecord, RemainingAddress, Traffic};
 use crate::store::ViewedModel;
 

@@ -1,0 +1,74 @@
+//! What statuses and explanations say about each cluster of a record. All of it is derived from the decision.
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem,
+    steering::{Choice, LoadBalancer, Target},
+    traffic::{BestCluster, Decision, Pool, PoolDecision},
+};
+
+use super::pools::ClusterPool;
+
+/// The result for one cluster, and why.
+#[derive(Debug, Clone)]
+pub(crate) struct ClusterResult {
+    /// Its pool, before a policy applies.
+    pub(crate) pool: Pool,
+    /// Its load balancer, used or not; empty if it has none.
+    pub(crate) load_balancer: LoadBalancer,
+    /// Whether the state of the cluster and of the workload there allows its addresses, and why.
+    pub(crate) choice: Choice,
+    /// Whether it is in the zone's content although its backends are down.
+    is_last_resort: bool,
+}
+
+impl ClusterResult {
+    /// Describes the listed ones of `clusters`. `published` is the decision among `pools`.
+    pub(super) fn all(
+        clusters: Vec<ClusterPool>,
+        best: BestCluster,
+        pools: &[Pool],
+        published: &Decision,
+    ) -> Vec<Self> {
+        // Both lists are sorted by name, and the pools of clusters come first.
+        let mut decisions = pools.iter().zip(&published.pools).filter(|(pool, _)| !pool.is_external).peekable();
+        let mut results = Vec::with_capacity(clusters.len());
+        for cluster in clusters {
+            let decided = decisions.next_if(|(pool, _)| pool.name == cluster.pool.name).map(|(_, decided)| decided);
+            if cluster.is_listed {
+                results.push(Self::new(cluster, best, decided));
+            }
+        }
+        results
+    }
+
+    fn new(cluster: ClusterPool, best: BestCluster, decided: Option<&PoolDecision>) -> Self {
+        let ClusterPool { pool, mut load_balancer, .. } = cluster;
+        let choice = best.choice(&pool, decided.and_then(|decided| decided.removal.as_ref()));
+        let is_last_resort = pool.backends.are_down() && decided.is_some_and(PoolDecision::is_in_levels);
+        // Beside a ready cluster, a load balancer without backends is not needed, so its problems do not matter.
+        if pool.backends.are_down() && best == BestCluster::Ready {
+            load_balancer.problems.clear();
+        }
+        Self { pool, load_balancer, choice, is_last_resort }
+    }
+
+    pub(crate) fn name(&self) -> &ClusterName {
+        &self.pool.name
+    }
+
+    /// Whether its load balancer counts as in use. A policy or a drain may still keep it out of the answers.
+    pub(super) fn is_in_use(&self) -> bool {
+        self.choice.is_used() || self.is_last_resort
+    }
+
+    /// Returns the load balancer that the record's status shows: one that is in use, or only waits for a resolver.
+    pub(crate) fn status_items(&self) -> Vec<LoadBalancerItem> {
+        if self.is_last_resort {
+            self.load_balancer.targets.iter().map(Target::to_item).collect()
+        } else if self.choice.is_used() || self.choice == Choice::NoAddress {
+            self.load_balancer.items.clone()
+        } else {
+            Vec::new()
+        }
+    }
+}

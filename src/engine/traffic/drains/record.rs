@@ -1,0 +1,64 @@
+//! The drains of one record's pools, grouped for its decisions.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::Ttl;
+use mcdns_model::{
+    RecordId,
+    traffic::{Decider, Drain, DrainPhase, HealthView, Pool},
+};
+
+use super::DrainState;
+use crate::traffic::{evaluation::DrainResult, remaining::remaining_addresses};
+
+/// The drains that apply to a record and name one of its pools, in the order in which they take effect.
+pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
+
+impl<'a> RecordDrains<'a> {
+    /// Keeps those of the drains that name one of the pools.
+    pub(crate) fn new(applying: &[&'a DrainState], pools: &[Pool]) -> Self {
+        let has_pool = |drain: &&DrainState| pools.iter().any(|pool| pool.name == drain.spec.cluster);
+        Self(applying.iter().copied().filter(has_pool).collect())
+    }
+
+    /// Divides the answers into stages, the most drained first. Returns the percentage of each, and its drains.
+    pub(crate) fn stages(&self) -> Vec<(u8, Vec<&'a Drain>)> {
+        let limits: BTreeSet<u8> = self.0.iter().map(|drain| drain.percent).chain([100]).collect();
+        let mut stages = Vec::new();
+        let mut below = 0;
+        for limit in limits.into_iter().filter(|limit| *limit > 0) {
+            stages.push((limit - below, self.specs(|drain| drain.percent >= limit)));
+            below = limit;
+        }
+        stages
+    }
+
+    /// Returns the drains whose clusters have left the zone's content.
+    pub(crate) fn withdrawn(&self) -> Vec<&'a Drain> {
+        self.specs(|drain| drain.phase().is_some_and(DrainPhase::is_withdrawn))
+    }
+
+    /// Returns what each drain would do if all were complete.
+    pub(crate) fn results(&self, key: &RecordId, decider: Decider<'_>, health: &HealthView) -> Vec<DrainResult> {
+        if self.0.is_empty() {
+            return Vec::new();
+        }
+        let complete = decider.decide(health, &self.specs(|_| true));
+        let result = |(drain, effect): (&&DrainState, &_)| DrainResult {
+            name: drain.name.clone(),
+            effect: *effect,
+            remaining: remaining_addresses(key, decider.pools, &complete, |pool| *pool == drain.spec.cluster),
+        };
+        self.0.iter().zip(&complete.drains).map(result).collect()
+    }
+
+    /// Returns the limit that running drains put on the TTL.
+    pub(crate) fn ttl_limit(&self) -> Option<Ttl> {
+        let running = self.specs(|drain| drain.phase().is_some_and(|phase| phase != DrainPhase::Drained));
+        running.into_iter().map(|drain| drain.ttl).min()
+    }
+
+    fn specs(&self, is_selected: impl Fn(&DrainState) -> bool) -> Vec<&'a Drain> {
+        self.0.iter().filter(|drain| is_selected(drain)).map(|drain| &*drain.spec).collect()
+    }
+}

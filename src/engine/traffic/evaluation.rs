@@ -1,0 +1,177 @@
+//! The result of evaluating one record, and what follows from it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::Ttl;
+use mcdns_model::{
+    ClusterName, NamespacedName, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    export::ClientPolicy,
+    steering::{Choice, Terms},
+    traffic::{
+        BestCluster, CheckPolicy, Decision, DrainEffect, Family, FamilyDecision, HealthView, Policy, Pool, Probe,
+        ReadyEndpoints, Weights,
+    },
+};
+
+use super::{RemainingAddress, clusters::ClusterResult, health::probes_of};
+
+/// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
+const IDLE_TTL: Ttl = 30;
+
+/// What a drain would do to a record if it were complete.
+#[derive(Debug, Clone)]
+pub(crate) struct DrainResult {
+    pub(crate) name: Arc<str>,
+    pub(crate) effect: DrainEffect,
+    /// The addresses of the drained cluster that other pools would still serve.
+    pub(crate) remaining: BTreeSet<RemainingAddress>,
+}
+
+/// The pools of a record, and which of them answer.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Evaluation {
+    /// The vocabulary for messages about the record.
+    pub(crate) terms: Terms,
+    /// Whether a policy or a drain applies. Otherwise the zone's content answers all queries.
+    pub(crate) is_steered: bool,
+    /// The TrafficPolicy that governs the record.
+    pub(crate) source: Option<NamespacedName>,
+    /// Its spec; the default without one.
+    pub(crate) policy: Arc<Policy>,
+    /// Its check, with the record's default host.
+    pub(crate) check: Option<Arc<CheckPolicy>>,
+    /// Clusters by name, then external targets.
+    pub(crate) pools: Vec<Pool>,
+    /// Filled in only if weights follow ready endpoints.
+    pub(crate) ready: BTreeMap<ClusterName, ReadyEndpoints>,
+    /// The Services whose endpoints are counted for an ingress record.
+    pub(crate) backends: BTreeSet<NamespacedName>,
+    /// Whether a view may have left out pools.
+    pub(crate) is_partial: bool,
+    /// The best state among the record's clusters.
+    pub(crate) best_cluster: BestCluster,
+    /// This server's health verdicts and active tiers.
+    pub(crate) health: HealthView,
+    /// The addresses that are held down after an edit of `retryInterval`, each with the end of that.
+    pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    /// This server's decisions with their shares of the answers, the most drained first. Never empty.
+    pub(crate) stages: Vec<(u8, Decision)>,
+    /// The leader's verdicts and active tiers. For a policy from a file, they are this server's.
+    pub(crate) published_health: HealthView,
+    /// The decision for the zone's content.
+    pub(crate) published: Decision,
+    /// The drains of its pools.
+    pub(crate) drains: Vec<DrainResult>,
+    /// The limit that running drains put on the TTL.
+    pub(crate) drain_ttl: Option<Ttl>,
+    /// What statuses and explanations say about each cluster, by name.
+    pub(crate) clusters: Vec<ClusterResult>,
+    /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
+    pub(crate) clients: BTreeMap<ClusterName, Self>,
+    /// Set in the values of `clients`, which have no verdicts and no published decision.
+    pub(crate) client_policy: Option<Arc<ClientPolicy>>,
+    /// Whether empty levels fall back to the level above.
+    pub(crate) climbs: bool,
+    /// When the result changes without any input.
+    pub(crate) deadline: Option<Timestamp>,
+}
+
+impl Evaluation {
+    /// Returns the probes that the check asks for, including those that the settings forbid.
+    pub(crate) fn probes(&self) -> BTreeSet<Probe> {
+        probes_of(self.check.as_ref(), &self.pools)
+    }
+
+    /// Returns the probe of an address; `None` without a check.
+    pub(crate) fn probe(&self, address: IpAddr) -> Option<Probe> {
+        Some(Probe { address, check: self.check.clone()? })
+    }
+
+    /// Returns the weight of a pool at a host, or at any other name, given the ready endpoints.
+    pub(crate) fn weight(&self, pool: &Pool, host: Option<&str>, ready: &BTreeMap<ClusterName, ReadyEndpoints>) -> u32 {
+        match &self.policy.weights {
+            Some(weights @ Weights::ReadyEndpoints) if !pool.is_external => {
+                let ready = ready.get(&pool.name).and_then(|ready| ready.at(host));
+                weights.of_cluster(&pool.name, ready, pool.addresses().len())
+            }
+            _ => pool.weight,
+        }
+    }
+
+    /// This server's decision for the answers that drains have not moved.
+    pub(crate) fn own(&self) -> &Decision {
+        self.stages.last().map_or(&self.published, |(_, decision)| decision)
+    }
+
+    /// Returns the pools that are in the zone's content although their backends are down.
+    pub(crate) fn kept_pools(&self) -> impl Iterator<Item = &Pool> {
+        let all = self.pools.iter().zip(&self.published.pools);
+        all.filter(|(pool, decided)| pool.backends.are_down() && decided.is_in_levels()).map(|(pool, _)| pool)
+    }
+
+    /// Whether the zone's content has pools without a ready endpoint.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.kept_pools().any(|pool| pool.backends.are_idle())
+    }
+
+    /// Whether a ready cluster has addresses and backends.
+    pub(crate) fn has_ready_cluster(&self) -> bool {
+        self.best_cluster == BestCluster::Ready
+    }
+
+    /// Whether the last known targets stay in use because every cluster that has any is unready.
+    pub(crate) fn is_all_down(&self) -> bool {
+        self.clusters.iter().any(|one| one.choice == Choice::KeptAllDown)
+    }
+
+    /// Whether the record simply answers with its ready clusters, or has no address at all.
+    pub(crate) fn is_plain(&self) -> bool {
+        !self.is_steered && (self.has_ready_cluster() || self.pools.iter().all(|pool| pool.targets.is_empty()))
+    }
+
+    /// Returns what statuses say about a pool.
+    pub(crate) fn choice(&self, index: usize) -> Choice {
+        self.best_cluster.choice(&self.pools[index], self.published.pools[index].removal.as_ref())
+    }
+
+    /// Returns the limit that the pools in use put on the TTL.
+    pub(crate) fn ttl_limit(&self) -> Option<Ttl> {
+        let of_host_names = self.clusters.iter().filter(|one| one.is_in_use()).filter_map(|one| one.load_balancer.ttl);
+        let idle = self.pools.iter().filter(|pool| pool.backends.are_idle() && pool.exclusion.is_none());
+        let while_idle = (idle.count() > 1 && self.is_idle()).then_some(IDLE_TTL);
+        of_host_names.chain(while_idle).min()
+    }
+
+    /// Whether a tier other than the first is active. Tiers that have no pool in a view have not failed there.
+    pub(crate) fn is_failed_over(&self) -> bool {
+        let mut active = self.health.all_tiers().filter_map(|tiers| tiers.active);
+        self.health.is_failed_over(&self.pools)
+            && (!self.is_partial || active.any(|(_, last)| self.pools.iter().any(|pool| pool.tier < last)))
+    }
+
+    /// Warns of an address family that only standbys have. Clients that prefer it never reach the preferred pools.
+    pub(crate) fn family_finding(&self) -> Option<Diagnostic> {
+        let (policy, [_, _]) = (self.source.as_ref()?, &self.own().families[..]) else { return None };
+        let rank = |pool: &Pool| (pool.tier, pool.weight == 0);
+        let best =
+            |family: Family| self.pools.iter().filter(|pool| family.may_be_in(pool)).min_by_key(|pool| rank(pool));
+        let mut firsts = [(best(Family::V4)?, Family::V4), (best(Family::V6)?, Family::V6)];
+        firsts.sort_by_key(|(pool, _)| rank(pool));
+        let [(preferred, _), (standby, family)] = firsts;
+        (rank(preferred) < rank(standby) && self.own().families.iter().all(FamilyDecision::has_answer)).then(|| {
+            let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };
+            let (preferred, standby) = (&preferred.name, &standby.name);
+            let message = format!(
+                "{field} of TrafficPolicy {policy} prefers {preferred}, which has no {family} address, so {family} \
+                 clients go to {standby}"
+            );
+            let help = format!("give {preferred} an {family} address, or remove those of the other pools");
+            Diagnostic::new(Reason::FamilyOnlyInStandby, message).with_severity(Severity::Warning).help(help)
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! Determines the health of a record's addresses and tiers at this server.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_model::{
+    Timestamp,
+    traffic::{AddressVerdict, CheckPolicy, HealthView, Pool, Probe, after},
+};
+
+use super::{Evaluator, evaluate::Rules};
+
+/// The health of a record at this server.
+#[derive(Default)]
+pub(super) struct OwnHealth {
+    pub(super) view: HealthView,
+    /// See [`Evaluator::kept_failing`].
+    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+}
+
+impl OwnHealth {
+    /// Returns when it changes without any input.
+    pub(super) fn deadline(&self) -> Option<Timestamp> {
+        let failbacks = self.view.all_tiers().flat_map(|tiers| tiers.recovering.values());
+        failbacks.chain(self.kept_failing.values()).min().copied()
+    }
+}
+
+/// Returns the probes that a check asks for, including those that the settings forbid.
+pub(super) fn probes_of(check: Option<&Arc<CheckPolicy>>, pools: &[Pool]) -> BTreeSet<Probe> {
+    let Some(check) = check else { return BTreeSet::new() };
+    let addresses = pools.iter().filter(|pool| pool.is_probed()).flat_map(Pool::addresses);
+    addresses.map(|address| Probe { address, check: Arc::clone(check) }).collect()
+}
+
+impl Evaluator<'_> {
+    /// Computes this server's verdicts and active tiers from the previous ones. A record without a policy has neither.
+    pub(super) fn own_health(&self, rules: &Rules<'_>, pools: &[Pool]) -> OwnHealth {
+        let Some(governing) = &rules.governing else { return OwnHealth::default() };
+        let tracked = self.layer.tracked.get(rules.key).map(|tracked| &tracked.health);
+        let mut view = tracked.or(governing.published).cloned().unwrap_or_default();
+        let kept_failing = self.kept_failing(rules);
+        let mut verdicts = BTreeMap::new();
+        let mut held_down = Vec::new();
+        for probe in probes_of(rules.check.as_ref(), pools) {
+            let is_kept = kept_failing.contains_key(&probe.address);
+            let verdict = if self.traffic.options.limits.refusal(probe.socket_address()).is_some() {
+                AddressVerdict::Unknown
+            } else if is_kept {
+                AddressVerdict::Failing
+            } else {
+                self.verdict(&probe, &view, governing.published)
+            };
+            verdicts.insert(probe.address, verdict);
+            if is_kept || self.traffic.probes.is_held_down(&probe) {
+                held_down.push(probe.address);
+            }
+        }
+        view.addresses = verdicts;
+        view.lift_hold_downs(pools, &held_down);
+        view.settle(pools, &rules.policy, self.facts.now());
+        OwnHealth { view, kept_failing }
+    }
+
+    /// Returns the result of a probe. Until there is one, the address keeps its previous verdict, or else takes the
+    /// leader's.
+    fn verdict(&self, probe: &Probe, previous: &HealthView, published: Option<&HealthView>) -> AddressVerdict {
+        if let Some(result) = self.traffic.probes.result(probe) {
+            return result.verdict;
+        }
+        let own = previous.verdict(probe.address);
+        match published.map(|view| view.verdict(probe.address)) {
+            Some(of_leader) if !own.is_decided() && of_leader.is_decided() => of_leader,
+            _ => own,
+        }
+    }
+
+    /// An edit of `retryInterval` can move a failing address to another policy's probe, which has not failed yet.
+    /// Returns such addresses, each with the time by which that probe would fail. They are held down until then.
+    fn kept_failing(&self, rules: &Rules<'_>) -> BTreeMap<IpAddr, Timestamp> {
+        let (Some(tracked), Some(check), Some(now)) =
+            (self.layer.tracked.get(rules.key), &rules.check, self.facts.now())
+        else {
+            return BTreeMap::new();
+        };
+        let mut kept = tracked.kept_failing.clone();
+        if tracked.retry_interval != check.retry_interval {
+            let failing = tracked.health.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
+            // Allow one more second for the votes of peers.
+            let end = after(now, check.detection_time().saturating_add(Duration::from_secs(1)));
+            kept.extend(failing.map(|(address, _)| (*address, end)));
+        }
+        kept.retain(|address, end| {
+            let result = self.traffic.probes.result(&Probe { address: *address, check: Arc::clone(check) });
+            now < *end && result.is_some_and(|result| result.verdict != AddressVerdict::Failing)
+        });
+        kept
+    }
+}

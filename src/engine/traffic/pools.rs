@@ -1,0 +1,348 @@
+//! Turns the exports of a workload into pools, and gives each its tier and weight.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    num::NonZeroU32,
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, ServiceRecordFact, Timestamp,
+    discovery::SourceKind,
+    export::{EndpointCount, Export},
+    health::Standing,
+    level_label,
+    report::UnknownList,
+    steering::{ClusterTarget, LoadBalancer, Loopback, Target},
+    traffic::{
+        Backends, BestCluster, Decider, Exclusion, ExternalTarget, Location, Policy, Pool, ReadyEndpoints,
+        ReportedPool, Weights, WhenNone, after,
+    },
+};
+
+use super::{Evaluator, evaluate::Rules};
+use crate::{
+    adapters::Workload,
+    facts::ClusterState,
+    store::{IfDown, Lookup, Resolved},
+};
+
+/// The pool of one cluster, before a policy applies.
+pub(super) struct ClusterPool {
+    pub(super) pool: Pool,
+    pub(super) load_balancer: LoadBalancer,
+    /// Whether statuses and explanations list the cluster.
+    pub(super) is_listed: bool,
+    /// Whether the decision considers it.
+    is_candidate: bool,
+}
+
+/// The pools that the decision about a record chooses from.
+#[derive(Default)]
+pub(super) struct Candidates {
+    /// Clusters by name, then external targets.
+    pub(super) pools: Vec<Pool>,
+    /// The record's policy, with the weights that its exports imply.
+    pub(super) policy: Arc<Policy>,
+    /// Filled in only if weights follow ready endpoints.
+    pub(super) ready: BTreeMap<ClusterName, ReadyEndpoints>,
+    /// The Services whose endpoints are counted for an ingress record.
+    pub(super) backends: BTreeSet<NamespacedName>,
+    pub(super) best_cluster: BestCluster,
+    /// False while a member that has never been read may have a further pool.
+    has_all_pools: bool,
+    /// Whether a view may have left out pools.
+    pub(super) is_partial: bool,
+    /// When the next pool exceeds `maxStale`.
+    pub(super) next_expiry: Option<Timestamp>,
+}
+
+impl Candidates {
+    pub(super) fn decider(&self) -> Decider<'_> {
+        Decider { pools: &self.pools, policy: &self.policy, has_all_pools: self.has_all_pools }
+    }
+}
+
+impl<'a> Evaluator<'a> {
+    /// Returns a pool for each cluster that has objects of the workload, by name. With `lists_all`, or if a policy
+    /// applies to a workload with a placement, the other clusters get one too.
+    pub(super) fn cluster_pools(&self, workload: Workload<'_>, rules: &Rules<'_>, lists_all: bool) -> Vec<ClusterPool> {
+        let states = &self.facts.clusters().states;
+        let placement = workload.placement();
+        let follows_placement = rules.governing.is_some() && placement.is_some();
+        let reported = self.reported_pools(rules.key);
+        let mut own = workload.clusters();
+        own.extend(reported.iter().map(|pool| &pool.cluster));
+        let clusters: Vec<_> = if lists_all || follows_placement {
+            states.iter().collect()
+        } else {
+            own.iter().filter_map(|name| states.get_key_value(*name)).collect()
+        };
+        let mut pools = Vec::with_capacity(clusters.len());
+        for (name, state) in clusters {
+            let export = if state.is_placed(name, placement.as_ref()) {
+                export_in(workload, name, reported)
+            } else {
+                Err(Exclusion::NotPlaced)
+            };
+            let (pool, load_balancer) = self.cluster_pool(workload, rules, name, state, export);
+            let is_own = own.contains(name);
+            let is_candidate = pool.exclusion != Some(Exclusion::NotPlaced) && (is_own || follows_placement);
+            pools.push(ClusterPool { pool, load_balancer, is_listed: is_own || lists_all, is_candidate });
+        }
+        pools
+    }
+
+    fn cluster_pool(
+        &self,
+        workload: Workload<'_>,
+        rules: &Rules<'_>,
+        name: &ClusterName,
+        state: &ClusterState,
+        export: Result<Export<&[LoadBalancerItem]>, Exclusion>,
+    ) -> (Pool, LoadBalancer) {
+        let location = Location {
+            cluster: name.clone(),
+            region: state.locality.region.clone(),
+            availability_zones: state.locality.availability_zones.clone(),
+        };
+        let pool = Pool::new(location, state.standing);
+        let (resolved, backends) = match export.and_then(|export| self.follow_export(workload, rules, &export)) {
+            Ok(found) => found,
+            Err(exclusion) => return (pool.excluded(exclusion), LoadBalancer::default()),
+        };
+        let known = &self.model.host_addresses;
+        let mut load_balancer = match LoadBalancer::new(&resolved.items, known, self.loopback(), self.model.view) {
+            Some(load_balancer) => load_balancer,
+            None if backends.are_down() => LoadBalancer::default(),
+            None => return (pool.excluded(Exclusion::NotPlaced), LoadBalancer::default()),
+        };
+        load_balancer.ttl = load_balancer.ttl.into_iter().chain(resolved.ttl).min();
+        let targets = load_balancer.targets_in(name, known, self.model.view);
+        (pool.with_load_balancer(&load_balancer, targets, backends), load_balancer)
+    }
+
+    /// Returns the working part of an export's load balancer, and what is behind it. If no part works, it returns all.
+    fn follow_export<'e>(
+        &self,
+        workload: Workload<'_>,
+        rules: &Rules<'_>,
+        export: &Export<&'e [LoadBalancerItem]>,
+    ) -> Result<(Resolved<'e>, Backends), Exclusion> {
+        let cluster = &export.cluster;
+        let items = export.addresses;
+        if !export.is_placed || self.model.excludes(cluster, items) {
+            return Err(Exclusion::NotPlaced);
+        }
+        // The proxy of another cluster may lack a route, but the target of a Service works anywhere.
+        let if_down = if export.forwarding.is_some() { IfDown::Local } else { IfDown::Global };
+        let mut resolved = self.model.resolve(cluster, items, if_down);
+        let counted = if export.allows_unready { None } else { export.endpoints };
+        let minimum = min_endpoints(&rules.policy);
+        let backends = counted.map_or(Backends::Enough, |count| Backends::of(count.ready, count.total, minimum));
+        if let Some(EndpointCount { ready: 0, total }) = counted {
+            // A member that was never read may have a better load balancer.
+            let keeps_idle = !export.is_direct()
+                && when_none(workload, &rules.policy) == WhenNone::Keep
+                && !self.facts.may_lack_targets(rules.key);
+            return if keeps_idle {
+                Ok((resolved, backends))
+            } else {
+                Err(Exclusion::NoReadyEndpoint { endpoints: total })
+            };
+        }
+        let is_blocked = |item: &LoadBalancerItem| export.forwarding.iter().any(|one| one.path.blocked.contains(item));
+        if items.iter().any(is_blocked) || resolved.followed.values().any(|is_down| *is_down) {
+            let open: Vec<_> = items.iter().filter(|item| !is_blocked(item)).cloned().collect();
+            let working = self.model.resolve(cluster, &open, IfDown::Nothing).items.into_owned();
+            if self.model.has_any(cluster, &working) != Some(true)
+                && !Target::all_in(&working).iter().any(|target| self.model.is_unread(target))
+            {
+                return Ok((resolved, Backends::Blocked));
+            }
+            resolved.items = working.into();
+        }
+        Ok((resolved, backends))
+    }
+
+    /// Applies the policy to the pools of the clusters, and adds the pools outside clusters.
+    pub(super) fn candidates(&self, workload: Workload<'_>, rules: &Rules<'_>, clusters: &[ClusterPool]) -> Candidates {
+        let mut candidates = Candidates {
+            policy: Arc::clone(&rules.policy),
+            best_cluster: BestCluster::of(clusters.iter().map(|one| &one.pool)),
+            ..Candidates::default()
+        };
+        for cluster in clusters.iter().filter(|one| one.is_candidate) {
+            self.add_cluster(&mut candidates, workload, rules, cluster);
+        }
+        // Only the namespace that holds a shared host may add addresses to it.
+        if workload.shared_host().is_none_or(|host| host.namespace == rules.key.name.namespace) {
+            let external = rules.policy.external_targets.iter();
+            let external = external.filter(|target| !self.facts.clusters().states.contains_key(&target.name));
+            candidates.pools.extend(external.map(|target| self.external_pool(target, &rules.policy)));
+        }
+        if rules.is_implied {
+            self.add_exports(&mut candidates, workload);
+        }
+
+        let is_elsewhere = |pool: &Pool| pool.exclusion == Some(Exclusion::NotPlaced);
+        let listed = clusters.iter().filter(|one| one.is_listed).map(|one| &one.pool);
+        candidates.is_partial = self.model.view.is_some()
+            && (workload.shared_host().is_some() || listed.chain(&candidates.pools).any(is_elsewhere));
+        candidates.pools.retain(|pool| !is_elsewhere(pool));
+
+        // A standby must not answer just because the primary has not been read. It may answer if a known primary fails.
+        let unknown = self.best_unknown_rank(rules.key, &rules.policy);
+        candidates.has_all_pools = unknown.is_none();
+        if unknown.is_some_and(|best| candidates.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
+            candidates.pools.clear();
+        }
+        candidates
+    }
+
+    fn add_cluster(&self, all: &mut Candidates, workload: Workload<'_>, rules: &Rules<'_>, cluster: &ClusterPool) {
+        let mut pool = cluster.pool.clone();
+        let name = &cluster.pool.name;
+        let policy = &rules.policy;
+        let Some(state) = self.facts.clusters().states.get(name) else { return };
+        pool.tier = policy.failover.tier_of(name, pool.location.region.as_deref(), Some(&state.fact().labels));
+        if policy.weights == Some(Weights::ReadyEndpoints) {
+            let ready = match self.reported_pools(rules.key).iter().find(|pool| pool.cluster == *name) {
+                Some(reported) if !state.observed => reported.ready_endpoints.clone(),
+                _ => workload.ready_endpoints(name, &mut all.backends),
+            };
+            all.ready.insert(name.clone(), ready);
+        }
+        if let Some(weights) = &policy.weights {
+            let ready = all.ready.get(name).and_then(|ready| ready.total);
+            pool.weight = weights.of_cluster(name, ready, cluster.load_balancer.addresses.len());
+        }
+        if let Some(expiry) = self.expiry(name, state, policy) {
+            pool.is_expired = self.facts.now().is_some_and(|now| expiry <= now);
+            if !pool.is_expired {
+                all.next_expiry = Some(all.next_expiry.map_or(expiry, |other| other.min(expiry)));
+            }
+        }
+        all.pools.push(pool);
+    }
+
+    /// Returns when an unready cluster is withdrawn even if its addresses pass the health check.
+    fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &Policy) -> Option<Timestamp> {
+        policy.health_check.as_ref()?;
+        let seen = *self.facts.clusters().first_unready.get(name)?;
+        let since = state.fact().readiness().since.map_or(seen, |written| written.min(seen));
+        let max_stale = policy.max_stale.unwrap_or(Policy::DEFAULT_MAX_STALE);
+        Some(after(since, max_stale).max(since.plus_seconds(self.facts.options().grace_seconds)))
+    }
+
+    pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &Policy) -> Pool {
+        let name = &target.name;
+        let usable: BTreeSet<IpAddr> = target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect();
+        let in_view = usable.iter().filter(|address| self.model.has_address(**address));
+        let targets: Vec<_> = in_view.map(|address| ClusterTarget::of_address(name, *address)).collect();
+        let exclusion = if usable.is_empty() {
+            Some(Exclusion::NoAddress)
+        } else if targets.is_empty() {
+            Some(Exclusion::NotPlaced)
+        } else {
+            None
+        };
+        let region = target.region.as_deref().and_then(level_label);
+        let availability_zones = target.availability_zone.as_deref().and_then(level_label).into_iter().collect();
+        Pool {
+            is_external: true,
+            tier: policy.failover.tier_of(name, region.as_deref(), None),
+            targets,
+            exclusion,
+            weight: policy.weights.as_ref().map_or(1, |weights| weights.of_external(target)),
+            ..Pool::new(Location { cluster: name.clone(), region, availability_zones }, Standing::Counted)
+        }
+    }
+
+    /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
+    fn best_unknown_rank(&self, key: &RecordId, policy: &Policy) -> Option<(usize, bool)> {
+        if !self.facts.may_lack_targets(key) {
+            return None;
+        }
+        let rank = |list: &UnknownList| {
+            let Some(name) = list.member() else { return Some((0, false)) };
+            let state = self.facts.clusters().states.get(name)?;
+            // Without a health check, a withdrawn cluster gets no traffic, so its unknown targets do not matter.
+            if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
+                return None;
+            }
+            // Without Nodes the region may be unknown, and with it the tier.
+            let tier_in = |region| policy.failover.tier_of(name, Some(region), Some(&state.fact().labels));
+            let has_no_weight = policy.weights.as_ref().is_some_and(|weights| weights.of_cluster(name, None, 1) == 0);
+            Some((state.locality.region.as_deref().map_or(0, tier_in), has_no_weight))
+        };
+        self.facts.unknown_lists().filter_map(rank).min()
+    }
+
+    /// Returns `readiness.whenNone` of a record, or its default.
+    pub(crate) fn when_none(&self, workload: Workload<'_>) -> WhenNone {
+        let governing = workload.record_id().and_then(|key| self.governing(&key));
+        governing.map_or_else(|| when_none(workload, &Policy::default()), |one| when_none(workload, one.policy))
+    }
+
+    pub(crate) fn loopback(&self) -> Loopback {
+        if self.traffic.options.limits.allow_loopback { Loopback::Allowed } else { Loopback::Refused }
+    }
+
+    /// Returns the `status.pools` that stand in for clusters that are not read directly.
+    pub(crate) fn reported_pools(&self, key: &RecordId) -> &'a [ReportedPool] {
+        if self.traffic.governing_policy(key).is_none() {
+            return &[];
+        }
+        match key.pools_key().and_then(|key| self.model.resource_at(&key)) {
+            Some((_, Resource::Pools(pools))) => pools,
+            _ => &[],
+        }
+    }
+}
+
+/// Returns `readiness.minEndpoints`, or its default.
+pub(crate) fn min_endpoints(policy: &Policy) -> u32 {
+    policy.readiness.min_endpoints.map_or(1, NonZeroU32::get)
+}
+
+/// Returns `readiness.whenNone`. The default of a ServiceDNSRecord is what `allowServiceWithoutEndpoints: false`
+/// promises in KubeFed.
+fn when_none(workload: Workload<'_>, policy: &Policy) -> WhenNone {
+    let default = if service_record(workload).is_some() { WhenNone::Deny } else { WhenNone::Keep };
+    policy.readiness.when_none.unwrap_or(default)
+}
+
+/// Returns the export of a workload in a cluster.
+fn export_in<'a>(
+    workload: Workload<'a>,
+    cluster: &ClusterName,
+    reported: &'a [ReportedPool],
+) -> Result<Export<&'a [LoadBalancerItem]>, Exclusion> {
+    match workload.export_in(cluster) {
+        Lookup::Found(export) => Ok(export),
+        Lookup::Absent => Err(Exclusion::Absent),
+        Lookup::Unread => export_from_status(workload, reported, cluster).ok_or(Exclusion::Unobserved),
+    }
+}
+
+fn service_record(workload: Workload<'_>) -> Option<&ServiceRecordFact> {
+    if let Resource::ServiceRecord(spec) = &workload.object()?.resource { Some(spec) } else { None }
+}
+
+/// Returns what the status of a record says about a cluster that is not read.
+fn export_from_status<'a>(
+    workload: Workload<'a>,
+    pools: &'a [ReportedPool],
+    cluster: &ClusterName,
+) -> Option<Export<&'a [LoadBalancerItem]>> {
+    let pool = pools.iter().find(|pool| pool.cluster == *cluster);
+    let items = pool.map(|pool| &pool.items[..]).or_else(|| workload.reported_in(cluster))?;
+    let ready = pool.and_then(|pool| usize::try_from(pool.ready_endpoints.total?).ok());
+    Some(Export {
+        endpoints: ready.map(|ready| EndpointCount { ready, total: ready }),
+        allows_unready: service_record(workload).is_none_or(|spec| spec.allow_without_endpoints),
+        ..Export::new(SourceKind::KubeFed, cluster.clone(), items)
+    })
+}
