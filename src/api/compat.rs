@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    internal::{HealthCheckSpec, PolicySpec, PolicyStatus, RecordStatus},
+    internal::{FailoverSpec, HealthCheckSpec, PolicySpec, PolicyStatus, RecordStatus},
     meta::Condition,
-    traffic::{ExternalTarget, Failover, Proximity, RecordHealth, TargetRef, Weights},
+    traffic::{ExternalTarget, Proximity, RecordHealth, TargetRef, Tier, Weights},
 };
 
 /// `spec` of a TrafficPolicy.
@@ -56,7 +56,7 @@ impl From<TrafficPolicySpec> for PolicySpec {
         Self {
             affinity,
             external_targets,
-            failover,
+            failover: failover.map(Into::into),
             health_check: health_check.map(Into::into),
             max_addresses,
             proximity,
@@ -65,6 +65,27 @@ impl From<TrafficPolicySpec> for PolicySpec {
             ttl: None,
             weights,
         }
+    }
+}
+
+/// `spec.failover`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Failover {
+    /// How long a preferred tier must be healthy before traffic returns to it. The default is `0s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failback_delay: Option<String>,
+    /// A tier with a smaller share of healthy pools is joined by the next. The default is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_healthy_percent: Option<i64>,
+    /// Sets of pools in order of preference. Pools in no tier form a last one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tiers: Vec<Tier>,
+}
+
+impl From<Failover> for FailoverSpec {
+    fn from(Failover { failback_delay, min_healthy_percent, tiers }: Failover) -> Self {
+        Self { failback_delay, min_healthy_percent, tiers }
     }
 }
 

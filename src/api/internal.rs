@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     meta::Condition,
-    traffic::{ExternalTarget, Failover, Proximity, RecordHealth, RecoveringTier, TargetRef, TierRange, Weights},
+    traffic::{ExternalTarget, Proximity, RecordHealth, RecoveringTier, TargetRef, Tier, TierRange, Weights},
 };
 
 /// `spec` of a TrafficPolicy.
@@ -21,7 +21,7 @@ pub struct PolicySpec {
     pub external_targets: Vec<ExternalTarget>,
     /// The order in which pools take over.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub failover: Option<Failover>,
+    pub failover: Option<FailoverSpec>,
     /// How each address is probed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub health_check: Option<HealthCheckSpec>,
@@ -42,6 +42,21 @@ pub struct PolicySpec {
     /// Picks one pool per answer, in proportion to the weights.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
+}
+
+/// `spec.failover`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FailoverSpec {
+    /// How long a preferred tier must be healthy before traffic returns to it. The default is `0s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failback_delay: Option<String>,
+    /// A tier with a smaller share of healthy pools is joined by the next. The default is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_healthy_percent: Option<i64>,
+    /// Sets of pools in order of preference. Pools in no tier form a last one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tiers: Vec<Tier>,
 }
 
 /// `spec.readiness`.

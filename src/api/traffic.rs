@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{HealthCheck, TrafficPolicySpec, TrafficPolicyStatus};
+pub use crate::compat::{Failover, HealthCheck, TrafficPolicySpec, TrafficPolicyStatus};
 use crate::{
     federation::LabelSelector,
     meta::{Condition, LoadBalancerStatus, Metadata},
@@ -27,21 +27,6 @@ pub struct TargetRef {
     pub kind: String,
     /// Name of the object.
     pub name: String,
-}
-
-/// `spec.failover`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Failover {
-    /// How long a preferred tier must be healthy before traffic returns to it. The default is `0s`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failback_delay: Option<String>,
-    /// A tier with a smaller share of healthy pools is joined by the next. The default is 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_healthy_percent: Option<i64>,
-    /// Sets of pools in order of preference. Pools in no tier form a last one.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub tiers: Vec<Tier>,
 }
 
 /// The pools that match any of these fields.

@@ -245,7 +245,7 @@ impl From<&Object> for StoredObject {
             service_details: None,
             policy_additions: None,
         };
-        // The fields that these patterns ignore are in `fact`.
+        // Whatever these arms do not copy is in `fact`.
         match resource {
             Resource::TrafficPolicy(policy) => Self {
                 policy_ttl: policy.ttl,

@@ -3,7 +3,7 @@
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,
-    internal::{HealthCheckSpec, PolicySpec, ReadinessSpec},
+    internal::{FailoverSpec, HealthCheckSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse::show_duration;
@@ -37,7 +37,7 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
     json!(PolicySpec {
         affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
         external_targets: external_targets.iter().map(external_target).collect(),
-        failover: (*failover != FailoverPolicy::default()).then(|| api::Failover {
+        failover: (*failover != FailoverPolicy::default()).then(|| FailoverSpec {
             failback_delay: Some(show_duration(failover.failback_delay)),
             min_healthy_percent: Some(failover.min_healthy_percent.into()),
             tiers: failover.tiers.iter().map(tier).collect(),

@@ -127,3 +127,12 @@ fn the_newer_fields_of_a_policy_follow_its_envelope_in_a_fixed_order() {
     let key = crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web");
     assert_eq!(*serde_json::from_str::<stored::StoredObject>(&text).unwrap().open(&key), object);
 }
+
+#[test]
+fn a_policy_opens_without_the_fields_of_a_later_release() {
+    let object = crate::Object::new(Resource::TrafficPolicy(Policy { ttl: Some(7), ..Policy::default() }.into()));
+    let mut json = serde_json::json!(stored::StoredObject::from(&object));
+    json["policy_additions"] = serde_json::json!({"unknown": true});
+    let key = crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web");
+    assert_eq!(*serde_json::from_value::<stored::StoredObject>(json).unwrap().open(&key), object);
+}

@@ -31,6 +31,7 @@ impl PolicyAdditions {
             last_valid: _,
         } = policy;
         if let Some(check) = health_check {
+            // A new field here must also enter `ProbeId::of`, or checks that differ in it would share one probe.
             let CheckPolicy {
                 protocol: _,
                 port: _,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_api::{
-    internal::{PolicySpec, ReadinessSpec},
+    internal::{FailoverSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse;
@@ -108,7 +108,7 @@ fn readiness(spec: &ReadinessSpec) -> Result<ReadinessPolicy, FieldError> {
     })
 }
 
-fn failover(spec: &api::Failover) -> Result<FailoverPolicy, FieldError> {
+fn failover(spec: &FailoverSpec) -> Result<FailoverPolicy, FieldError> {
     let percent = spec.min_healthy_percent.unwrap_or(0);
     let delay = duration("spec.failover.failbackDelay", spec.failback_delay.as_deref(), Duration::ZERO..=MAX_DELAY)?;
     Ok(FailoverPolicy {
