@@ -62,7 +62,9 @@ impl KnownTargets {
         if let Some(computed) = computed {
             let traffic = &computed.traffic;
             names.extend(context.coverage(computed).into_keys());
-            names.extend(traffic.clusters.iter().flat_map(|one| context.names_of(computed, one.name())));
+            if computed.has_levels {
+                names.extend(traffic.clusters.iter().flat_map(|one| context.names_of(computed, one.name())));
+            }
             for (pool, decided) in traffic.pools.iter().zip(&traffic.published.pools) {
                 if decided.removal != Some(Removal::Pending) {
                     seen.extend(pool.targets.iter().cloned().flat_map(with_addresses));

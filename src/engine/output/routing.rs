@@ -117,12 +117,17 @@ impl ServedView<'_> {
             }
         }
         let mut policies = BTreeMap::new();
+        let mut specs = BTreeMap::new();
         for (record, owners) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
             let (published, unchecked_decision) = (&evaluation.published, self.unchecked_decision(record, &evaluation));
-            let spec = Arc::new(TrafficPolicy::from(&*evaluation.policy));
+            let convert = || Arc::new(TrafficPolicy::from(&*evaluation.policy));
+            // The records of a policy share one spec, unless their exports add weights to it.
+            let is_as_written = self.facts.policy(source).is_some_and(|one| Arc::ptr_eq(one, &evaluation.policy));
+            let spec =
+                if is_as_written { specs.entry(source.clone()).or_insert_with(convert).clone() } else { convert() };
             let check = evaluation.check.as_deref().map(|check| Arc::new(HealthCheck::from(check)));
             for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
                 let policy = NamePolicy {
@@ -252,6 +257,7 @@ impl ServedView<'_> {
             .zip(&evaluation.published.drains)
             .filter(|(_, effect)| matches!(effect, DrainEffect::Moved | DrainEffect::Idle));
         let drains: Vec<_> = unblocked.map(|(drain, _)| drain).collect();
+        // No address fails in this view, so it does not matter whether pools are unknown.
         let decider = Decider { pools: &evaluation.pools, policy: &evaluation.policy, has_all_pools: true };
         let mut decision = decider.decide(&view, &drains);
         // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
