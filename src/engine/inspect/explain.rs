@@ -417,7 +417,7 @@ impl Inspector<'_> {
         let here = coverage.includes(&one.pool);
         let elsewhere = one.choice.is_used() && !here;
         let mut used = one.choice.is_used() && here;
-        let (choice, workload) = (one.choice.describe(computed.terms), self.layer.model().workload(key));
+        let (choice, workload) = (one.choice.describe(computed.traffic.terms), self.layer.model().workload(key));
         let mut reason = match self.facts.clusters().states.get(one.name()) {
             _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
             // A status does not say why a cluster has no target.

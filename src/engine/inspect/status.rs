@@ -303,7 +303,9 @@ fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) 
     let removed =
         pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
     removed
-        .map(|(pool, removal)| format!("{} is not in the answers: {}", pool.name, removal.describe(computed.terms)))
+        .map(|(pool, removal)| {
+            format!("{} is not in the answers: {}", pool.name, removal.describe(computed.traffic.terms))
+        })
         .collect()
 }
 

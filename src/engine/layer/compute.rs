@@ -24,7 +24,7 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
-    steering::{Choice, Terms},
+    steering::Choice,
 };
 
 use super::{
@@ -93,8 +93,6 @@ pub(crate) struct Claim {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ComputedRecord {
     pub(crate) refusals: Vec<Refusal>,
-    /// Whether messages refer to a record object or to a workload.
-    pub(crate) terms: Terms,
     /// Whether the claim asks for region and availability-zone names.
     pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
@@ -209,7 +207,7 @@ impl Context<'_> {
         all_clusters: bool,
     ) -> ComputedRecord {
         let traffic = self.evaluator().evaluate(key, workload, claim, all_clusters);
-        let mut computed = ComputedRecord { traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
+        let mut computed = ComputedRecord { traffic, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),

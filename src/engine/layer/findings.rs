@@ -31,7 +31,7 @@ impl Context<'_> {
         if let Some(finding) = self.outside_domains(claim, computed) {
             return (Box::new([locate(finding)]), None);
         }
-        let refusals = computed.refusals.iter().map(|one| one.finding(*self, claim.namespace, computed.terms));
+        let refusals = computed.refusals.iter().map(|one| one.finding(*self, claim.namespace, computed.traffic.terms));
         let too_large = computed
             .too_large
             .iter()
@@ -84,7 +84,7 @@ impl Context<'_> {
         let has_no_targets = computed.in_force()
             && computed.presence == Presence::Present
             && (computed.used_pools().is_empty() || computed.is_idle());
-        let why = match computed.terms {
+        let why = match computed.traffic.terms {
             Terms::RecordObject if !computed.is_idle() => has_no_targets.then(|| no_targets(computed).into()),
             // A discovered workload has no status that lists the reasons, so the finding includes them.
             _ => (has_no_targets && !computed.claims.is_empty()).then(|| why_no_targets(computed).into()),
@@ -256,7 +256,7 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
     for choice in clusters.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {
         let reason = match choice {
             Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),
-            choice => choice.describe(computed.terms).into_owned(),
+            choice => choice.describe(computed.traffic.terms).into_owned(),
         };
         if !reasons.contains(&reason) {
             reasons.push(reason);

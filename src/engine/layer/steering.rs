@@ -80,8 +80,8 @@ impl Context<'_> {
         steered.collect()
     }
 
-    /// Returns the traffic state to keep for a computed record. A record that is not in force probes nothing and blocks
-    /// no drain, and one without a policy or a drain needs no such state. `served` is the layer's snapshot, if clients get answers from it.
+    /// Returns the traffic state to keep for a record with a policy or a drain. A record that is not in force probes
+    /// nothing and blocks no drain. `served` is the layer's snapshot, if clients get answers from it.
     pub(super) fn record_traffic(
         &self,
         key: &RecordId,

@@ -150,7 +150,8 @@ impl RecordUsage {
         for (index, percent) in traffic.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
             let pool = &traffic.pools[index];
             // Without a policy, nothing counts on a cluster that lacks the workload.
-            let is_expected = pool.is_present() || pool.exclusion == Some(Exclusion::NoLoadBalancer);
+            let is_expected =
+                pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
             if is_expected || !traffic.is_plain() {
                 pools.push(PoolUsage::of(traffic, index, percent));
             }

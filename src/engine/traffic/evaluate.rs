@@ -1,7 +1,7 @@
 //! Evaluates one record, from its exports to the pools that answer. Start reading at [`Evaluator::evaluate`].
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::{Arc, LazyLock},
 };
@@ -19,9 +19,7 @@ use super::{
     clusters::ClusterResult,
     drains::{DrainState, RecordDrains},
     evaluation::Evaluation,
-    health::OwnHealth,
     policies::GoverningPolicy,
-    pools::Candidates,
 };
 use crate::{
     adapters::{NameClaim, Names, Workload},
@@ -65,17 +63,32 @@ impl<'a> Evaluator<'a> {
         let decider = candidates.decider();
         let stages = own_decisions(decider, &health.view, &drains);
         let (published, published_health) = self.published_decision(&rules, decider, &health.view, &drains.withdrawn());
-        let general = Evaluation {
+        let mut evaluation = Evaluation {
             clusters: ClusterResult::all(clusters, candidates.best_cluster, &candidates.pools, &published),
             drains: drains.results(key, decider, &health.view),
             drain_ttl: drains.ttl_limit(),
             deadline: health.deadline().into_iter().chain(candidates.next_expiry).min(),
+            terms: claim.rules.terms,
+            climbs: self.facts.options().empty_levels == EmptyLevels::Climb,
+            is_steered: rules.is_steered,
+            source: rules.governing.as_ref().map(|governing| governing.name.clone()),
+            check: rules.check.clone(),
+            policy: candidates.policy,
+            pools: candidates.pools,
+            ready: candidates.ready,
+            backends: candidates.backends,
+            is_partial: candidates.is_partial,
+            best_cluster: candidates.best_cluster,
+            health: health.view,
+            kept_failing: health.kept_failing,
             stages,
             published,
             published_health,
-            ..self.inputs(&rules, claim, candidates, health)
+            clients: BTreeMap::new(),
+            client_policy: None,
         };
-        Evaluation { clients: self.evaluate_clients(&rules, &general, &drains), ..general }
+        evaluation.clients = self.evaluate_clients(&rules, &evaluation, &drains);
+        evaluation
     }
 
     fn rules<'r>(&self, key: &'r RecordId, workload: Workload<'_>, claim: &NameClaim<'_>) -> Rules<'r>
@@ -90,32 +103,6 @@ impl<'a> Evaluator<'a> {
         let is_drained = drains.iter().any(|drain| workload.is_in(&drain.spec.cluster));
         let is_steered = governing.is_some() || is_implied || is_drained;
         Rules { key, governing, policy, check, is_implied, drains, is_steered }
-    }
-
-    /// Returns an evaluation that has the inputs of the decisions, but no decision.
-    fn inputs(
-        &self,
-        rules: &Rules<'_>,
-        claim: &NameClaim<'_>,
-        candidates: Candidates,
-        health: OwnHealth,
-    ) -> Evaluation {
-        Evaluation {
-            terms: claim.rules.terms,
-            is_steered: rules.is_steered,
-            source: rules.governing.as_ref().map(|governing| governing.name.clone()),
-            check: rules.check.clone(),
-            policy: candidates.policy,
-            pools: candidates.pools,
-            ready: candidates.ready,
-            backends: candidates.backends,
-            is_partial: candidates.is_partial,
-            best_cluster: candidates.best_cluster,
-            health: health.view,
-            kept_failing: health.kept_failing,
-            climbs: self.facts.options().empty_levels == EmptyLevels::Climb,
-            ..Evaluation::default()
-        }
     }
 
     /// Returns the decision for the zone's content, and the health that it is based on. That is the health in the

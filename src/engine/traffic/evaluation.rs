@@ -55,7 +55,7 @@ pub(crate) struct Evaluation {
     pub(crate) is_partial: bool,
     /// The best state among the record's clusters.
     pub(crate) best_cluster: BestCluster,
-    /// This server's health verdicts and active tiers.
+    /// This server's health verdicts and active tiers, without `active_pools`; see [`Evaluation::answering`].
     pub(crate) health: HealthView,
     /// The addresses that are held down after an edit of `retryInterval`, each with the end of that.
     pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
@@ -134,7 +134,7 @@ impl Evaluation {
         !self.is_steered && (self.has_ready_cluster() || self.pools.iter().all(|pool| pool.targets.is_empty()))
     }
 
-    /// Returns what statuses say about a pool.
+    /// Returns what statuses say about a pool. The values of `clients` have no such result.
     pub(crate) fn choice(&self, index: usize) -> Choice {
         self.best_cluster.choice(&self.pools[index], self.published.pools[index].removal.as_ref())
     }

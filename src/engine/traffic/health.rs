@@ -61,6 +61,7 @@ impl Evaluator<'_> {
             }
         }
         view.addresses = verdicts;
+        view.active_pools.clear();
         view.lift_hold_downs(pools, &held_down);
         view.settle(pools, &rules.policy, self.facts.now());
         OwnHealth { view, kept_failing }

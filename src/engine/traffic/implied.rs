@@ -113,6 +113,7 @@ impl Evaluation {
                 pool.targets.clear();
             }
         }
+        // These policies have no health check, so it does not matter whether pools are unknown.
         let decider = Decider { pools: &pools, policy: &policy, has_all_pools: true };
         let mut stages = Vec::new();
         for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {

@@ -85,6 +85,7 @@ impl Evaluation {
         let has_remaining = |family: &FamilyDecision, at: &Coverage| {
             family.pools().any(|(index, decided)| decided.is_in_levels() && at.includes(&self.pools[index]))
         };
+        // Without a policy or a drain, the levels of a record with a ready cluster have only their own addresses.
         let is_lost = self.climbs
             && !self.is_plain()
             && decision.families.iter().any(|other| other.family != family.family && has_remaining(other, coverage))

@@ -185,20 +185,28 @@ impl<'a> Evaluator<'a> {
         if rules.is_implied {
             self.add_exports(&mut candidates, workload);
         }
+        self.remove_pools_of_other_views(&mut candidates, workload, clusters);
+        self.await_unknown_pools(&mut candidates, rules);
+        candidates
+    }
 
+    /// Removes the pools that have no address in the view, and notes whether the view may lack any.
+    fn remove_pools_of_other_views(&self, all: &mut Candidates, workload: Workload<'_>, clusters: &[ClusterPool]) {
         let is_elsewhere = |pool: &Pool| pool.exclusion == Some(Exclusion::NotPlaced);
         let listed = clusters.iter().filter(|one| one.is_listed).map(|one| &one.pool);
-        candidates.is_partial = self.model.view.is_some()
-            && (workload.shared_host().is_some() || listed.chain(&candidates.pools).any(is_elsewhere));
-        candidates.pools.retain(|pool| !is_elsewhere(pool));
+        all.is_partial = self.model.view.is_some()
+            && (workload.shared_host().is_some() || listed.chain(&all.pools).any(is_elsewhere));
+        all.pools.retain(|pool| !is_elsewhere(pool));
+    }
 
-        // A standby must not answer just because the primary has not been read. It may answer if a known primary fails.
+    /// Removes all pools if a member that has never been read may have a better one than each of them. A standby must
+    /// not answer just because the primary has not been read, but it may answer if a known primary fails.
+    fn await_unknown_pools(&self, all: &mut Candidates, rules: &Rules<'_>) {
         let unknown = self.best_unknown_rank(rules.key, &rules.policy);
-        candidates.has_all_pools = unknown.is_none();
-        if unknown.is_some_and(|best| candidates.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
-            candidates.pools.clear();
+        all.has_all_pools = unknown.is_none();
+        if unknown.is_some_and(|best| all.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
+            all.pools.clear();
         }
-        candidates
     }
 
     fn add_cluster(&self, all: &mut Candidates, workload: Workload<'_>, rules: &Rules<'_>, cluster: &ClusterPool) {
