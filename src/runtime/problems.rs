@@ -14,9 +14,9 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Deref,
-    sync::Arc,
 };
 
+pub use mcdns_model::check::Topic;
 use mcdns_model::{
     ResourceKind,
     check::{Diagnostic, FindingCode, Reason, checklist::ScopeVerdicts},
@@ -39,23 +39,6 @@ pub struct Problem {
     pub parent: Option<usize>,
 }
 
-/// The lines of the checklist, in order.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "the names are those of the checks")]
-pub enum Topic {
-    Permissions,
-    Server,
-    Members,
-    Domains,
-    NameServers,
-    Signing,
-    Links,
-    Publishing,
-    Publisher(Arc<str>),
-    Holds,
-    Names,
-}
-
 /// Identifies a problem across changes of its text or severity.
 pub(crate) type Identity = (Topic, Reason, [Option<String>; 4]);
 
@@ -69,7 +52,7 @@ pub struct ProblemList {
 
 impl Problem {
     fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
-        Self { check: Topic::of(&diagnostic, source), diagnostic, source, parent: None }
+        Self { check: topic_of(&diagnostic, source), diagnostic, source, parent: None }
     }
 
     /// The application namespace whose owners must fix the problem; `None` for a problem of the installation.
@@ -116,85 +99,21 @@ impl Deref for Problem {
     }
 }
 
-impl Topic {
-    /// The name of the check.
-    pub fn name(&self) -> String {
-        match self {
-            Self::Permissions => "permissions",
-            Self::Server => "server",
-            Self::Members => "members",
-            Self::Domains => "Domains",
-            Self::NameServers => "name servers",
-            Self::Signing => "signing",
-            Self::Links => "links",
-            Self::Publishing => "publishing",
-            Self::Publisher(name) => return format!("publisher {name}"),
-            Self::Holds => "holds",
-            Self::Names => "names",
-        }
-        .to_owned()
+/// Returns the check that shows a finding: the topic of its reason, or else the check for its subject.
+fn topic_of(finding: &Diagnostic, source: SourceId) -> Topic {
+    use ResourceKind::{ArgoCluster, Cluster, Domain, FlomeshCluster, KarmadaCluster, Member};
+    if let Some(topic) = finding.reason.topic() {
+        return topic;
     }
-
-    fn of(finding: &Diagnostic, source: SourceId) -> Self {
-        use {FindingCode as Code, ResourceKind as Kind};
-        let kind = finding.key().map(|key| key.kind);
-        let is_cluster = matches!(
-            kind,
-            Some(Kind::Cluster | Kind::Member | Kind::ArgoCluster | Kind::KarmadaCluster | Kind::FlomeshCluster)
-        );
-        match (finding.reason, finding.code) {
-            (Reason::ResourceForbidden, _) => Self::Permissions,
-            (
-                Reason::CoordinatorMissing
-                | Reason::CopySuperseded
-                | Reason::CopiesDiffer
-                | Reason::CopyFallback
-                | Reason::SiteNotLinked
-                | Reason::SiteSettingsDiffer
-                | Reason::SitesOutdated
-                | Reason::SiteDeleted
-                | Reason::SiteUnreachable
-                | Reason::SiteInvalid
-                | Reason::SiteSilent
-                | Reason::SiteTokenRejected
-                | Reason::SiteReportRefused
-                | Reason::SiteReportLarge
-                | Reason::SiteReportMissing
-                | Reason::SitesUnsettled
-                | Reason::SiteTiersDiffer,
-                _,
-            ) => Self::Links,
-            (_, Code::Held) => Self::Holds,
-            (_, Code::PublisherFailing | Code::NotPublished) => Self::Publishing,
-            _ if source == SourceId::PUBLISHERS => Self::Publishing,
-            (
-                _,
-                Code::ZoneSigned | Code::ZoneStore | Code::UnsignedCopy | Code::DelegationChain | Code::DelegationDs,
-            ) => Self::Signing,
-            (
-                _,
-                Code::NameServer
-                | Code::ZoneNs
-                | Code::ZoneGlue
-                | Code::DelegationParent
-                | Code::DelegationMissing
-                | Code::DelegationNs
-                | Code::DelegationGlue
-                | Code::DelegationLame
-                | Code::DelegationTcp
-                | Code::DelegationSerial,
-            ) => Self::NameServers,
-            (_, Code::ZoneTarget) if kind == Some(Kind::Domain) => Self::NameServers,
-            (Reason::NoMembers, _) | (_, Code::ClusterUnready | Code::ClusterUnobserved | Code::LocalityMissing) => {
-                Self::Members
-            }
-            (reason, _) if is_cluster || reason == Reason::SourceStale && finding.cause.is_some() => Self::Members,
-            (reason, _) if reason == Reason::NoZones || kind == Some(Kind::Domain) => Self::Domains,
-            _ if source == SourceId::ENGINE || finding.subject.as_ref().is_some_and(|one| one.name().is_some()) => {
-                Self::Names
-            }
-            _ => Self::Server,
-        }
+    let has_named_subject = finding.subject.as_ref().is_some_and(|subject| subject.name().is_some());
+    match finding.key().map(|key| key.kind) {
+        _ if source == SourceId::PUBLISHERS => Topic::Publishing,
+        Some(Cluster | Member | ArgoCluster | KarmadaCluster | FlomeshCluster) => Topic::Members,
+        _ if finding.reason == Reason::SourceStale && finding.cause.is_some() => Topic::Members,
+        Some(Domain) if finding.code == FindingCode::ZoneTarget => Topic::NameServers,
+        Some(Domain) => Topic::Domains,
+        _ if source == SourceId::ENGINE || has_named_subject => Topic::Names,
+        _ => Topic::Server,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Findings: what is wrong or doubtful, where, and what to do about it.
 
+mod columns;
 mod diagnostic;
 mod finding;
 mod limit;
@@ -10,6 +11,7 @@ pub mod checklist;
 pub mod delegation;
 pub mod mistakes;
 
+pub use columns::{OutageRank, Topic};
 pub use diagnostic::{Cause, Diagnostic, Retained, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use limit::LimitedFindings;

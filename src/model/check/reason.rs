@@ -1,29 +1,50 @@
-//! The precise causes of findings whose code has several.
+//! The table of reasons: the precise causes of findings, grouped by code, and how each is reported.
+//!
+//! A row may have columns in square brackets, which [`Columns`] describes. The columns of a code apply to the code
+//! itself, and to each of its reasons that does not set them.
 
-use super::FindingCode;
+use super::{
+    FindingCode,
+    OutageRank::{self, Impaired, Lost},
+    Topic::{self, Domains, Holds, Links, Members, NameServers, Permissions, Publishing, Signing},
+    columns::Columns,
+};
 
 macro_rules! reasons {
-    ($($code:ident { $($(#[doc = $doc:literal])+ $reason:ident = $text:literal,)+ })+) => {
+    ($(
+        $code:ident $([$($code_column:ident: $code_value:expr),+])? {$(
+            $(#[doc = $doc:literal])+
+            $reason:ident = $text:literal $([$($column:ident: $value:expr),+])?,
+        )*}
+    )+) => {
         /// Why a finding is reported. The text form is stable, and more reasons may follow.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Reason {
             /// The code says it all. The text form is that of the code.
             Code(FindingCode),
-            $($($(#[doc = $doc])+ $reason,)+)+
+            $($($(#[doc = $doc])+ $reason,)*)+
         }
 
         impl Reason {
             /// All reasons that are more precise than their code, grouped by code.
-            pub const ALL: &'static [Self] = &[$($(Self::$reason,)+)+];
+            pub const ALL: &'static [Self] = &[$($(Self::$reason,)*)+];
 
             /// The code of findings with this reason.
             pub fn code(self) -> FindingCode {
-                match self { Self::Code(code) => code, $($(Self::$reason)|+ => FindingCode::$code,)+ }
+                match self { Self::Code(code) => code, $($(Self::$reason => FindingCode::$code,)*)+ }
             }
 
             /// The text form.
             pub fn as_str(self) -> &'static str {
-                match self { Self::Code(code) => code.as_str(), $($(Self::$reason => $text,)+)+ }
+                match self { Self::Code(code) => code.as_str(), $($(Self::$reason => $text,)*)+ }
+            }
+
+            fn columns(self) -> Columns {
+                let of_code = match self.code() {
+                    $(FindingCode::$code => Columns::default() $($(.$code_column($code_value))+)?,)+
+                    _ => Columns::default(),
+                };
+                match self { Self::Code(_) => of_code, $($(Self::$reason => of_code $($(.$column($value))+)?,)*)+ }
             }
         }
     };
@@ -34,15 +55,15 @@ reasons! {
         /// Proximity needs the distance to a region that has no coordinates.
         RegionWithoutCoordinates = "region-without-coordinates",
         /// A site with `site.join` is not linked.
-        SiteNotLinked = "site-not-linked",
+        SiteNotLinked = "site-not-linked" [topic: Links],
         /// Linked servers differ in settings that affect answers.
-        SiteSettingsDiffer = "site-settings-differ",
+        SiteSettingsDiffer = "site-settings-differ" [topic: Links],
         /// The Sites in a host lack a link or an unlink that another server has.
-        SitesOutdated = "sites-outdated",
+        SitesOutdated = "sites-outdated" [topic: Links],
         /// A Site was deleted without `mcdns unlink`, so its link stays in force.
-        SiteDeleted = "site-deleted",
+        SiteDeleted = "site-deleted" [topic: Links],
         /// No linked server is the coordinator.
-        CoordinatorMissing = "coordinator-missing",
+        CoordinatorMissing = "coordinator-missing" [topic: Links],
     }
     Syntax {
         /// A file is not valid YAML or JSON, or not valid text.
@@ -78,31 +99,31 @@ reasons! {
         /// An API server does not serve a resource, usually because its CRD is not installed.
         ResourceNotServed = "resource-not-served",
         /// An API server denies permission to read a resource.
-        ResourceForbidden = "resource-forbidden",
+        ResourceForbidden = "resource-forbidden" [topic: Permissions, rank: Impaired(3)],
         /// Listing or watching a resource fails for a reason other than permissions.
-        WatchFailing = "watch-failing",
+        WatchFailing = "watch-failing" [rank: Impaired(4)],
         /// The API server of a member is unreachable or unready, or rejects the connection.
-        MemberProbeFailing = "member-probe-failing",
+        MemberProbeFailing = "member-probe-failing" [rank: Impaired(2)],
         /// The connection settings or the Secret of a member cannot be used.
-        MemberMisconfigured = "member-misconfigured",
+        MemberMisconfigured = "member-misconfigured" [rank: Lost(4)],
         /// The SiteReport is incomplete, damaged or of a newer format, or cannot be read.
         ReportUnusable = "report-unusable",
         /// The API server of a linked site cannot be read or written.
-        SiteUnreachable = "site-unreachable",
+        SiteUnreachable = "site-unreachable" [topic: Links, rank: Impaired(1)],
         /// A Site has an invalid spec or the namespace of another Site, or `site.name` does not match it.
-        SiteInvalid = "site-invalid",
+        SiteInvalid = "site-invalid" [topic: Links],
         /// The heartbeats of a linked site have stopped, or no longer confirm its report.
-        SiteSilent = "site-silent",
+        SiteSilent = "site-silent" [topic: Links, rank: Lost(2)],
         /// A linked server rejects this site's token, and its reports do not arrive either.
-        SiteTokenRejected = "site-token-rejected",
+        SiteTokenRejected = "site-token-rejected" [topic: Links, rank: Lost(1)],
         /// The report of a linked site is damaged or too large, or exceeds what its Site permits.
-        SiteReportRefused = "site-report-refused",
+        SiteReportRefused = "site-report-refused" [topic: Links],
         /// The report of a linked site has reached 80% of the size that servers accept.
-        SiteReportLarge = "site-report-large",
+        SiteReportLarge = "site-report-large" [topic: Links],
         /// A server lacks the report of a linked site that may have names.
-        SiteReportMissing = "site-report-missing",
+        SiteReportMissing = "site-report-missing" [topic: Links, rank: Lost(3)],
         /// Merging the reports of linked sites did not reach a stable result, which indicates a bug in mcdns.
-        SitesUnsettled = "sites-unsettled",
+        SitesUnsettled = "sites-unsettled" [topic: Links],
         /// A command cannot list the clusters of an inventory.
         InventoryUnreadable = "inventory-unreadable",
         /// No server of a Nacos source can be read.
@@ -114,7 +135,7 @@ reasons! {
         /// The server fails its readiness check.
         ServerNotReady = "server-not-ready",
         /// Some data of the server is out of date, or cannot be written to the host.
-        SourceStale = "source-stale",
+        SourceStale = "source-stale" [rank: Impaired(5)],
         /// The state directory cannot be written.
         StateUnwritable = "state-unwritable",
         /// A bug in mcdns may have left data out of date.
@@ -166,11 +187,11 @@ reasons! {
         /// Two sources define the same object.
         DuplicateSource = "duplicate-source",
         /// The copy of an object at one site has lost to a different copy at another site.
-        CopySuperseded = "copy-superseded",
+        CopySuperseded = "copy-superseded" [topic: Links],
         /// A site with `site.copies: own` uses its copy of an object, and another site has a different, newer one.
-        CopiesDiffer = "copies-differ",
+        CopiesDiffer = "copies-differ" [topic: Links],
         /// The copy of an object that applied was deleted, and a different copy at another site applies instead.
-        CopyFallback = "copy-fallback",
+        CopyFallback = "copy-fallback" [topic: Links],
         /// Two entries of one inventory have the same cluster name.
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
@@ -188,9 +209,9 @@ reasons! {
     }
     EmptyFederation {
         /// There is a Domain, but no member and no other source of names.
-        NoMembers = "no-members",
+        NoMembers = "no-members" [topic: Members],
         /// The server has no zone.
-        NoZones = "no-zones",
+        NoZones = "no-zones" [topic: Domains],
     }
     DomainMissing {
         /// A publisher lists a zone that mcdns does not have.
@@ -208,7 +229,7 @@ reasons! {
         /// A file looks like a hosts file, but is not used.
         UnusedHostsFile = "unused-hosts-file",
     }
-    Held {
+    Held [topic: Holds] {
         /// Deleted objects stay in effect until they return or the hold is released.
         DeletionHeld = "deletion-held",
         /// Many entries vanished from the report of a site, and stay in effect until they return or are released.
@@ -218,9 +239,9 @@ reasons! {
         /// All SkyDNS keys of a zone were deleted at once, and stay in effect until they return or are released.
         KeysHeld = "keys-held",
     }
-    ClusterUnobserved {
+    ClusterUnobserved [topic: Members] {
         /// The objects of a member have never been listed.
-        MemberUnread = "member-unread",
+        MemberUnread = "member-unread" [rank: Lost(7)],
         /// Objects that may have published names are neither read nor in a SiteReport.
         NamesUnknown = "names-unknown",
         /// The ServiceImports of the cluster set's default cluster have never been listed.
@@ -228,13 +249,13 @@ reasons! {
         /// The ServiceExports of an ErieCanal or FSM cluster are not read.
         ExportsUnread = "exports-unread",
         /// Some objects of a ready member can no longer be read.
-        MemberOutdated = "member-outdated",
+        MemberOutdated = "member-outdated" [rank: Impaired(6)],
     }
-    ClusterUnready {
+    ClusterUnready [topic: Members] {
         /// The cluster's Ready condition is not True.
-        ClusterNotReady = "cluster-not-ready",
+        ClusterNotReady = "cluster-not-ready" [rank: Lost(5)],
         /// A Remedy of Karmada takes traffic away from the cluster.
-        TrafficControl = "traffic-control",
+        TrafficControl = "traffic-control" [rank: Lost(6)],
     }
     UnknownCluster {
         /// A placement, a policy, a Drain or a setting names a cluster that does not exist.
@@ -274,7 +295,7 @@ reasons! {
     }
     TargetLeftOut {
         /// Two linked sites have served different failover tiers of a name for a minute.
-        SiteTiersDiffer = "site-tiers-differ",
+        SiteTiersDiffer = "site-tiers-differ" [topic: Links],
         /// A target is neither a host name nor an address that clients can reach.
         UnusableTarget = "unusable-target",
         /// The annotated names of a `NodePort` Service get its nodes, although it has an external address.
@@ -396,7 +417,7 @@ reasons! {
         /// The serial of a master file is not above one that was computed for its zone.
         SerialBehind = "serial-behind",
     }
-    ZoneSigned {
+    ZoneSigned [topic: Signing] {
         /// A signed master file lacks a signature, or its NSEC or NSEC3 chain does not match its records.
         PartlySigned = "partly-signed",
         /// Signatures in a master file have expired.
@@ -404,7 +425,7 @@ reasons! {
         /// `dnssec` is enabled for a zone whose master file is already signed.
         AlreadySigned = "already-signed",
     }
-    ZoneStore {
+    ZoneStore [topic: Signing] {
         /// The host refuses access to the object that stores the dynamic records or the keys of a zone.
         ZoneStoreRefused = "zone-store-refused",
         /// The stored dynamic records or keys of a zone are invalid.
@@ -422,7 +443,7 @@ reasons! {
         /// A site has signed a zone, and its settings now omit `dnssec` for that zone.
         SigningOmitted = "signing-omitted",
     }
-    NameServer {
+    NameServer [topic: NameServers] {
         /// The Service in front of the DNS server does not exist.
         DnsServiceMissing = "dns-service-missing",
         /// The load balancer of the DNS Service has none of this site's name server addresses.
@@ -430,13 +451,13 @@ reasons! {
         /// The DNS Service cannot be read, or the host name of its load balancer does not resolve.
         DnsServiceNotChecked = "dns-service-not-checked",
     }
-    DelegationParent {
+    DelegationParent [topic: NameServers] {
         /// The leader cannot query the parent of a zone.
         DelegationNotChecked = "delegation-not-checked",
         /// The parent of a zone does not delegate it to mcdns.
         NotDelegated = "not-delegated",
     }
-    PublisherFailing {
+    PublisherFailing [topic: Publishing] {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
         LeaseExcluded = "lease-excluded",
         /// A destination has the records of a site that was linked after all sites that this host knows.
@@ -450,7 +471,7 @@ reasons! {
         /// A publisher has not read its zone yet.
         ZoneNotCompared = "zone-not-compared",
     }
-    NotPublished {
+    NotPublished [topic: Publishing] {
         /// A destination may have newer facts of a site than its last report here, so none of its addresses is added.
         LeaseBehind = "lease-behind",
         /// The delegation of a zone in `delegate` is not written to its parent, or only in part.
@@ -474,6 +495,19 @@ reasons! {
         /// The queued changes of a zone take more than ten seconds.
         PublishBacklog = "publish-backlog",
     }
+    // Codes that have columns, but only one cause.
+    LocalityMissing [topic: Members] {}
+    UnsignedCopy [topic: Signing] {}
+    DelegationChain [topic: Signing] {}
+    DelegationDs [topic: Signing] {}
+    ZoneNs [topic: NameServers] {}
+    ZoneGlue [topic: NameServers] {}
+    DelegationMissing [topic: NameServers] {}
+    DelegationNs [topic: NameServers] {}
+    DelegationGlue [topic: NameServers] {}
+    DelegationLame [topic: NameServers] {}
+    DelegationTcp [topic: NameServers] {}
+    DelegationSerial [topic: NameServers] {}
 }
 
 impl From<FindingCode> for Reason {
@@ -488,16 +522,46 @@ impl Reason {
         let codes = FindingCode::ALL.iter().copied().map(Self::Code);
         Self::ALL.iter().copied().chain(codes).find(|reason| reason.as_str() == text)
     }
+
+    /// The check of `mcdns status` that shows the problem; `None` if that depends on its subject.
+    pub fn topic(self) -> Option<Topic> {
+        self.columns().topic
+    }
+
+    /// The precedence of an outage as a root cause; `None` if the reason is not an outage of a site or a cluster.
+    pub fn outage_rank(self) -> Option<OutageRank> {
+        self.columns().rank
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
     fn no_two_reasons_or_codes_share_a_text() {
         for reason in Reason::ALL.iter().copied().chain(FindingCode::ALL.iter().copied().map(Reason::Code)) {
             assert_eq!(Reason::parse(reason.as_str()), Some(reason));
+        }
+    }
+
+    #[test]
+    fn a_reason_inherits_the_columns_of_its_code() {
+        assert_eq!(Reason::Code(FindingCode::ClusterUnready).topic(), Some(Members));
+        assert_eq!(Reason::ClusterNotReady.topic(), Some(Members));
+        assert_eq!(Reason::Code(FindingCode::DelegationDs).topic(), Some(Signing));
+        assert_eq!(Reason::SiteSilent.topic(), Some(Links));
+        assert_eq!(Reason::WatchFailing.topic(), None);
+        assert_eq!(Reason::Code(FindingCode::ClusterUnready).outage_rank(), None);
+    }
+
+    #[test]
+    fn no_two_outages_share_a_rank() {
+        let mut ranks = BTreeSet::new();
+        for rank in Reason::ALL.iter().filter_map(|reason| reason.outage_rank()) {
+            assert!(ranks.insert(rank), "{rank:?}");
         }
     }
 }

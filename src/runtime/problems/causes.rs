@@ -2,36 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::check::{Cause, FindingCode, Reason, Severity};
+use mcdns_model::check::{Cause, FindingCode, OutageRank, Reason, Severity};
 
 use super::{Problem, Topic};
-
-/// Reasons that mean a site or a cluster is unavailable. Each can be the root cause of the reasons listed after it,
-/// including `IMPAIRED`, and of the problems of workloads there.
-const LOST: [Reason; 7] = [
-    Reason::SiteTokenRejected,
-    Reason::SiteSilent,
-    Reason::SiteReportMissing,
-    Reason::MemberMisconfigured,
-    Reason::ClusterNotReady,
-    Reason::TrafficControl,
-    Reason::MemberUnread,
-];
-/// Reasons that mean a site or a cluster cannot be fully read. Each can be the root cause of the reasons listed after
-/// it, but not of the problems of workloads.
-const IMPAIRED: [Reason; 6] = [
-    Reason::SiteUnreachable,
-    Reason::MemberProbeFailing,
-    Reason::ResourceForbidden,
-    Reason::WatchFailing,
-    Reason::SourceStale,
-    Reason::MemberOutdated,
-];
-
-/// The precedence of an outage reason as a root cause, lowest first; `None` for other reasons.
-pub(super) fn outage_rank(reason: Reason) -> Option<usize> {
-    LOST.iter().chain(&IMPAIRED).position(|one| *one == reason)
-}
 
 /// Sets each problem's `parent` to its root cause, and raises that cause to the severity of its worst consequence.
 /// `readers` maps each remote cluster to the site that reads it.
@@ -39,7 +12,7 @@ pub(super) fn link(problems: &mut [Problem], readers: &BTreeMap<Cause, Cause>) {
     let counted = || problems.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
     let (mut outages, mut unreadable, mut workloads) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for (index, problem) in counted() {
-        if let Some((cause, rank)) = problem.cause.as_ref().zip(outage_rank(problem.reason)) {
+        if let Some((cause, rank)) = problem.cause.as_ref().zip(problem.reason.outage_rank()) {
             let first = outages.entry(cause).or_insert((rank, index));
             *first = (rank, index).min(*first);
         } else if problem.code == FindingCode::Unreadable
@@ -53,11 +26,11 @@ pub(super) fn link(problems: &mut [Problem], readers: &BTreeMap<Cause, Cause>) {
             workloads.entry(&problem.subject).or_insert(index);
         }
     }
-    let lost = |cause: &Cause| outages.get(cause).filter(|(rank, _)| *rank < LOST.len());
+    let lost = |cause: &Cause| outages.get(cause).filter(|(rank, _)| matches!(rank, OutageRank::Lost(_)));
     let unready = counted().find(|(_, one)| one.reason == Reason::ServerNotReady).map(|(index, _)| index);
     let parent_of = |problem: &Problem| match (&problem.cause, problem.reason) {
         (Some(cause), reason) => {
-            let own = if outage_rank(reason).is_some() { outages.get(cause) } else { lost(cause) };
+            let own = if reason.outage_rank().is_some() { outages.get(cause) } else { lost(cause) };
             readers.get(cause).and_then(lost).or(own).map(|(_, index)| *index)
         }
         (None, Reason::SourceStale) if problem.source != super::collect::SERVER => {

@@ -97,9 +97,7 @@ impl ProblemList {
             .iter()
             .map(|(name, one)| (one.fact().entry_key(name).unwrap_or_else(|| own_key(name)), *name))
             .collect();
-        for Problem { diagnostic, .. } in
-            self.problems.iter_mut().filter(|one| causes::outage_rank(one.reason).is_some())
-        {
+        for Problem { diagnostic, .. } in self.problems.iter_mut().filter(|one| one.reason.outage_rank().is_some()) {
             if let Some(&name) = diagnostic.key().and_then(|key| by_key.get(key)) {
                 diagnostic.cause = Some(Cause::Cluster(name.clone()));
             }

@@ -90,3 +90,18 @@ fn a_problem_that_worsens_has_not_ended() {
     let count = |(new, ended): (Vec<_>, Vec<_>)| (new.len(), ended.len());
     assert_eq!([&mild, &severe, &list([])].map(|next| count(next.changes_since(&mild))), [(0, 0), (1, 0), (0, 1)]);
 }
+
+#[test]
+fn the_subject_decides_the_check_if_the_reason_has_no_topic() {
+    for (reason, kind, expected) in [
+        (Reason::ResourceForbidden, ResourceKind::Cluster, Topic::Permissions),
+        (Reason::CopySuperseded, ResourceKind::Domain, Topic::Links),
+        (Reason::InvalidField, ResourceKind::Cluster, Topic::Members),
+        (Reason::InvalidField, ResourceKind::Domain, Topic::Domains),
+        (Reason::InvalidField, ResourceKind::TrafficPolicy, Topic::Names),
+        (FindingCode::ZoneTarget.into(), ResourceKind::Domain, Topic::NameServers),
+    ] {
+        let finding = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
+        assert_eq!(topic_of(&finding, SourceId("kubernetes")), expected, "{finding:?}");
+    }
+}

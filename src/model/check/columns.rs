@@ -1,0 +1,68 @@
+//! The columns of the table of reasons, and their values.
+
+use std::sync::Arc;
+
+/// How a problem is reported. Each column is optional in the table, which calls the method of the same name.
+#[derive(Default)]
+pub(super) struct Columns {
+    /// The check of `mcdns status` that shows the problem. By default, its subject decides.
+    pub(super) topic: Option<Topic>,
+    /// Set if the problem is an outage that can explain other problems.
+    pub(super) rank: Option<OutageRank>,
+}
+
+impl Columns {
+    pub(super) fn topic(self, topic: Topic) -> Self {
+        Self { topic: Some(topic), ..self }
+    }
+
+    pub(super) fn rank(self, rank: OutageRank) -> Self {
+        Self { rank: Some(rank), ..self }
+    }
+}
+
+/// The lines of the checklist of `mcdns status`, in order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the names are those of the checks")]
+pub enum Topic {
+    Permissions,
+    Server,
+    Members,
+    Domains,
+    NameServers,
+    Signing,
+    Links,
+    Publishing,
+    Publisher(Arc<str>),
+    Holds,
+    Names,
+}
+
+impl Topic {
+    /// The name of the check.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Permissions => "permissions",
+            Self::Server => "server",
+            Self::Members => "members",
+            Self::Domains => "Domains",
+            Self::NameServers => "name servers",
+            Self::Signing => "signing",
+            Self::Links => "links",
+            Self::Publishing => "publishing",
+            Self::Publisher(name) => return format!("publisher {name}"),
+            Self::Holds => "holds",
+            Self::Names => "names",
+        }
+        .to_owned()
+    }
+}
+
+/// The precedence of an outage as a root cause. Of the outages of one site or cluster, the lowest explains the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OutageRank {
+    /// The site or cluster is unavailable, which also explains the problems of workloads there.
+    Lost(u8),
+    /// The site or cluster cannot be fully read, which explains no problem of a workload.
+    Impaired(u8),
+}
