@@ -555,15 +555,14 @@ impl Store {
     pub(crate) fn status(&self, meanwhile: &str) -> SourceStatus {
         let Some(error) = lock(&self.problem).clone() else {
             let finding = lock(&self.failed_writes).finding.clone();
-            let stale = finding.iter().map(|finding| finding.message.clone()).collect();
-            return SourceStatus { stale, ..SourceStatus::with_findings(finding) };
+            return SourceStatus::with_findings(finding.map(Diagnostic::mark_stale));
         };
         let is_in_use = matches!(error, StoreError::Unmarked(_));
         let meanwhile = if is_in_use { "it is in use, but a new replica might not notice its loss" } else { meanwhile };
-        let message = format!("{self}: {error}; {meanwhile}");
-        let status = SourceStatus::with_findings([error.diagnose(&message)]);
+        let mut finding = error.diagnose(&format!("{self}: {error}; {meanwhile}"));
         // A hold has its own line in the readiness report.
-        SourceStatus { stale: self.hold().is_none().then_some(message).into_iter().collect(), ..status }
+        finding.is_stale = !matches!(error, StoreError::Held(_));
+        SourceStatus::with_findings([finding])
     }
 }
 

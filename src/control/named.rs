@@ -8,6 +8,7 @@ use kube::{
     Api, Resource,
     api::{ListParams, PostParams, WatchEvent, WatchParams},
 };
+use mcdns_model::check::Diagnostic;
 use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -72,8 +73,10 @@ impl Problem {
 
     pub(crate) fn set(&mut self, runtime: &RuntimeHandle, message: Option<String>) {
         if message != self.message {
-            let stale = message.iter().inspect(|message| tracing::warn!("{message}")).cloned().collect();
-            runtime.report_status(self.source, SourceStatus { stale, ..SourceStatus::default() });
+            if let Some(message) = &message {
+                tracing::warn!("{message}");
+            }
+            runtime.report_status(self.source, SourceStatus::with_findings(message.as_ref().map(Diagnostic::stale)));
             self.message = message;
         }
     }

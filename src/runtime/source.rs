@@ -110,11 +110,9 @@ pub struct SourceStatus {
     pub sync: Option<InitialSync>,
     /// True if nothing can be read, so that answers are marked as stale.
     pub lost: bool,
-    /// One line for each part that is out of date.
-    pub stale: Vec<String>,
     /// The parts that may have names, but were never read.
     pub gaps: Vec<Gap>,
-    /// All current findings.
+    /// All current findings, with one for each part that is out of date; see [`Diagnostic::stale`].
     pub findings: Vec<Diagnostic>,
 }
 

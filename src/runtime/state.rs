@@ -8,6 +8,7 @@
 mod gaps;
 mod setup;
 mod sites;
+mod stale;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -40,14 +40,20 @@ pub struct Status {
 pub(crate) struct SourceStatuses {
     #[allow(deprecated, reason = "the released methods lend these out")]
     pub(crate) released_findings: OnceLock<BTreeMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
+    /// The statuses, without the findings that [report only staleness](Diagnostic::reports_only_staleness).
     pub(crate) by_id: BTreeMap<SourceId, SourceStatus>,
+    /// The findings that leave data out of date. Every step reads them, so they are indexed here.
+    stale: BTreeMap<SourceId, Vec<Diagnostic>>,
     pub(crate) counts: BTreeMap<Severity, usize>,
 }
 
 impl SourceStatuses {
     /// Replaces a status, and adds what changed to `commit`. Returns true if the findings changed.
-    pub(crate) fn set(&mut self, source: SourceId, status: SourceStatus, commit: &mut Commit) -> bool {
+    pub(crate) fn set(&mut self, source: SourceId, mut status: SourceStatus, commit: &mut Commit) -> bool {
         self.released_findings.take();
+        let stale = status.findings.iter().filter(|finding| finding.is_stale);
+        self.stale.insert(source, stale.cloned().collect());
+        status.findings.retain(|finding| !finding.reports_only_staleness());
         let slot = self.by_id.entry(source).or_default();
         let before = std::mem::replace(slot, status).findings;
         if before == slot.findings {
@@ -71,5 +77,16 @@ impl SourceStatuses {
 
     pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {
         self.by_id.get(&source).map_or(&[], |status| &status.findings)
+    }
+
+    /// Everything that a source has reported: its findings about the input, and then those that report only staleness.
+    pub(crate) fn problems(&self, source: SourceId) -> impl Iterator<Item = &Diagnostic> {
+        let stale = self.stale.get(&source).into_iter().flatten();
+        self.findings(source).iter().chain(stale.filter(|finding| finding.reports_only_staleness()))
+    }
+
+    /// The findings of all sources that leave data out of date.
+    pub(crate) fn stale(&self) -> impl Iterator<Item = &Diagnostic> {
+        self.stale.values().flatten()
     }
 }

@@ -23,7 +23,7 @@ use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    check::Reason,
+    check::{Diagnostic, Reason},
     health::Verdict,
     site::{StatementKey, config},
 };
@@ -91,7 +91,7 @@ pub struct Controller {
     /// Passes this replica's state to the task that shares holds with the other replicas.
     replica: watch::Sender<holds::Replica>,
     /// The role and the write problems last reported to the runtime.
-    reported: (Role, Vec<String>),
+    reported: (Role, Vec<Diagnostic>),
 }
 
 /// The tasks that write, and the values last passed to them.
@@ -262,16 +262,22 @@ impl Controller {
         }
     }
 
-    /// One line for each reason why something is not written.
-    fn problems(&self) -> Vec<String> {
+    /// One diagnostic for each reason why something is not written.
+    fn problems(&self) -> Vec<Diagnostic> {
         let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.blocks_all_writes() && !self.host_lost) else {
             return Vec::new();
         };
         match &*self.leadership.borrow() {
-            Leadership::Unknown(why) => vec![format!("nothing is written without the leader lease: {why}")],
+            Leadership::Unknown(why) => {
+                vec![Diagnostic::stale(format!("nothing is written without the leader lease: {why}"))]
+            }
             Leadership::Holder { .. } => {
                 let report = writing.writer.report();
-                report.borrow().problems.iter().map(|(kind, why)| format!("{kind} cannot be written: {why}")).collect()
+                let problems = &report.borrow().problems;
+                problems
+                    .iter()
+                    .map(|(kind, why)| Diagnostic::stale(format!("{kind} cannot be written: {why}")))
+                    .collect()
             }
             Leadership::Follower { .. } => Vec::new(),
         }
@@ -334,11 +340,11 @@ impl Subscriber for Controller {
                 writing.write_serials(commit, state);
             }
         }
-        let stale = self.problems();
-        if (role, &stale) != (self.reported.0, &self.reported.1) {
-            self.reported = (role, stale.clone());
+        let problems = self.problems();
+        if (role, &problems) != (self.reported.0, &self.reported.1) {
+            self.reported = (role, problems.clone());
             self.runtime.submit(Input::Role(role));
-            self.runtime.report_status(SourceId("writer"), SourceStatus { stale, ..SourceStatus::default() });
+            self.runtime.report_status(SourceId("writer"), SourceStatus::with_findings(problems));
         }
     }
 

@@ -27,6 +27,8 @@ pub struct Diagnostic {
     pub watched: Option<Arc<str>>,
     /// The outage that would explain it.
     pub cause: Option<Cause>,
+    /// Whether it leaves data of the server out of date. `/readyz` then has its headline as a `stale` line.
+    pub is_stale: bool,
 }
 
 /// Something whose outage causes further problems.
@@ -77,6 +79,24 @@ impl Diagnostic {
     pub fn new(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         let reason = reason.into();
         Self { reason, ..Finding::new(reason.code(), message).into() }
+    }
+
+    /// A warning that some data of the server is out of date.
+    pub fn stale(message: impl Into<String>) -> Self {
+        let warning = Self::new(Reason::SourceStale, message).with_severity(Severity::Warning);
+        warning.help("if this lasts, read the server's log").mark_stale()
+    }
+
+    /// Sets [`Diagnostic::is_stale`].
+    #[must_use]
+    pub fn mark_stale(self) -> Self {
+        Self { is_stale: true, ..self }
+    }
+
+    /// Whether it says only that data is out of date, and names no cause. Such a diagnostic is a problem of the server,
+    /// but not a finding about its input.
+    pub fn reports_only_staleness(&self) -> bool {
+        self.is_stale && self.reason == Reason::SourceStale && self.cause.is_none()
     }
 
     /// Attaches a subject, and sets [`Finding::object`] to its display text.
@@ -184,7 +204,8 @@ impl Diagnostic {
 
 impl From<Finding> for Diagnostic {
     fn from(finding: Finding) -> Self {
-        Self { reason: finding.code.into(), finding, subject: None, dns_name: None, watched: None, cause: None }
+        let reason = finding.code.into();
+        Self { finding, subject: None, reason, dns_name: None, watched: None, cause: None, is_stale: false }
     }
 }
 

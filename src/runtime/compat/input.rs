@@ -16,7 +16,7 @@ use mcdns_config::Settings;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{DeletionGuard, DrainCheckpoint, DynamicRecords, HoldSummary, Options, SharedHolds, TrafficOptions};
 use mcdns_model::{
-    ClusterName, RecordKey,
+    ClusterName, RecordKey, check,
     compat::{Diagnostic, HostWord, Observation, convert},
     discovery::DiscoveryOptions,
     traffic::{Confirmation, Drain, ProbeResult},
@@ -249,13 +249,32 @@ convert_events!(
 impl From<SourceStatus> for internal::SourceStatus {
     fn from(SourceStatus { sync, lost, stale, unread, findings }: SourceStatus) -> Self {
         let gaps = unread.into_iter().map(internal::Gap::Upstream).collect();
-        Self { sync, lost, stale, gaps, findings: convert(&findings) }
+        Self { sync, lost, gaps, findings: with_stale_lines(convert(&findings), stale) }
     }
 }
 
+/// Merges the released `stale` lines into the findings, and keeps the order of both.
+///
+/// The released status can only say that a finding leaves data out of date by repeating its headline.
+fn with_stale_lines(mut findings: Vec<check::Diagnostic>, lines: Vec<String>) -> Vec<check::Diagnostic> {
+    let mut position = 0;
+    for line in lines {
+        if let Some(offset) = findings[position..].iter().position(|finding| finding.headline() == line) {
+            position += offset;
+            findings[position].is_stale = true;
+        } else {
+            findings.insert(position, check::Diagnostic::stale(line));
+        }
+        position += 1;
+    }
+    findings
+}
+
 impl From<internal::SourceStatus> for SourceStatus {
-    fn from(internal::SourceStatus { sync, lost, stale, gaps, findings }: internal::SourceStatus) -> Self {
+    fn from(internal::SourceStatus { sync, lost, gaps, mut findings }: internal::SourceStatus) -> Self {
         let unread = gaps.iter().filter_map(internal::Gap::unread_part).map(str::to_owned).collect();
+        let stale = findings.iter().filter(|finding| finding.is_stale).map(|finding| finding.headline()).collect();
+        findings.retain(|finding| !finding.reports_only_staleness());
         Self { sync, lost, stale, unread, findings: convert(&findings) }
     }
 }

@@ -51,10 +51,8 @@ impl ProblemList {
         if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
             list.summaries.insert(Topic::Server, "ready".to_owned());
         }
-        for (source, status) in state.sources.by_id.iter().filter(|(source, _)| **source != SourceId::ENGINE) {
-            list.add(*source, status.findings.iter().cloned());
-            let lines = status.stale.iter().filter(|line| status.findings.iter().all(|one| one.headline() != **line));
-            list.add(*source, lines.map(|line| stale(line)));
+        for &source in state.sources.by_id.keys().filter(|source| **source != SourceId::ENGINE) {
+            list.add(source, state.sources.problems(source).cloned());
         }
         list.add(SourceId::ENGINE, of_engine.unwrap_or_else(|| state.diagnostics_of(SourceId::ENGINE).to_vec()));
         list.add(SERVER, of_members(state));
@@ -171,12 +169,6 @@ fn summaries(state: &State) -> BTreeMap<Topic, String> {
     plain.into_iter().map(|topic| (topic, String::new())).chain(described).collect()
 }
 
-fn stale(line: &str) -> Diagnostic {
-    Diagnostic::new(Reason::SourceStale, line)
-        .with_severity(Severity::Warning)
-        .help("if this lasts, read the server's log")
-}
-
 fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
     let (status, snapshot) = (state.status(now), state.catalog.store().load());
     let ServerReadiness { is_ready, summary, mut problems, .. } =
@@ -184,8 +176,8 @@ fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
     if !is_ready {
         problems.push(Diagnostic::new(Reason::ServerNotReady, summary).help("if this lasts, read the server's log"));
     }
-    let is_of_source = |line: &String| state.sources.by_id.values().any(|source| source.stale.contains(line));
-    problems.extend(status.stale.iter().filter(|line| !is_of_source(line)).map(|line| stale(line)));
+    problems.extend(state.unread_data());
+    problems.extend(state.diverged_zones(now));
     if snapshot.zones().len() == 0 {
         let help = "create a Domain in the system namespace, or set domain.name and domain.zone in the chart";
         problems.push(Diagnostic::new(Reason::NoZones, "there is no zone, so every query is refused").help(help));

@@ -73,47 +73,33 @@ impl State {
 
     /// Readiness and counts.
     pub fn status(&self, now: Timestamp) -> Status {
-        let knows_zones = self.sources.sync().is_some_and(|sync| sync.zones);
-        let statuses = self.sources.by_id.values();
-        let mut stale = Vec::new();
-        let condition = if !knows_zones && self.catalog.store().load().zones().len() == 0 {
-            Condition::NotReady
-        } else if self.is_incomplete() {
-            stale.push(
-                "initial sync of the host cluster is incomplete; queries for unknown names fail until it completes"
-                    .to_owned(),
-            );
-            Condition::Incomplete
-        } else if statuses.clone().any(|status| status.lost) {
-            Condition::Stale
-        } else {
-            Condition::Ready
-        };
-        if let Some(Gap::List(lists)) = &self.unknown_list {
-            stale.push(format!("{lists}: neither read nor reported; queries for unknown names fail"));
-        }
-        if self.has_gap(&Gap::Resync) && !self.is_incomplete() {
-            stale.push("the sources have not been read since the start; queries for unknown names fail".to_owned());
-        }
-        stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
-        // A replica that lacks names is expected to differ from the leader.
-        let lacks_names = self.gaps().any(|gap| matches!(gap, Gap::File(_) | Gap::Sites | Gap::List(_)));
-        stale.extend(self.catalog.diverged(now).filter(|_| !lacks_names).map(|apex| {
-            format!(
-                "{apex}: secondaries do not get the latest generation here, because this replica never had its \
-                 content; do all replicas use the same settings, hosts file and resolvers?"
-            )
-        }));
         Status {
-            condition,
-            knows_zones,
+            condition: self.condition(),
+            knows_zones: self.knows_zones(),
             waits_for_addresses: self.has_no_address(),
-            stale,
+            stale: self.stale_lines(now),
             holds: self.holds(),
             findings: self.sources.counts.clone(),
             records: self.records,
             state: self.journal.state.clone(),
         }
+    }
+
+    /// How current the answers are.
+    pub(super) fn condition(&self) -> Condition {
+        if !self.knows_zones() && self.catalog.store().load().zones().len() == 0 {
+            Condition::NotReady
+        } else if self.is_incomplete() {
+            Condition::Incomplete
+        } else if self.sources.by_id.values().any(|status| status.lost) {
+            Condition::Stale
+        } else {
+            Condition::Ready
+        }
+    }
+
+    fn knows_zones(&self) -> bool {
+        self.sources.sync().is_some_and(|sync| sync.zones)
     }
 
     /// True while there may be names that have not been read.

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::Observation;
+use mcdns_model::{Observation, check::Diagnostic};
 use mcdns_runtime::{
     SourceId, State, error_chain,
     internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
@@ -66,7 +66,9 @@ const UNREADABLE: &str = "the hosts file cannot be read; its last good addresses
 
 fn event(batch: FileBatch) -> SourceEvent {
     let mut status = SourceStatus::with_findings(batch.findings);
-    status.stale.extend(batch.lost.then(|| UNREADABLE.to_owned()));
+    if batch.lost {
+        status.findings.push(Diagnostic::stale(UNREADABLE));
+    }
     SourceEvent::new(SourceId("hosts file"), vec![Change::Objects(batch.observations, None)], Some(status))
 }
 

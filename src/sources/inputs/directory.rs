@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
+use mcdns_model::check::Diagnostic;
 use mcdns_runtime::{
     SourceId, error_chain,
     internal::{Change, Gap, Source, SourceEvent, SourceStatus},
@@ -65,19 +66,21 @@ impl Source for DirectorySource {
 }
 
 fn event(batch: FileBatch) -> SourceEvent {
-    let stale = if batch.lost {
-        "the federation directory cannot be read; serving its last known state"
-    } else {
-        "some files of the federation directory cannot be read; their last good objects, if any, stay in use"
-    };
-    let stale = (batch.lost || !batch.complete).then(|| stale.to_owned());
-    let unread = batch.unread.iter().map(|path| format!("{path} has never been read; queries for unknown names fail"));
-    let stale = stale.into_iter().chain(unread).collect();
+    let mut findings = batch.findings;
+    if batch.lost {
+        findings.push(Diagnostic::stale("the federation directory cannot be read; serving its last known state"));
+    } else if !batch.complete {
+        findings.push(Diagnostic::stale(
+            "some files of the federation directory cannot be read; their last good objects, if any, stay in use",
+        ));
+    }
+    for path in &batch.unread {
+        findings.push(Diagnostic::stale(format!("{path} has never been read; queries for unknown names fail")));
+    }
     let status = SourceStatus {
         lost: batch.lost,
-        stale,
         gaps: batch.unread.into_iter().map(Gap::File).collect(),
-        findings: batch.findings,
+        findings,
         ..SourceStatus::default()
     };
     SourceEvent::new(DirectorySource::ID, vec![Change::Objects(batch.observations, None)], Some(status))

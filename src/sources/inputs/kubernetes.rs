@@ -10,7 +10,7 @@ use mcdns_api::StandingKind;
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, ResourceKind,
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Diagnostic},
 };
 use mcdns_runtime::{
     InitialSync, Published, SourceId, changed,
@@ -226,7 +226,7 @@ impl KubernetesSource {
     }
 
     fn status(&self, report: &Report) -> SourceStatus {
-        let (mut stale, mut findings) = (Vec::new(), self.handle.findings());
+        let mut findings = self.handle.findings();
         let members = report.members.iter().map(|(name, cluster)| (format!("member {name}"), cluster, Some(name)));
         let mut host = report.host.clone();
         let karmada = host.split_off(&self.in_karmada);
@@ -237,25 +237,27 @@ impl KubernetesSource {
             let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max().unwrap_or(true);
             let effect = if has_state { "using its last known state" } else { "not read since the start" };
             let Some(problem) = cluster.trouble() else { continue };
-            let finding = Diagnostic::new(Reason::SourceStale, format!("{problem}; {effect}")).about(name);
-            stale.push(finding.headline());
             let has_failed = cluster.misconfigured.is_some()
                 || cluster.kinds.iter().any(|kind| kind.error.is_some() && !kind.missing);
-            if let Some(member) = member.filter(|_| has_failed) {
-                let finding = finding.with_severity(Severity::Warning).help("run `mcdns clusters -o wide`");
-                findings.push(finding.caused_by(Cause::Cluster(member.clone())));
-            }
+            findings.push(match member {
+                Some(member) if has_failed => Diagnostic::stale(format!("{problem}; {effect}"))
+                    .about(name)
+                    .help("run `mcdns clusters -o wide`")
+                    .caused_by(Cause::Cluster(member.clone())),
+                _ => Diagnostic::stale(format!("{name}: {problem}; {effect}")),
+            });
         }
         let missing: Vec<&str> = report.host.missing().collect();
         if !missing.is_empty() {
-            stale.push(format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", ")));
+            let message = format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", "));
+            findings.push(Diagnostic::stale(message));
         }
         let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let gaps = self.unread.iter().flatten().map(|name| Gap::Upstream(format!("member {name}"))).collect();
         let lost = report.host.is_lost();
-        let mut status = SourceStatus { sync, lost, stale, gaps, findings };
+        let mut status = SourceStatus { sync, lost, gaps, findings };
         self.sites.iter().for_each(|sites| sites.amend(&mut status));
         status
     }

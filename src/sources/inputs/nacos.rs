@@ -90,12 +90,14 @@ impl NacosSource {
     fn event(&self, observations: Vec<Observation>) -> SourceEvent {
         let entries = || self.entries.iter();
         let names = entries().all(|entry| entry.is_known || entry.is_current.is_some());
-        let failing = entries().filter(|entry| entry.is_current == Some(false));
+        let mut findings: Vec<_> = entries().flat_map(|entry| entry.findings.iter().cloned()).collect();
+        for entry in entries().filter(|entry| entry.is_current == Some(false)) {
+            findings.push(Diagnostic::stale(format!("{} cannot be read", entry.name)));
+        }
         let status = SourceStatus {
             sync: (!self.entries.is_empty()).then_some(InitialSync { zones: true, names }),
-            stale: failing.map(|entry| format!("{} cannot be read", entry.name)).collect(),
             gaps: entries().filter(|entry| !entry.is_known).map(|entry| Gap::Upstream(entry.name.clone())).collect(),
-            ..SourceStatus::with_findings(entries().flat_map(|entry| entry.findings.iter().cloned()))
+            ..SourceStatus::with_findings(findings)
         };
         let list = ListId { scope: Scope::Host, kind: ResourceKind::NacosService };
         let states = entries().map(RegistryState::list_state).max().map(|state| (list, state)).into_iter().collect();

@@ -44,7 +44,9 @@ impl SkyDnsSource {
         let state = self.states.borrow_and_update();
         let zones = state.zones.iter().map(|zone| -> Arc<dyn OtherZone> { Arc::new(zone.clone()) }).collect();
         let mut status = SourceStatus::with_findings(state.findings.iter().map(diagnose));
-        status.stale.extend((state.standing != Standing::Fresh).then(|| format!("SkyDNS keys: {}", state.standing)));
+        if state.standing != Standing::Fresh {
+            status.findings.push(Diagnostic::stale(format!("SkyDNS keys: {}", state.standing)));
+        }
         let finding = state.findings.iter().find(|finding| finding.code == FindingCode::Held);
         let hold = state.held.as_ref().zip(finding);
         let holds = hold.map(|(checksum, finding)| HoldSummary::new("skydns", checksum, finding.message.clone()));

@@ -106,7 +106,8 @@ impl StaticRecords {
     fn status(&self) -> SourceStatus {
         let mut status = SourceStatus::with_findings(self.diagnostics());
         for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
-            status.stale.push(format!("the master file of {apex} has never been read; queries for its names fail"));
+            let message = format!("the master file of {apex} has never been read; queries for its names fail");
+            status.findings.push(Diagnostic::stale(message));
             status.gaps.push(Gap::Zone(apex.clone(), format!("the master file of {apex}")));
         }
         status
