@@ -1,6 +1,6 @@
 //! The setting `findings.accept`: warnings that the operator has acknowledged, which are downgraded to information.
 
-use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, nearest};
+use mcdns_model::check::{Diagnostic, Reason, Severity, nearest};
 
 use super::{Settings, layers::Layers, parse::ParseError, schema};
 
@@ -51,8 +51,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<A
 
 fn parse_reason(text: &str) -> Result<Reason, ParseError> {
     Reason::parse(text).ok_or_else(|| {
-        let codes = FindingCode::ALL.iter().map(|code| code.as_str());
-        let help = match nearest(text, codes.chain(Reason::ALL.iter().map(|reason| reason.as_str()))) {
+        let help = match nearest(text, Reason::listed().map(Reason::as_str)) {
             Some(known) => format!("did you mean `{known}`?"),
             None => "`mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
         };

@@ -13,8 +13,8 @@ use mcdns_api::{Condition, DnsEndpoint};
 use mcdns_config::Settings;
 use mcdns_engine::Engine;
 use mcdns_model::{
-    NamespacedName, RecordId, RecordKey, Timestamp,
-    check::{self, FindingCode},
+    NamespacedName, RecordId, RecordKey, ResourceKind, Timestamp,
+    check::{self, FindingCode, Reason},
     compat::{Diagnostic, convert},
 };
 use mcdns_runtime::{Source, SourceEvent, internal};
@@ -121,10 +121,18 @@ impl Controller {
 impl Notice {
     /// Like [`Notice::from_diagnostic`].
     pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
-        // The released `Diagnostic` has no field for the unreadable kind, so take it from the first word of the
-        // message.
-        let kind = diagnostic.message.split_whitespace().next().filter(|_| diagnostic.code == FindingCode::Unreadable);
-        Self::from_diagnostic(&kind.into_iter().fold(diagnostic.into(), check::Diagnostic::with_watched), lease)
+        let mut successor = check::Diagnostic::from(diagnostic);
+        // The released `Diagnostic` has no reason, so take it from the code and the subject where it affects the Event.
+        successor.reason = match (successor.code, successor.key().map(|key| key.kind)) {
+            (FindingCode::ClusterUnready, Some(ResourceKind::Cluster)) => Reason::ClusterNotReady,
+            (FindingCode::NoTargets, Some(ResourceKind::Drain)) => Reason::DrainBlocked,
+            _ => successor.reason,
+        };
+        // It has no field for the unreadable kind either, so take that from the first word of the message.
+        if diagnostic.code == FindingCode::Unreadable {
+            successor.watched = diagnostic.message.split_whitespace().next().map(Into::into);
+        }
+        Self::from_diagnostic(&successor, lease)
     }
 }
 

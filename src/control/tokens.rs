@@ -29,7 +29,10 @@ use futures::{StreamExt, stream};
 use kube::Client;
 use mcdns_api::MemberToken;
 use mcdns_backoff::Backoff;
-use mcdns_model::{ClusterName, Timestamp, check::causes};
+use mcdns_model::{
+    ClusterName, Timestamp,
+    check::{Diagnostic, Reason, causes},
+};
 use serde_json::json;
 use tokio::{sync::watch, time::Instant};
 
@@ -249,17 +252,12 @@ fn report(recorder: &Recorder, cluster: &ClusterName, secret: &SecretRef, outcom
         Err(error) => causes(error),
     };
     tracing::warn!(cluster = &**cluster, error, "the token of a cluster was not renewed");
-    recorder.tell(Notice {
-        regarding: Regarding {
-            api_version: format!("{}/{}", CLUSTERS.group, CLUSTERS.version),
-            kind: "KubeFedCluster".to_owned(),
-            namespace: secret.namespace.clone(),
-            name: cluster.to_string(),
-            uid: None,
-        },
-        reason: "TokenRenewalFailed".to_owned(),
-        about: "".into(),
-        note: error,
-        is_warning: true,
-    });
+    let regarding = Regarding {
+        api_version: format!("{}/{}", CLUSTERS.group, CLUSTERS.version),
+        kind: "KubeFedCluster".to_owned(),
+        namespace: secret.namespace.clone(),
+        name: cluster.to_string(),
+        uid: None,
+    };
+    recorder.tell(Notice::attached_to(regarding, &Diagnostic::new(Reason::TokenRenewalFailed, error)));
 }

@@ -23,7 +23,7 @@ use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    check::{Diagnostic, Reason},
+    check::Diagnostic,
     health::Verdict,
     site::{StatementKey, config},
 };
@@ -42,7 +42,7 @@ use records::DesiredRecords;
 
 use crate::{
     Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, holds, lease, member_conditions,
-    notice::{is_of_record, needs_event},
+    notice::{EventContext, is_of_record},
     tokens,
     traffic::{self, TrafficObject},
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
@@ -387,19 +387,16 @@ impl WriteTasks {
             problems.into_iter().filter(move |one| is_of_record(one) == of_records)
         };
         let of_records = record_problems_ready.then(|| select(true, is_same_term && were_ready));
-        let sources = [SourceId::ENGINE, SourceId::PUBLISHERS, self.desired.source];
-        // A finding with a `place` (a file position) concerns no object in the host, so it gets no Event.
-        select(false, is_same_term)
-            .chain(of_records.into_iter().flatten())
-            .filter(|one| sources.contains(&one.source) && one.place.is_none() && needs_event(one))
-            .filter_map(|finding| {
-                let is_remote = finding.key().is_some_and(|key| state.engine().facts().is_remote_object(key));
-                if finding.reason == Reason::CopyFallback {
-                    return superseded::fallback_notice(finding, is_remote.then_some(&self.lease_object));
-                }
-                Notice::from_diagnostic(finding, &self.lease_object).filter(|_| !is_remote)
-            })
-            .for_each(|notice| self.writer.tell(notice));
+        let context = EventContext {
+            host_source: self.desired.source,
+            lease: &self.lease_object,
+            is_remote: &|key| state.engine().facts().is_remote_object(key),
+        };
+        for problem in select(false, is_same_term).chain(of_records.into_iter().flatten()) {
+            if let Some(notice) = Notice::from_problem(problem, &context) {
+                self.writer.tell(notice);
+            }
+        }
     }
 
     /// Queues the statuses of TrafficPolicies and Drains, and reports failovers, if this replica `writes` them.

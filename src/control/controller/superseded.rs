@@ -1,4 +1,4 @@
-//! Conditions and Events for configuration objects of which several linked sites have different copies. Only one copy
+//! Conditions for configuration objects of which several linked sites have different copies. Only one copy
 //! is effective, and the others are *superseded*.
 //!
 //! The status and DNSEndpoints of a superseded object describe the effective copy, because replicas, host-only servers
@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use mcdns_api::Condition;
 use mcdns_engine::RecordCondition;
-use mcdns_model::{Object, ObjectKey, RecordId, check::Diagnostic};
+use mcdns_model::{Object, ObjectKey, RecordId};
 use mcdns_runtime::State;
 use serde_json::json;
 
-use crate::{Notice, RecordObjects, Regarding, Warning, copies::api_path_of, desired};
+use crate::{RecordObjects, Warning, desired};
 
 /// The type of the condition.
 const SUPERSEDED: &str = "Superseded";
@@ -42,20 +42,4 @@ pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record:
     let Condition { reason, message, .. } = condition;
     objects.warnings.push(Warning { condition: SUPERSEDED.into(), reason: reason.into(), message });
     Some(objects)
-}
-
-/// Returns the Event for a `copy-fallback` finding: the effective copy was deleted, and another now applies. If the
-/// host has no copy to attach the Event to, the caller passes the leader `lease` instead.
-pub(super) fn fallback_notice(finding: &Diagnostic, lease: Option<&Regarding>) -> Option<Notice> {
-    let key = finding.key()?;
-    let (resource, kind) = (api_path_of(key)?.resource, key.kind.as_str());
-    let regarding = lease.cloned().unwrap_or_else(|| Regarding {
-        api_version: format!("{}/{}", resource.group, resource.version),
-        kind: kind.to_owned(),
-        namespace: key.namespace.to_string(),
-        name: key.name.to_string(),
-        uid: None,
-    });
-    let note = format!("{kind} {}: {}", key.namespaced_name(), finding.summary());
-    Some(Notice { regarding, reason: "CopyFallback".to_owned(), about: kind.into(), note, is_warning: true })
 }

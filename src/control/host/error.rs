@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
-use mcdns_model::check::said as sanitize;
+use mcdns_model::check::{Reason, said as sanitize};
 use serde_json::Value;
 
 /// Longest wait accepted from `Retry-After`; longer ones are cut to this.
@@ -146,15 +146,14 @@ impl ApiError {
         }
     }
 
-    /// The reason for Events.
-    pub(crate) fn reason(&self) -> &'static str {
+    /// The reason of the diagnostic for a failed write; `None` if no operator has to act on this error.
+    pub(crate) fn reason(&self) -> Option<Reason> {
         match self {
-            Self::Unauthorized { .. } => "Unauthorized",
-            Self::Forbidden { .. } => "PermissionMissing",
-            Self::KindMissing { .. } => "KindMissing",
-            Self::Undeclared { .. } => "FieldUndeclared",
-            Self::Invalid { .. } => "WriteRefused",
-            _ => "WriteFailed",
+            Self::Forbidden { .. } => Some(Reason::WriteForbidden),
+            Self::KindMissing { .. } => Some(Reason::KindMissing),
+            Self::Undeclared { .. } => Some(Reason::FieldUndeclared),
+            Self::Invalid { .. } => Some(Reason::WriteRefused),
+            _ => None,
         }
     }
 }

@@ -329,13 +329,9 @@ pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -
         TrafficEventKind::Recovered => ("Recovered", false, "has a passing address again"),
     };
     let pools = event.active_pools.iter().map(|pool| &**pool).collect::<Vec<_>>().join(", ");
-    Some(Notice {
-        regarding: TrafficObject::Policy(event.policy.clone()).regarding(object.uid.as_deref()),
-        reason: reason.to_owned(),
-        about: format!("{record} {pools}").into(),
-        note: format!("{record} {what}; traffic goes to {pools}"),
-        is_warning,
-    })
+    let regarding = TrafficObject::Policy(event.policy.clone()).regarding(object.uid.as_deref());
+    let notice = Notice::transition(regarding, reason, format!("{record} {what}; traffic goes to {pools}"), is_warning);
+    Some(Notice { about: format!("{record} {pools}").into(), ..notice })
 }
 
 /// Whether the watch has returned these verdicts of a policy.

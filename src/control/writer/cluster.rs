@@ -197,12 +197,7 @@ fn report_readiness(shared: &Shared, key: &StandingKey, verdict: &Verdict, befor
         None => !is_ready,
     };
     if has_changed {
-        shared.recorder.tell(Notice {
-            regarding: shared.regarding(key),
-            reason: verdict.ready.reason.to_owned(),
-            about: "".into(),
-            note: verdict.ready.message.clone(),
-            is_warning: !is_ready,
-        });
+        let note = verdict.ready.message.clone();
+        shared.recorder.tell(Notice::transition(shared.regarding(key), verdict.ready.reason, note, !is_ready));
     }
 }

@@ -10,14 +10,17 @@ use std::{cmp::Ordering, time::Duration};
 
 use mcdns_api::{Standing, StandingKey, StandingKind, standing::PUBLISHED_ANNOTATION};
 use mcdns_dns::Serial;
-use mcdns_model::NamespacedName;
+use mcdns_model::{
+    NamespacedName,
+    check::{Diagnostic, Reason},
+};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
     cache::Effect,
     cluster::with_resolved,
-    jobs::{ATTEMPTS, ApplyRequest, JobResult, Shared, api_path},
+    jobs::{ATTEMPTS, ApplyRequest, INSTALL_CRDS, JobResult, Shared, api_path},
     record::set_transition_times,
 };
 use crate::{Notice, host::ApiError};
@@ -101,17 +104,10 @@ async fn without_status(shared: &Shared, domain: &NamespacedName) -> JobResult {
     let was_known = state.no_domain_status.replace(Instant::now() + shared.options.recheck).is_some();
     drop(state);
     if !was_known {
-        let note = "the CRD of Domains has no status subresource, so their conditions are not written; install the \
-                    CRDs of mcdns: kubectl apply --server-side --force-conflicts --field-manager=mcdns-install \
-                    --filename deploy/crds. Answers are not affected";
         tracing::warn!("conditions of Domains are not written: their CRD has no status subresource");
-        shared.recorder.tell(Notice {
-            regarding: shared.lease(),
-            reason: "KindMissing".to_owned(),
-            about: "domain_status".into(),
-            note: note.to_owned(),
-            is_warning: true,
-        });
+        let message = "the CRD of Domains has no status subresource, so their conditions are not written";
+        let diagnostic = Diagnostic::new(Reason::KindMissing, message).help(INSTALL_CRDS);
+        shared.warn(shared.lease(), &diagnostic.with_watched("domain_status"));
     }
     JobResult::Done(Duration::ZERO)
 }
@@ -122,13 +118,7 @@ fn report_hold(shared: &Shared, domain: &NamespacedName, key: &StandingKey, befo
         .is_some_and(|existing| existing.kept.conditions.iter().any(|one| one.kind == "Held" && one.status == "True"));
     let held = shared.state().domains.get(domain).and_then(|own| own.iter().find(|one| one.kind == "Held").cloned());
     if let Some(held) = held.filter(|_| !was_held) {
-        shared.recorder.tell(Notice {
-            regarding: shared.regarding(key),
-            reason: held.reason,
-            about: "".into(),
-            note: held.message,
-            is_warning: true,
-        });
+        shared.recorder.tell(Notice::transition(shared.regarding(key), &held.reason, held.message, true));
     }
 }
 

@@ -10,7 +10,11 @@ use std::{
 };
 
 use mcdns_api::{Condition, Standing, StandingKey, StandingKind, standing};
-use mcdns_model::{ClusterName, NamespacedName, RecordId, check::causes, health::Verdict};
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId,
+    check::{Diagnostic, Reason, causes},
+    health::Verdict,
+};
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
@@ -40,6 +44,9 @@ pub(super) const ATTEMPTS: u32 = 3;
 const KIND_PAUSE: Duration = Duration::from_secs(30);
 /// If many namespaces lack the permission, their pauses grow so that only one is retried per this interval.
 const NAMESPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// The help for a write that an outdated CRD prevents.
+pub(super) const INSTALL_CRDS: &str = "install the CRDs of mcdns: kubectl apply --server-side --force-conflicts \
+                                       --field-manager=mcdns-install --filename deploy/crds. Answers are not affected";
 
 /// The context of all jobs.
 pub(super) struct Shared {
@@ -310,17 +317,9 @@ impl Shared {
         if !new_fields.is_empty() {
             let (fields, Resource { group, plural, .. }) = (new_fields.join(" and "), resource(kind));
             tracing::warn!(kind = label(kind), fields, "not written, because the CRD does not declare it");
-            self.recorder.tell(Notice {
-                regarding: self.lease(),
-                reason: "FieldUndeclared".to_owned(),
-                about: format!("{plural} {fields}").into(),
-                note: format!(
-                    "{fields} is not written, because the CRD {plural}.{group} does not declare it; install the CRDs of mcdns: \
-                     kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds. \
-                     Answers are not affected"
-                ),
-                is_warning: true,
-            });
+            let message = format!("{fields} is not written, because the CRD {plural}.{group} does not declare it");
+            let diagnostic = Diagnostic::new(Reason::FieldUndeclared, message).help(INSTALL_CRDS);
+            self.warn(self.lease(), &diagnostic.with_watched(format!("{plural} {fields}")));
         }
     }
 
@@ -367,18 +366,15 @@ impl Shared {
         self.state().count(kind, error.label());
         let message = causes(error);
         tracing::warn!(kind, namespace = object.namespace, name = object.name, error = message, "not written");
-        let regarding = match error {
-            error if error.blocked_namespace().is_some() => self.lease(),
-            ApiError::Invalid { .. } => object,
-            _ => return,
-        };
-        self.recorder.tell(Notice {
-            regarding,
-            reason: error.reason().to_owned(),
-            about: kind.into(),
-            note: format!("{kind} cannot be written: {message}"),
-            is_warning: true,
-        });
+        let Some(reason) = error.reason() else { return };
+        let regarding = if error.blocked_namespace().is_some() { self.lease() } else { object };
+        let diagnostic = Diagnostic::new(reason, format!("{kind} cannot be written: {message}"));
+        self.warn(regarding, &diagnostic.with_watched(kind));
+    }
+
+    /// Sends the Event for a write that has failed or was not made.
+    pub(super) fn warn(&self, regarding: Regarding, diagnostic: &Diagnostic) {
+        self.recorder.tell(Notice::attached_to(regarding, diagnostic));
     }
 
     /// The leader Lease, to which Events are attached if they concern no other object.
@@ -414,10 +410,10 @@ impl Shared {
                 None => "another client changed it".to_owned(),
             },
         );
-        let (reason, note) = match effect {
+        match effect {
             Effect::Healed if key.kind.is_endpoint() => {
                 let note = format!("{who}, and mcdns restored it: it follows its DNS record, so change that instead");
-                ("Restored", note)
+                self.recorder.tell(Notice::transition(self.regarding(key), "Restored", note, false));
             }
             Effect::Stopped => {
                 tracing::warn!(
@@ -427,23 +423,15 @@ impl Shared {
                     who,
                     "no longer written, because another client keeps changing it"
                 );
-                let note = format!(
+                let message = format!(
                     "{who}, the tenth such write in a row; mcdns stops writing it until it has been left alone \
                      for ten minutes. Answers are not affected. Turn off the other writer (KubeFed's DNS controllers, \
                      for instance)"
                 );
-                ("ForeignWriter", note)
+                self.warn(self.regarding(key), &Diagnostic::new(Reason::ForeignWriter, message));
             }
-            Effect::None | Effect::Changed | Effect::Healed => return,
-        };
-        let is_warning = *effect == Effect::Stopped;
-        self.recorder.tell(Notice {
-            regarding: self.regarding(key),
-            reason: reason.to_owned(),
-            about: "".into(),
-            note,
-            is_warning,
-        });
+            Effect::None | Effect::Changed | Effect::Healed => {}
+        }
     }
 }
 

@@ -10,7 +10,11 @@ use std::{
 };
 
 use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
-use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester, site::config::REMOTE_RECORD_LABEL};
+use mcdns_model::{
+    NamespacedName, RecordId, RecordKind, Requester,
+    check::{Diagnostic, Reason},
+    site::config::REMOTE_RECORD_LABEL,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -20,7 +24,7 @@ use super::{
 };
 use crate::{
     MANAGER, Notice, RecordObjects, Regarding,
-    host::{ApiError, ApiPath, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
+    host::{ApiError, ApiPath, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Resource},
     time,
 };
 
@@ -156,13 +160,8 @@ pub(super) async fn reconcile_endpoint(
 }
 
 fn report_name_taken(shared: &Shared, endpoint: &StandingKey) -> JobResult {
-    shared.recorder.tell(Notice {
-        regarding: shared.regarding(endpoint),
-        reason: "NameTaken".to_owned(),
-        about: "".into(),
-        note: "a record at another site gets no DNSEndpoint here, because this one has its name; rename it".to_owned(),
-        is_warning: true,
-    });
+    let message = "a record at another site gets no DNSEndpoint here, because this one has its name";
+    shared.warn(shared.regarding(endpoint), &Diagnostic::new(Reason::EndpointNameTaken, message).help("rename it"));
     shared.state().cache.forget_if_absent(endpoint);
     JobResult::Done(Duration::ZERO)
 }
@@ -249,13 +248,8 @@ fn report_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects, 
         if is_known || warning.condition == "Ready" && !had_targets {
             continue;
         }
-        shared.recorder.tell(Notice {
-            regarding: shared.regarding(key),
-            reason: warning.reason.to_string(),
-            about: "".into(),
-            note: format!("{}: {}", warning.condition, warning.message),
-            is_warning: true,
-        });
+        let note = format!("{}: {}", warning.condition, warning.message);
+        shared.recorder.tell(Notice::transition(shared.regarding(key), &warning.reason, note, true));
     }
 }
 
@@ -292,18 +286,11 @@ pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &Sta
         return false;
     }
     let StandingKey { namespace, name, .. } = endpoint;
-    shared.recorder.tell(Notice {
-        regarding: Regarding { uid: Some(existing.uid.clone()), ..shared.regarding(endpoint) },
-        reason: "OrphanKept".to_owned(),
-        about: "".into(),
-        note: format!(
-            "{key} was part of a mass deletion, and this replica cannot tell whether that was intended; if it \
-             was: kubectl delete {}.{} {name} --namespace {namespace}",
-            resource(endpoint.kind).plural,
-            resource(endpoint.kind).group,
-        ),
-        is_warning: true,
-    });
+    let Resource { plural, group, .. } = resource(endpoint.kind);
+    let message = format!("{key} was part of a mass deletion, and this replica cannot tell whether that was intended");
+    let help = format!("if it was: kubectl delete {plural}.{group} {name} --namespace {namespace}");
+    let regarding = Regarding { uid: Some(existing.uid.clone()), ..shared.regarding(endpoint) };
+    shared.warn(regarding, &Diagnostic::new(Reason::OrphanKept, message).help(help));
     true
 }
 
@@ -370,13 +357,9 @@ async fn remove(
         Err(error) => return Err(error),
     }
     shared.count(endpoint.kind, "deleted");
-    shared.recorder.tell(Notice {
-        regarding: Regarding { uid: Some(existing.uid), ..shared.regarding(endpoint) },
-        reason: "OrphanRemoved".to_owned(),
-        about: "".into(),
-        note: format!("{key} is gone, and its DNSEndpoint with it"),
-        is_warning: false,
-    });
+    let regarding = Regarding { uid: Some(existing.uid), ..shared.regarding(endpoint) };
+    let note = format!("{key} is gone, and its DNSEndpoint with it");
+    shared.recorder.tell(Notice::transition(regarding, "OrphanRemoved", note, false));
     shared.state().cache.forget(endpoint);
     tracing::info!(kind = label(endpoint.kind), namespace = endpoint.namespace, name = endpoint.name, "removed");
     Ok(())

@@ -107,13 +107,9 @@ fn phase_notice(object: &TrafficObject, before: &Standing, status: &Value) -> Op
     let drained = status["conditions"].as_array()?.iter().find(|one| one["type"] == "Drained")?;
     let phase = status["phase"].as_str().filter(|phase| drained["reason"] == *phase)?;
     let is_new = !before.kept.conditions.iter().any(|one| one.kind == "Drained" && one.reason == phase);
-    is_new.then(|| Notice {
-        regarding: object.regarding(Some(&before.uid)),
-        reason: phase.to_owned(),
-        about: "".into(),
-        note: drained["message"].as_str().unwrap_or_default().to_owned(),
-        is_warning: matches!(phase, "Paused" | "Blocked"),
-    })
+    let note = drained["message"].as_str().unwrap_or_default().to_owned();
+    let is_warning = matches!(phase, "Paused" | "Blocked");
+    is_new.then(|| Notice::transition(object.regarding(Some(&before.uid)), phase, note, is_warning))
 }
 
 /// The digest of one object's status, without the times of its conditions.

@@ -137,13 +137,9 @@ async fn remove(shared: &Shared, key: &StandingKey, existing: Standing) -> Resul
     }
     shared.state().cache.forget(key);
     shared.count(key.kind, "deleted");
-    shared.recorder.tell(Notice {
-        regarding: Regarding { uid: Some(existing.uid), ..shared.regarding(key) },
-        reason: "OrphanRemoved".to_owned(),
-        about: "".into(),
-        note: format!("the settings no longer ask for DNSEndpoints in {}", resource(key.kind).group),
-        is_warning: false,
-    });
+    let regarding = Regarding { uid: Some(existing.uid), ..shared.regarding(key) };
+    let note = format!("the settings no longer ask for DNSEndpoints in {}", resource(key.kind).group);
+    shared.recorder.tell(Notice::transition(regarding, "OrphanRemoved", note, false));
     tracing::info!(kind = label(key.kind), namespace = key.namespace, name = key.name, "removed");
     Ok(())
 }

@@ -9,6 +9,8 @@ pub(super) struct Columns {
     pub(super) topic: Option<Topic>,
     /// Set if the problem is an outage that can explain other problems.
     pub(super) rank: Option<OutageRank>,
+    /// The Kubernetes Event of the problem.
+    pub(super) event: EventRule,
 }
 
 impl Columns {
@@ -18,6 +20,10 @@ impl Columns {
 
     pub(super) fn rank(self, rank: OutageRank) -> Self {
         Self { rank: Some(rank), ..self }
+    }
+
+    pub(super) fn event(self, event: EventRule) -> Self {
+        Self { event, ..self }
     }
 }
 
@@ -65,4 +71,24 @@ pub enum OutageRank {
     Lost(u8),
     /// The site or cluster cannot be fully read, which explains no problem of a workload.
     Impaired(u8),
+}
+
+/// Whether a problem gets a Kubernetes Event, and with which `reason`. The Event is attached to the problem's subject.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum EventRule {
+    /// The Event's reason is the code in CamelCase. Only the problems that the engine, the publishers and the watches
+    /// of the host report get one.
+    #[default]
+    ByCode,
+    /// Like `ByCode`, except that a record gets no Event from the list of problems.
+    UnlessRecord,
+    /// The Event has this reason, whichever component reports the problem.
+    Named(&'static str),
+    /// Like `Named`. A site that has no copy of the subject attaches the Event to its leader Lease.
+    AtEverySite(&'static str),
+    /// The list of problems produces no Event.
+    Never,
+    /// The problem is the outcome of one write, and is not in the list of problems. The task that made the write sends
+    /// an Event with this reason.
+    Unlisted(&'static str),
 }

@@ -11,7 +11,7 @@ pub mod checklist;
 pub mod delegation;
 pub mod mistakes;
 
-pub use columns::{OutageRank, Topic};
+pub use columns::{EventRule, OutageRank, Topic};
 pub use diagnostic::{Cause, Diagnostic, Retained, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use limit::LimitedFindings;

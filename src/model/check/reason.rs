@@ -4,6 +4,7 @@
 //! itself, and to each of its reasons that does not set them.
 
 use super::{
+    EventRule::{self, AtEverySite, Named, Never, UnlessRecord, Unlisted},
     FindingCode,
     OutageRank::{self, Impaired, Lost},
     Topic::{self, Domains, Holds, Links, Members, NameServers, Permissions, Publishing, Signing},
@@ -140,6 +141,18 @@ reasons! {
         StateUnwritable = "state-unwritable",
         /// A bug in mcdns may have left data out of date.
         InternalError = "internal-error",
+        /// The host denies permission to write a kind of object.
+        WriteForbidden = "write-forbidden" [event: Unlisted("PermissionMissing")],
+        /// The host lacks the CRD or the status subresource of a kind that mcdns writes.
+        KindMissing = "kind-missing" [event: Unlisted("KindMissing")],
+        /// An installed CRD does not declare a field that mcdns writes.
+        FieldUndeclared = "field-undeclared" [event: Unlisted("FieldUndeclared")],
+        /// The host rejects an object that mcdns writes as invalid.
+        WriteRefused = "write-refused" [event: Unlisted("WriteRefused")],
+        /// Another client keeps changing an object, so mcdns has stopped writing it.
+        ForeignWriter = "foreign-writer" [event: Unlisted("ForeignWriter")],
+        /// The token of a member was not renewed.
+        TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
     }
     WrongObject {
         /// An edit of a policy drops a cluster or region and adds an unknown one, so the previous version stays in force.
@@ -186,12 +199,13 @@ reasons! {
     DuplicateObject {
         /// Two sources define the same object.
         DuplicateSource = "duplicate-source",
+        // A record gets an Event when its condition `Superseded` changes.
         /// The copy of an object at one site has lost to a different copy at another site.
-        CopySuperseded = "copy-superseded" [topic: Links],
+        CopySuperseded = "copy-superseded" [topic: Links, event: UnlessRecord],
         /// A site with `site.copies: own` uses its copy of an object, and another site has a different, newer one.
         CopiesDiffer = "copies-differ" [topic: Links],
         /// The copy of an object that applied was deleted, and a different copy at another site applies instead.
-        CopyFallback = "copy-fallback" [topic: Links],
+        CopyFallback = "copy-fallback" [topic: Links, event: AtEverySite("CopyFallback")],
         /// Two entries of one inventory have the same cluster name.
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
@@ -238,6 +252,8 @@ reasons! {
         RestoreInProgress = "restore-in-progress",
         /// All SkyDNS keys of a zone were deleted at once, and stay in effect until they return or are released.
         KeysHeld = "keys-held",
+        /// A DNSEndpoint stays, because its record was part of a mass deletion that may not have been released.
+        OrphanKept = "orphan-kept" [event: Unlisted("OrphanKept")],
     }
     ClusterUnobserved [topic: Members] {
         /// The objects of a member have never been listed.
@@ -252,10 +268,11 @@ reasons! {
         MemberOutdated = "member-outdated" [rank: Impaired(6)],
     }
     ClusterUnready [topic: Members] {
+        // The KubeFedCluster gets an Event when its Ready condition changes.
         /// The cluster's Ready condition is not True.
-        ClusterNotReady = "cluster-not-ready" [rank: Lost(5)],
+        ClusterNotReady = "cluster-not-ready" [rank: Lost(5), event: Never],
         /// A Remedy of Karmada takes traffic away from the cluster.
-        TrafficControl = "traffic-control" [rank: Lost(6)],
+        TrafficControl = "traffic-control" [rank: Lost(6), event: Never],
     }
     UnknownCluster {
         /// A placement, a policy, a Drain or a setting names a cluster that does not exist.
@@ -278,6 +295,8 @@ reasons! {
         PolicyConflict = "policy-conflict",
         /// A TrafficPolicy has no effect, because another object has the name of its target.
         PolicyShadowed = "policy-shadowed",
+        /// Another DNSEndpoint has the name that mcdns needs for another site's record.
+        EndpointNameTaken = "endpoint-name-taken" [event: Unlisted("NameTaken")],
     }
     NameLeftOut {
         /// A name or one of its labels is invalid or too long.
@@ -303,11 +322,11 @@ reasons! {
         /// An external target has the name of a cluster.
         ExternalTargetShadowed = "external-target-shadowed",
         /// A less preferred tier gets the traffic, because a preferred pool is down or missing.
-        FailedOver = "failed-over",
+        FailedOver = "failed-over" [event: Named("FailedOver")],
         /// Every standby of a workload is down or missing.
-        NoStandby = "no-standby",
+        NoStandby = "no-standby" [event: Named("NoStandby")],
         /// A pool is down, or lacks a workload whose policy names it. Other pools answer.
-        PoolDown = "pool-down",
+        PoolDown = "pool-down" [event: Named("PoolDown")],
         /// An address fails its health check.
         CheckFailing = "check-failing",
         /// An address cannot be probed.
@@ -339,9 +358,10 @@ reasons! {
         /// A workload has Pods, but none is ready.
         NoReadyEndpoints = "no-ready-endpoints",
         /// A workload has no Pod in any cluster.
-        ScaledToZero = "scaled-to-zero",
+        ScaledToZero = "scaled-to-zero" [event: Named("ScaledToZero")],
+        // Every new load balancer goes through this state, so it gets no Event.
         /// A load balancer has no address yet.
-        AddressPending = "address-pending",
+        AddressPending = "address-pending" [event: Never],
         /// No view has an address of a record or a DNSEndpoint.
         NotInAnyView = "not-in-any-view",
         /// A record object, an Ingress or a route has no host.
@@ -388,8 +408,9 @@ reasons! {
         NoInstances = "no-instances",
         /// Nacos lists no service in the configured namespace and group.
         NacosGroupEmpty = "nacos-group-empty",
+        // The Drain gets an Event when its phase changes.
         /// A drain has no healthy pool to move a name to.
-        DrainBlocked = "drain-blocked",
+        DrainBlocked = "drain-blocked" [event: Never],
         /// A service has disappeared from Nacos, and keeps its instances for the grace period.
         NacosServiceMissing = "nacos-service-missing",
     }
@@ -468,8 +489,9 @@ reasons! {
         PublisherNotAtCoordinator = "publisher-not-at-coordinator",
         /// The publishers wait until the sources are read.
         PublishersNotStarted = "publishers-not-started",
+        // Every new leader goes through this state, so it gets no Event.
         /// A publisher has not read its zone yet.
-        ZoneNotCompared = "zone-not-compared",
+        ZoneNotCompared = "zone-not-compared" [event: Never],
     }
     NotPublished [topic: Publishing] {
         /// A destination may have newer facts of a site than its last report here, so none of its addresses is added.
@@ -492,8 +514,9 @@ reasons! {
         RecordSetQuota = "record-set-quota",
         /// Another writer, such as external-dns, has the name at the provider.
         NameOwnedElsewhere = "name-owned-elsewhere",
+        // Every new leader goes through this state, so it gets no Event.
         /// The queued changes of a zone take more than ten seconds.
-        PublishBacklog = "publish-backlog",
+        PublishBacklog = "publish-backlog" [event: Never],
     }
     // Codes that have columns, but only one cause.
     LocalityMissing [topic: Members] {}
@@ -517,10 +540,15 @@ impl From<FindingCode> for Reason {
 }
 
 impl Reason {
-    /// Parses the text form.
-    pub fn parse(text: &str) -> Option<Self> {
+    /// The codes and reasons that the list of problems can have.
+    pub fn listed() -> impl Iterator<Item = Self> {
         let codes = FindingCode::ALL.iter().copied().map(Self::Code);
-        Self::ALL.iter().copied().chain(codes).find(|reason| reason.as_str() == text)
+        codes.chain(Self::ALL.iter().copied()).filter(|reason| !matches!(reason.event(), Unlisted(_)))
+    }
+
+    /// Parses the text form of a [listed](Reason::listed) reason.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::listed().find(|reason| reason.as_str() == text)
     }
 
     /// The check of `mcdns status` that shows the problem; `None` if that depends on its subject.
@@ -532,6 +560,11 @@ impl Reason {
     pub fn outage_rank(self) -> Option<OutageRank> {
         self.columns().rank
     }
+
+    /// The Kubernetes Event of the problem.
+    pub fn event(self) -> EventRule {
+        self.columns().event
+    }
 }
 
 #[cfg(test)]
@@ -542,9 +575,18 @@ mod tests {
 
     #[test]
     fn no_two_reasons_or_codes_share_a_text() {
+        let mut texts = BTreeSet::new();
         for reason in Reason::ALL.iter().copied().chain(FindingCode::ALL.iter().copied().map(Reason::Code)) {
+            assert!(texts.insert(reason.as_str()), "{reason:?}");
+        }
+    }
+
+    #[test]
+    fn only_listed_reasons_are_parsed() {
+        for reason in Reason::listed() {
             assert_eq!(Reason::parse(reason.as_str()), Some(reason));
         }
+        assert_eq!(Reason::parse(Reason::ForeignWriter.as_str()), None);
     }
 
     #[test]
