@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -150,8 +150,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -163,8 +163,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 rules:
 - apiGroups:
@@ -274,8 +274,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -294,8 +294,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -316,8 +316,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -438,8 +438,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -459,8 +459,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -483,8 +483,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -525,8 +525,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -551,8 +551,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -641,8 +641,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.2"
-        helm.sh/chart: mcdns-0.1.2
+        app.kubernetes.io/version: "0.1.3"
+        helm.sh/chart: mcdns-0.1.3
     spec:
       automountServiceAccountToken: true
       containers:
@@ -654,7 +654,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.2
+        image: mcdns:0.1.3
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -782,8 +782,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -796,7 +796,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.2
+    image: mcdns:0.1.3
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

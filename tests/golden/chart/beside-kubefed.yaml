@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -96,8 +96,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -109,8 +109,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 rules:
 - apiGroups:
@@ -212,8 +212,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -232,8 +232,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -254,8 +254,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -376,8 +376,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -397,8 +397,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -418,8 +418,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -447,8 +447,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -473,8 +473,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -517,8 +517,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.2"
-        helm.sh/chart: mcdns-0.1.2
+        app.kubernetes.io/version: "0.1.3"
+        helm.sh/chart: mcdns-0.1.3
     spec:
       automountServiceAccountToken: true
       containers:
@@ -530,7 +530,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.2
+        image: mcdns:0.1.3
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -631,8 +631,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -645,7 +645,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.2
+    image: mcdns:0.1.3
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

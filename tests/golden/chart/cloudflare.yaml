@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -113,8 +113,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -126,8 +126,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 rules:
 - apiGroups:
@@ -237,8 +237,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -257,8 +257,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -279,8 +279,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -401,8 +401,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -422,8 +422,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -443,8 +443,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -471,8 +471,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -497,8 +497,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -558,8 +558,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.2"
-        helm.sh/chart: mcdns-0.1.2
+        app.kubernetes.io/version: "0.1.3"
+        helm.sh/chart: mcdns-0.1.3
     spec:
       automountServiceAccountToken: true
       containers:
@@ -571,7 +571,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.2
+        image: mcdns:0.1.3
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -701,8 +701,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -715,7 +715,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.2
+    image: mcdns:0.1.3
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -111,8 +111,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -124,8 +124,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 rules:
 - apiGroups:
@@ -235,8 +235,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -255,8 +255,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -277,8 +277,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -426,8 +426,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -447,8 +447,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -468,8 +468,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -497,8 +497,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -523,8 +523,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -580,8 +580,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.2"
-        helm.sh/chart: mcdns-0.1.2
+        app.kubernetes.io/version: "0.1.3"
+        helm.sh/chart: mcdns-0.1.3
     spec:
       automountServiceAccountToken: true
       containers:
@@ -593,7 +593,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.2
+        image: mcdns:0.1.3
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -706,8 +706,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -719,7 +719,7 @@ spec:
     - SOA
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
-    image: mcdns:0.1.2
+    image: mcdns:0.1.3
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

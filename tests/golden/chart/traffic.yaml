@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -42,8 +42,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -63,8 +63,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -120,8 +120,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -133,8 +133,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 rules:
 - apiGroups:
@@ -244,8 +244,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -264,8 +264,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -286,8 +286,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -408,8 +408,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -429,8 +429,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -450,8 +450,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -479,8 +479,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -504,8 +504,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-peers
   namespace: kube-federation-system
 spec:
@@ -532,8 +532,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -598,8 +598,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.2"
-        helm.sh/chart: mcdns-0.1.2
+        app.kubernetes.io/version: "0.1.3"
+        helm.sh/chart: mcdns-0.1.3
     spec:
       automountServiceAccountToken: true
       containers:
@@ -611,7 +611,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.2
+        image: mcdns:0.1.3
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -751,8 +751,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.2"
-    helm.sh/chart: mcdns-0.1.2
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -765,7 +765,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.2
+    image: mcdns:0.1.3
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

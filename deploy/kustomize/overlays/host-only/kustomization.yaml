@@ -104,7 +104,7 @@ patches:
                 "value": "/run/mcdns-pinned/settings.yaml"
               }
             ],
-            "image": "mcdns:0.1.2",
+            "image": "mcdns:0.1.3",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
               "preStop": {
