@@ -9,7 +9,7 @@ pub(crate) use mcdns_engine::{
     RemoteEntry, ServedView, SharedDrain, Simulation, Traffic, TrafficChanges, Update,
 };
 pub(crate) use mcdns_model::check::Diagnostic;
-pub(crate) use mcdns_model::check::checklist::{Check, Verdict};
+pub(crate) use mcdns_model::check::checklist::{Check, ScopeVerdicts, Verdict};
 pub(crate) use mcdns_model::report::{Entry, ListId, ListState, SiteReport, Substitution, UnknownList};
 pub(crate) use mcdns_model::site::{CopyMode, SiteRole};
 pub(crate) use mcdns_model::steering::Terms;

@@ -14,6 +14,8 @@ macro_rules! implements {
 
 mod added_in_5db5daf1;
 #[rustfmt::skip]
+mod added_in_660c9e76;
+#[rustfmt::skip]
 mod added_in_d7b15b01;
 mod hidden;
 
