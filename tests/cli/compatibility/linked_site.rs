@@ -27,7 +27,8 @@ pub(super) fn assert_objects_suffice(release: &str) {
     let (fixture, host, _runtime) = site(release);
     fs::remove_dir_all(fixture.directory.join("state")).expect("a directory");
     host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
-    for mut object in serde_json::from_str::<Vec<Value>>(&fixture.read("host.json")).expect("a JSON array") {
+    let objects: Vec<Value> = serde_json::from_str(&fixture.read("host.json")).expect("a JSON array");
+    for mut object in objects.iter().cloned() {
         // The replica would otherwise wait 15 s for the leader lease to expire.
         if let Some(seconds) = object.pointer_mut("/spec/leaseDurationSeconds") {
             *seconds = json!(1);
@@ -38,10 +39,12 @@ pub(super) fn assert_objects_suffice(release: &str) {
     for path in ["/readyz", "/v1/services", "/endpoint", "/nodes", "/networking.", "/route.", "/traefik."] {
         host.fail(path, Fault::Status(401));
     }
-    let stamp = |name| {
+    let stamp = |name: &str| {
         host.object("trafficpolicies", "shop", name).expect(name)["metadata"]["annotations"]["mcdns.io/version"].clone()
     };
-    let stamps = || ["pay", "routers"].map(stamp);
+    let policies = objects.iter().filter(|object| object["kind"] == "TrafficPolicy");
+    let names = policies.map(|policy| policy["metadata"]["name"].as_str().expect("a name"));
+    let stamps = || names.clone().map(|name| (name, stamp(name))).collect::<Vec<_>>();
     let sequence = || host.object("sitereports", SYSTEM, "mcdns").expect("an index")["spec"]["sequence"].as_u64();
     let (saved_stamps, saved_sequence) = (stamps(), sequence());
 
