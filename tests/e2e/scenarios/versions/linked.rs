@@ -33,7 +33,7 @@ fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
     let values = |join| json!({"site": {"join": join}, "settings": settings});
     let mut sites = Sites::install_program(&old, &[("ohio", values(false)), ("tokyo", values(true))]);
     sites.link();
-    // The versions divide a report of this size into different numbers of shards.
+    // A report of this size has several shards.
     for number in 0..70 {
         sites["tokyo"].deploy(&format!("bulk/service-{number}"), &sites["tokyo"].address(200));
     }
@@ -81,7 +81,8 @@ fn exchange_changes(sites: &Sites, destinations: &Destinations, stage: u8) {
         let (name, address, ttl) = (service_name(source), source.address(stage), u32::from(10 * stage + source.region));
         source.deploy(&format!("shop/{}", source.name), &address);
         // This copy must supersede the one that the other site has stamped.
-        let policy = traffic_policy("shop/shared", &json!({"targetRefs": targets, "ttl": ttl}));
+        let spec = json!({"targetRefs": targets, "ttl": ttl, "readiness": {"minEndpoints": 2, "whenNone": "Deny"}});
+        let policy = traffic_policy("shop/shared", &spec);
         source.api().apply(kinds::TRAFFIC_POLICY, &policy);
         let dynamic = format!("text-{}.{APEX}", source.name);
         until_equal("the update is accepted", &"NOERROR".to_owned(), || {
