@@ -10,7 +10,7 @@ use std::{
 use support::free_address;
 
 use super::{
-    Process, Scratch,
+    PATIENCE, Process, Scratch,
     dig::Dig,
     finish, replace, repository,
     site::{records_of, start_server},
@@ -135,7 +135,10 @@ pub(crate) fn unsigned_rrsets(server: SocketAddr, queries: &[&str]) -> Vec<Strin
     // Debian's libraries are visible only to Debian's Python.
     let mut python = tool("/usr/bin/python3");
     python.arg(repository().join("tests/cli/program/signatures.py")).arg(server.port().to_string()).args(queries);
-    records_of(&finish(&mut python).expect_code(0).stdout)
+    let mut process = Process::start(&mut python);
+    // The script verifies hundreds of signatures, which takes long while other tests use the cores.
+    process.wait_within(6 * PATIENCE);
+    records_of(&process.finish().expect_code(0).stdout)
 }
 
 /// A field of a record in the form `owner ttl class type data`.
