@@ -1,5 +1,6 @@
 //! What statuses and explanations say about each cluster of a record. All of it is derived from the decision.
 
+use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterName, LoadBalancerItem,
     steering::{Choice, LoadBalancer, Target},
@@ -56,9 +57,11 @@ impl ClusterResult {
         &self.pool.name
     }
 
-    /// Whether its load balancer counts as in use. A policy or a drain may still keep it out of the answers.
-    pub(super) fn is_in_use(&self) -> bool {
-        self.choice.is_used() || self.is_last_resort
+    /// Returns the limit that its host names put on the TTL. They count whenever the state of the cluster allows its
+    /// addresses, even if a better pool, a policy or a drain keeps them out of the answers.
+    pub(super) fn ttl_limit(&self, best: BestCluster) -> Option<Ttl> {
+        let is_allowed = best.choice(&self.pool, None).is_used() || self.is_last_resort;
+        if is_allowed { self.load_balancer.ttl } else { None }
     }
 
     /// Returns the load balancer that the record's status shows: one that is in use, or only waits for a resolver.

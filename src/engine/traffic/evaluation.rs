@@ -139,9 +139,9 @@ impl Evaluation {
         self.best_cluster.choice(&self.pools[index], self.published.pools[index].removal.as_ref())
     }
 
-    /// Returns the limit that the pools in use put on the TTL.
+    /// Returns the limit that its pools put on the TTL.
     pub(crate) fn ttl_limit(&self) -> Option<Ttl> {
-        let of_host_names = self.clusters.iter().filter(|one| one.is_in_use()).filter_map(|one| one.load_balancer.ttl);
+        let of_host_names = self.clusters.iter().filter_map(|one| one.ttl_limit(self.best_cluster));
         let idle = self.pools.iter().filter(|pool| pool.backends.are_idle() && pool.exclusion.is_none());
         let while_idle = (idle.count() > 1 && self.is_idle()).then_some(IDLE_TTL);
         of_host_names.chain(while_idle).min()

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    EndpointsFact, NamespacedName, Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
+    ConditionStatus, EndpointsFact, HostAddressesFact, NamespacedName, ObjectKey, Observation, RecordId, RecordKind,
+    Resource, ResourceKind, Scope,
     traffic::{ExternalTarget, Policy, Weights},
 };
 
-use super::{THREE, checked, federation, file_policy, policy, record, weights, with_policy};
-use crate::federation::{backends, ingress_record, member_object, slice};
+use super::{THREE, checked, federation, file_policy, level, policy, record, weights, with_policy};
+use crate::federation::{backends, cluster_at, ingress_record, member_object, slice};
 
 fn vm(weight: Option<u32>) -> Vec<ExternalTarget> {
     let addresses = vec![[10, 0, 0, 9].into()];
@@ -81,4 +82,16 @@ fn each_host_of_an_ingress_weighs_the_services_behind_it() {
             .probe_results()
             .all(|(probe, _)| probe.check.host.as_deref() == Some("www.example.com"))
     );
+}
+
+#[test]
+fn the_host_name_of_the_last_cluster_limits_the_ttl_while_an_external_target_answers() {
+    let resolved = HostAddressesFact { addresses: vec![[10, 0, 0, 1].into()], ttl: Some(7) };
+    let host = Observation::new(ObjectKey::host_addresses("lb.test"), Resource::HostAddresses(resolved));
+    let policy = file_policy(Policy { external_targets: vm(None), ..policy() });
+    let mut federation = federation("a us/us1: lb.test", vec![host, policy]);
+    federation.load(vec![cluster_at("a", "us/us1", ConditionStatus::False)]);
+    federation.wait_until(3600);
+    let served = federation.served();
+    assert!(served.contains(&format!("{} 7 A 10.0.0.9", level(""))), "{served:?}");
 }
