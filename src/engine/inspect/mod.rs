@@ -17,6 +17,7 @@ mod health;
 mod holds;
 mod missing;
 mod policies;
+mod policy_edits;
 mod policy_references;
 mod records;
 mod shares;

@@ -1,89 +1,73 @@
-//! The names, regions and selectors in a policy that match no pool.
+//! The references in a policy, and which of them match nothing.
 
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ClusterName, LabelSelector,
+    ClusterName, LabelSelector, RecordId,
     check::{Diagnostic, Reason, shorten, suggestion},
-    health::Health,
     report::UnknownList,
     traffic::{Policy, Weights},
 };
 
 use super::Inspector;
-use crate::{Facts, adapters::Workload};
+use crate::adapters::Workload;
 
 /// How many findings of a policy get a suggestion. Computing one visits all pools.
 const MAX_SUGGESTIONS: usize = 10;
 
-/// A pool or a region that a policy names.
+/// One entry of a policy's tiers, weights or `targetRefs`.
 #[derive(Clone, Copy)]
-struct Reference<'a> {
-    name: &'a str,
-    is_region: bool,
-    /// The index of its tier; `None` in the weights.
-    tier: Option<usize>,
+pub(super) struct Reference<'a> {
+    pub(super) referent: Referent<'a>,
+    /// The index of its tier or its target; `None` in the weights.
+    pub(super) index: Option<usize>,
 }
 
-/// The names that a policy can refer to: those of the clusters, and of its own pools outside clusters.
-struct KnownNames<'a> {
-    facts: &'a Facts,
+/// What a reference asks for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Referent<'a> {
+    /// A cluster, an external target, or another pool outside the clusters.
+    Pool(&'a str),
+    Region(&'a str),
+    Selector(&'a LabelSelector),
+    Target(&'a RecordId),
+}
+
+/// What a policy can refer to: the clusters, the records, and its own pools outside clusters.
+pub(super) struct KnownNames<'a> {
+    inspector: Inspector<'a>,
     pools: BTreeSet<ClusterName>,
     regions: BTreeSet<String>,
 }
 
 impl Inspector<'_> {
-    /// Returns a finding for each reference without a match, with the reason of its condition.
+    /// Returns a finding for each reference to pools that has no match, with the reason of its condition.
     pub(super) fn unmatched_references(&self, policy: &Policy) -> Vec<(&'static str, Diagnostic)> {
         let known = self.known_names(policy);
         let mut findings = Vec::new();
-        let mut report = |condition, finding: Diagnostic, suggest: &dyn Fn() -> String| {
-            let help = if findings.len() < MAX_SUGGESTIONS { suggest() } else { "correct or remove it".to_owned() };
-            findings.push((condition, finding.help(help)));
-        };
-        for unknown in references(policy).filter(|one| !known.contains(*one)) {
-            let (condition, reason) = if unknown.is_region {
-                ("UnknownRegion", Reason::NoSuchRegion)
-            } else {
-                ("UnknownCluster", Reason::NoSuchCluster)
+        for unknown in references(policy).filter(|one| !known.contains(one.referent)) {
+            let (condition, reason) = match unknown.referent {
+                Referent::Pool(_) => ("UnknownCluster", Reason::NoSuchCluster),
+                Referent::Region(_) => ("UnknownRegion", Reason::NoSuchRegion),
+                Referent::Selector(_) if self.facts.unknown_lists().any(UnknownList::is_inventory) => continue,
+                Referent::Selector(_) => ("UnknownCluster", Reason::NoMatchingCluster),
+                // `findings_of_target` reports it.
+                Referent::Target(_) => continue,
             };
-            let finding = Diagnostic::new(reason, unknown.describe_unknown()).field(unknown.field());
-            report(condition, finding, &|| known.suggest(unknown));
-        }
-        for (index, tier) in policy.failover.tiers.iter().enumerate() {
-            if let Some(selector) = &tier.cluster_selector
-                && !self.facts.cluster_states().any(|(_, state)| selector.matches(&state.fact().labels))
-                && !self.facts.unknown_lists().any(UnknownList::is_inventory)
-            {
-                let finding = Diagnostic::new(Reason::NoMatchingCluster, "the selector matches no cluster");
-                let field = format!("spec.failover.tiers[{index}].clusterSelector");
-                report("UnknownCluster", finding.field(field), &|| self.selector_help(selector));
-            }
+            let help = if findings.len() < MAX_SUGGESTIONS {
+                known.suggest(unknown.referent)
+            } else {
+                "correct or remove it".to_owned()
+            };
+            findings.push((
+                condition,
+                Diagnostic::new(reason, unknown.describe_unknown()).field(unknown.field()).help(help),
+            ));
         }
         findings
     }
 
-    /// Returns the error for an edit that drops a known cluster or region and adds an unknown one. Unless all sources
-    /// `are_read`, any dropped name may exist.
-    pub fn unknown_replacement(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Diagnostic> {
-        let mut added = only_in(after, before).peekable();
-        added.peek()?;
-        let (known_before, known) = (self.known_names(before), self.known_names(after));
-        let added = added.find(|one| !known.contains(*one))?;
-        let is_complete = are_read && self.facts.unknown_lists().next().is_none();
-        let mut clusters = self.facts.cluster_states();
-        let lacks_region = clusters.any(|(_, one)| one.health != Health::Ready && one.locality.region.is_none());
-        let dropped = only_in(before, after)
-            .find(|one| known_before.contains(*one) || !is_complete || one.is_region && lacks_region)?;
-        let message = format!("{}, and the edit drops {}", added.describe_unknown(), dropped.name);
-        Some(Diagnostic::new(Reason::UnknownReplacement, message).field(added.field()).help(format!(
-            "correct the name, or drop {} in a separate edit; {}",
-            dropped.name,
-            known.suggest(added)
-        )))
-    }
-
-    fn known_names(&self, policy: &Policy) -> KnownNames<'_> {
+    pub(super) fn known_names(&self, policy: &Policy) -> KnownNames<'_> {
         let records: Vec<_> = policy.targets.iter().flat_map(|target| self.records_of_target(target)).collect();
         let exports =
             records.iter().filter_map(|key| self.layer.model().workload(key)).flat_map(Workload::stored_exports);
@@ -93,7 +77,7 @@ impl Inspector<'_> {
         let (pools, regions): (_, Vec<_>) =
             external.chain(outside).map(|(name, region)| (name.clone(), region)).unzip();
         let regions = regions.into_iter().flatten().map(str::to_ascii_lowercase).collect();
-        KnownNames { facts: self.facts, pools, regions }
+        KnownNames { inspector: *self, pools, regions }
     }
 
     /// Lists what the clusters have for the labels that a selector asks about.
@@ -108,56 +92,84 @@ impl Inspector<'_> {
 }
 
 impl KnownNames<'_> {
-    fn contains(&self, Reference { name, is_region, .. }: Reference<'_>) -> bool {
-        if is_region {
-            let label = name.to_ascii_lowercase();
-            self.regions.contains(&label) || self.facts.clusters().levels.regions.contains_key(&*label)
-        } else {
-            self.pools.contains(name) || self.facts.clusters().states.contains_key(name)
+    pub(super) fn contains(&self, referent: Referent<'_>) -> bool {
+        let clusters = self.inspector.facts.clusters();
+        match referent {
+            Referent::Pool(name) => self.pools.contains(name) || clusters.states.contains_key(name),
+            Referent::Region(name) => {
+                let label = name.to_ascii_lowercase();
+                self.regions.contains(&label) || clusters.levels.regions.contains_key(&*label)
+            }
+            Referent::Selector(selector) => clusters.states.values().any(|one| selector.matches(&one.fact().labels)),
+            Referent::Target(target) => !self.inspector.records_of_target(target).is_empty(),
         }
     }
 
-    fn suggest(&self, Reference { name, is_region, .. }: Reference<'_>) -> String {
-        let clusters = self.facts.clusters();
-        if is_region {
-            let of_clusters = clusters.levels.regions.keys().map(|one| &**one);
-            suggestion(name, self.regions.iter().map(String::as_str).chain(of_clusters), "regions")
-        } else {
-            suggestion(name, clusters.states.keys().chain(&self.pools).map(|one| &**one), "names")
+    /// Returns the help for a reference without a match.
+    pub(super) fn suggest(&self, referent: Referent<'_>) -> String {
+        let clusters = self.inspector.facts.clusters();
+        match referent {
+            Referent::Pool(name) => {
+                suggestion(name, clusters.states.keys().chain(&self.pools).map(|one| &**one), "names")
+            }
+            Referent::Region(name) => {
+                let of_clusters = clusters.levels.regions.keys().map(|one| &**one);
+                suggestion(name, self.regions.iter().map(String::as_str).chain(of_clusters), "regions")
+            }
+            Referent::Selector(selector) => self.inspector.selector_help(selector),
+            Referent::Target(_) => "check its kind and its name".to_owned(),
         }
     }
 }
 
 impl Reference<'_> {
-    fn field(self) -> String {
-        let list = if self.is_region { "regions" } else { "clusters" };
-        self.tier
-            .map_or_else(|| "spec.weights.clusters".to_owned(), |tier| format!("spec.failover.tiers[{tier}].{list}"))
+    pub(super) fn field(self) -> String {
+        let Some(index) = self.index else { return "spec.weights.clusters".to_owned() };
+        match self.referent {
+            Referent::Pool(_) => format!("spec.failover.tiers[{index}].clusters"),
+            Referent::Region(_) => format!("spec.failover.tiers[{index}].regions"),
+            Referent::Selector(_) => format!("spec.failover.tiers[{index}].clusterSelector"),
+            Referent::Target(_) => format!("spec.targetRefs[{index}]"),
+        }
     }
 
-    fn describe_unknown(self) -> String {
-        let text = if self.is_region { "no cluster is in region" } else { "there is no cluster or external target" };
-        format!("{text} {}", self.name)
+    pub(super) fn describe_unknown(self) -> String {
+        match self.referent {
+            Referent::Pool(name) => format!("there is no cluster or external target {name}"),
+            Referent::Region(name) => format!("no cluster is in region {name}"),
+            Referent::Selector(_) => "the selector matches no cluster".to_owned(),
+            Referent::Target(target) => format!("there is no {target}"),
+        }
     }
 }
 
-/// Returns the pools that a policy names, and then its regions.
-fn references(policy: &Policy) -> impl Iterator<Item = Reference<'_>> {
-    let in_tiers = move |is_region: bool| {
-        policy.failover.tiers.iter().enumerate().flat_map(move |(index, tier)| {
-            let names = if is_region { &tier.regions } else { &tier.clusters };
-            names.iter().map(move |name| Reference { name, is_region, tier: Some(index) })
-        })
-    };
-    let weighted = if let Some(Weights::Static(weights)) = &policy.weights { Some(weights.keys()) } else { None };
-    let weighted = weighted.into_iter().flatten().map(|name| Reference { name, is_region: false, tier: None });
-    in_tiers(false).chain(weighted.filter(|one| one.name != Weights::OTHERS)).chain(in_tiers(true))
-}
-
-/// Returns the references that the `other` version lacks. Tiers and weights are compared separately, because a typo in
-/// either moves traffic.
-fn only_in<'a>(policy: &'a Policy, other: &Policy) -> impl Iterator<Item = Reference<'a>> + use<'a> {
-    let identity = |one: Reference<'_>| (one.name.to_ascii_lowercase(), one.is_region, one.tier.is_some());
-    let others: BTreeSet<_> = references(other).map(identity).collect();
-    references(policy).filter(move |one| !others.contains(&identity(*one)))
+/// Returns the pools that a policy names, and then its regions, its selectors and its targets.
+pub(super) fn references(policy: &Policy) -> impl Iterator<Item = Reference<'_>> {
+    let mut all = Vec::new();
+    let mut add = |referent, index| all.push(Reference { referent, index });
+    let tiers = || policy.failover.tiers.iter().enumerate();
+    for (index, tier) in tiers() {
+        for name in &tier.clusters {
+            add(Referent::Pool(name), Some(index));
+        }
+    }
+    if let Some(Weights::Static(weights)) = &policy.weights {
+        for name in weights.keys().filter(|name| ***name != *Weights::OTHERS) {
+            add(Referent::Pool(name), None);
+        }
+    }
+    for (index, tier) in tiers() {
+        for name in &tier.regions {
+            add(Referent::Region(name), Some(index));
+        }
+    }
+    for (index, tier) in tiers() {
+        if let Some(selector) = &tier.cluster_selector {
+            add(Referent::Selector(selector), Some(index));
+        }
+    }
+    for (index, target) in policy.targets.iter().enumerate() {
+        add(Referent::Target(target), Some(index));
+    }
+    all.into_iter()
 }

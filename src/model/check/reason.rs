@@ -155,7 +155,7 @@ reasons! {
         TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
     }
     WrongObject {
-        /// An edit of a policy drops a cluster or region and adds an unknown one, so the previous version stays in force.
+        /// An edit of a policy adds a reference that matches nothing and displaces a pool or a target, so it is refused.
         UnknownReplacement = "unknown-replacement",
         /// `mcdns.io/ttl`, `mcdns.io/view` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",

@@ -189,14 +189,14 @@ pub struct PlacementFact {
 }
 
 /// Kubernetes label selector; one without requirements selects everything.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LabelSelector {
     /// All of these must hold (`matchLabels` are `In` with one value).
     pub requirements: Vec<LabelRequirement>,
 }
 
 /// One requirement of a [`LabelSelector`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LabelRequirement {
     /// Label key.
     pub key: String,
@@ -207,7 +207,7 @@ pub struct LabelRequirement {
 }
 
 /// Operators of a label requirement; an absent label satisfies `NotIn`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LabelOperator {
     /// The label is there with one of the values.
     In,

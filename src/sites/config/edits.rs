@@ -1,8 +1,7 @@
-//! Refuses an edit of a TrafficPolicy that drops a known cluster or region and adds an unknown one.
+//! Refuses an edit of a TrafficPolicy that adds a reference without a match, and displaces a pool or a target.
 //!
-//! Such an edit is usually a typo, and would move the dropped cluster's traffic. The previous version replaces it before
-//! copies are merged, so the engine, the state directory and other sites see only accepted versions. That also applies
-//! at a site without links.
+//! Such an edit is usually a typo, and would move traffic. The previous version replaces it before copies are merged, so
+//! the engine, the state directory and other sites see only accepted versions. That also applies at a site without links.
 //!
 //! The previous version is `status.lastValid`, so that all replicas agree. For a file or an object without that status,
 //! it is the one that this server has. Nothing else is stored, because sources repeat their objects after a restart.
@@ -60,7 +59,7 @@ impl PolicyEdits {
         local.append(&mut self.accepted);
     }
 
-    /// Checks the refused edits against the current clusters. Returns whether [`PolicyEdits::filter`] has any to add.
+    /// Checks the refused edits against the current objects. Returns whether [`PolicyEdits::filter`] has any to add.
     pub(crate) fn review(&mut self, engine: &Engine, has_all_clusters: bool) -> bool {
         self.has_all_clusters = has_all_clusters;
         for (key, (edit, _)) in std::mem::take(&mut self.refused) {
@@ -81,9 +80,9 @@ impl PolicyEdits {
 impl Edit {
     fn refusal(&self, engine: &Engine, key: &ObjectKey, has_all_clusters: bool) -> Option<Diagnostic> {
         let origin = self.object.origin.as_ref();
-        // A directory has no initial sync, and the clusters were saved together with a file's previous version.
+        // A directory has no initial sync, and the other objects were saved together with a file's previous version.
         let are_read = has_all_clusters || origin.is_some();
-        let mut refusal = engine.inspect().unknown_replacement(&self.before, &self.after, are_read)?;
+        let mut refusal = engine.inspect().refusal_of_edit(&self.before, &self.after, are_read)?;
         refusal.note_retained(Retained::LastValidVersion);
         Some(refusal.at_origin(origin).with_subject(key))
     }

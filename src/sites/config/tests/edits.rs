@@ -1,7 +1,8 @@
-//! Edits of a policy that name unknown clusters and regions.
+//! Edits of a policy that add references without a match.
 
 use mcdns_model::{
-    ClusterFact,
+    ClusterFact, LabelOperator, LabelRequirement, LabelSelector, LoadBalancerItem, NamespacedName, RecordKind,
+    ServiceRecordFact,
     site::{Link, SiteOptions},
     traffic::{ExternalTarget, Policy, Tier, Weights},
 };
@@ -9,19 +10,42 @@ use mcdns_model::{
 use super::*;
 use crate::{SiteEvent, Sites};
 
-/// Builds a policy from words such as `tier:ohio`, `region:us`, `weight:ohio` and `external:vm`.
+/// Builds a policy from words such as `tier:ohio`, `region:us`, `label:ohio`, `weight:ohio`, `zero:ohio` (a weight of
+/// 0), `external:vm` and `target:api`. The default target is `web`.
 fn policy(words: &str) -> Policy {
-    let (mut spec, mut weights) = (Policy::default(), BTreeMap::new());
+    let mut spec = Policy::default();
+    let mut weights = BTreeMap::new();
+    let target = |name| RecordId::object(RecordKind::Service, NamespacedName::new("shop", name));
     for (field, name) in words.split(' ').filter_map(|word| word.split_once(':')) {
         match field {
             "tier" => spec.failover.tiers.push(Tier { clusters: vec![name.into()], ..Tier::default() }),
             "region" => spec.failover.tiers.push(Tier { regions: vec![name.into()], ..Tier::default() }),
+            "label" => spec.failover.tiers.push(Tier { cluster_selector: Some(selector(name)), ..Tier::default() }),
             "weight" => weights.extend([(name.into(), 1)]),
+            "zero" => weights.extend([(name.into(), 0)]),
+            "target" => spec.targets.push(target(name)),
             _ => spec.external_targets.push(ExternalTarget { name: name.into(), ..ExternalTarget::default() }),
         }
     }
+    if spec.targets.is_empty() {
+        spec.targets.push(target("web"));
+    }
     spec.weights = (!weights.is_empty()).then_some(Weights::Static(weights));
     spec
+}
+
+/// Each cluster has its name as the label `site`.
+fn selector(site: &str) -> LabelSelector {
+    let requirement = LabelRequirement { key: "site".into(), operator: LabelOperator::In, values: vec![site.into()] };
+    LabelSelector { requirements: vec![requirement] }
+}
+
+fn record_key(name: &str) -> ObjectKey {
+    ObjectKey::host(ResourceKind::ServiceRecord, "shop", name)
+}
+
+fn service_key(cluster: &str) -> ObjectKey {
+    ObjectKey::member(&cluster.into(), ResourceKind::Service, "shop", "web")
 }
 
 fn policy_key() -> ObjectKey {
@@ -48,10 +72,32 @@ impl Replica {
         this
     }
 
+    /// Reads the record `web`, which runs in ohio and tokyo, and the cluster `idle`, which lacks it.
     fn sync(&mut self) {
-        self.add_cluster("ohio", "us");
+        self.observe(Observation::new(domain_key(), domain("example.com")));
+        self.add_record("web");
+        for (name, region) in [("ohio", "us"), ("tokyo", "jp")] {
+            self.add_cluster(name, region);
+            self.read_member(name);
+            let address = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
+            self.observe(Observation::new(service_key(name), Resource::LoadBalancer(vec![address])));
+        }
+        self.add_cluster("idle", "au");
         self.sites.set_progress(true, true);
-        self.add_cluster("tokyo", "jp");
+        self.read_member("idle");
+    }
+
+    fn add_record(&mut self, name: &str) {
+        let spec = ServiceRecordFact { domain_ref: "galactic".into(), ..ServiceRecordFact::default() };
+        self.observe(Observation::new(record_key(name), Resource::ServiceRecord(spec.into())));
+    }
+
+    fn read_member(&mut self, name: &str) {
+        self.observe(Observation::new(ObjectKey::observed_member(&name.into()), Resource::Member));
+    }
+
+    fn remove(&mut self, key: ObjectKey) {
+        self.observe(Observation { key, object: None });
     }
 
     fn observe(&mut self, observation: Observation) {
@@ -65,7 +111,9 @@ impl Replica {
     }
 
     fn add_cluster(&mut self, name: &str, region: &str) {
-        let cluster = Resource::Cluster(ClusterFact { region: Some(region.into()), ..ClusterFact::default() }.into());
+        let labels = [("site".to_owned(), name.to_owned())].into();
+        let region = (!region.is_empty()).then(|| region.into());
+        let cluster = Resource::Cluster(ClusterFact { region, labels, ..ClusterFact::default() }.into());
         self.observe(Observation::new(ObjectKey::host(ResourceKind::Cluster, "fed", name), cluster));
     }
 
@@ -91,7 +139,16 @@ fn a_typo_changes_neither_the_policy_nor_the_report() {
     for (before, after) in [
         ("weight:ohio weight:tokyo", "weight:ohoi weight:tokyo"),
         ("tier:ohio tier:tokyo", "tier:ohoi tier:tokyo"),
-        ("tier:ohio weight:ohio", "tier:ohio weight:ohoi"),
+        ("tier:ohio tier:tokyo", "tier:ohio tier:tokio"),
+        ("tier:ohio tier:tokyo weight:ohio", "tier:ohoi tier:tokyo weight:ohio"),
+        ("label:ohio label:tokyo", "label:ohoi label:tokyo"),
+        ("", "tier:ohoi tier:tokyo"),
+        ("", "weight:ohoi weight:tokyo"),
+        ("weight:* zero:tokyo", "weight:ohoi weight:tokyo"),
+        ("weight:* weight:ohio", "weight:* weight:ohoi"),
+        ("tier:ohio", "tier:ohio target:wbe"),
+        ("tier:vm external:vm", "tier:vm external:mv"),
+        ("tier:ohio tier:vm external:vm", "tier:ohio tier:vm external:mv"),
         ("tier:ohio", "weight:ohoi"),
         ("region:US", "region:su"),
         ("region:us", "tier:us"),
@@ -118,6 +175,15 @@ fn other_edits_apply() {
         ("weight:ohio", "weight:*"),
         ("region:us", "region:US region:eu"),
         ("tier:ohio", "tier:vm external:vm"),
+        ("tier:ohio tier:tokyo", "tier:tokyo"),
+        ("tier:ohio tier:paris", "tier:tokyo tier:paris"),
+        ("tier:ohio", "label:ohio label:paris"),
+        ("tier:ohio tier:idle", "tier:ohio tier:paris"),
+        ("", "weight:ohio weight:tokyo weight:paris"),
+        ("weight:ohio zero:*", "weight:ohio weight:paris"),
+        ("tier:vm external:vm", "tier:ohio"),
+        ("tier:ohio", "tier:ohio target:web target:api"),
+        ("target:web target:old", "target:web target:api"),
     ] {
         let mut replica = Replica::with(before);
         replica.apply("first", 2, policy(after));
@@ -127,7 +193,7 @@ fn other_edits_apply() {
 
 #[test]
 fn a_refused_edit_applies_with_a_new_version_once_its_cluster_exists() {
-    for after in ["tier:paris", "region:eu"] {
+    for after in ["tier:paris", "region:eu", "label:paris"] {
         let mut replica = Replica::with("tier:ohio");
         let version = |replica: &Replica| replica.sites.config.due_stamp(&policy_key()).expect("a stamp").1.version;
         let before = version(&replica);
@@ -139,13 +205,75 @@ fn a_refused_edit_applies_with_a_new_version_once_its_cluster_exists() {
 }
 
 #[test]
+fn a_refusal_names_the_reference_and_what_it_displaces() {
+    for (before, after, field, end) in [
+        ("label:ohio", "label:ohoi", "spec.failover.tiers[0].clusterSelector", "no cluster, and the edit drops ohio"),
+        ("", "weight:ohoi weight:tokyo", "spec.weights.clusters", "ohoi, and the edit takes all traffic from ohio"),
+        ("", "target:wbe", "spec.targetRefs[0]", "shop/wbe, and the edit drops ServiceDNSRecord shop/web"),
+    ] {
+        let mut replica = Replica::with(before);
+        replica.apply("first", 2, policy(after));
+        let text = replica.sites.edits.findings().next().expect("a refusal").to_string();
+        assert!(text.contains(field) && text.contains(end), "{text}");
+    }
+}
+
+#[test]
+fn a_refused_edit_applies_once_its_target_exists() {
+    let mut replica = Replica::with("");
+    replica.apply("first", 2, policy("target:api"));
+    replica.assert_in_force("", 1);
+    replica.add_record("api");
+    replica.assert_in_force("target:api", 0);
+}
+
+#[test]
+fn a_refused_edit_applies_once_nothing_is_displaced() {
+    for (after, gone) in [("tier:paris", service_key("ohio")), ("tier:ohio target:api", record_key("web"))] {
+        let mut replica = Replica::with("tier:ohio");
+        replica.apply("first", 2, policy(after));
+        replica.assert_in_force("tier:ohio", 1);
+        replica.remove(gone);
+        replica.assert_in_force(after, 0);
+    }
+}
+
+#[test]
+fn an_unread_member_keeps_its_place_until_it_is_read() {
+    let mut replica = Replica::with("tier:rome tier:ohio");
+    replica.add_cluster("rome", "it");
+    replica.apply("first", 2, policy("tier:rome tier:ohio tier:paris"));
+    replica.assert_in_force("tier:rome tier:ohio tier:paris", 0);
+    replica.apply("first", 3, policy("tier:roma tier:ohio"));
+    replica.assert_in_force("tier:rome tier:ohio tier:paris", 1);
+    replica.read_member("rome");
+    replica.assert_in_force("tier:roma tier:ohio", 0);
+}
+
+#[test]
+fn an_unready_cluster_without_a_region_may_be_in_the_dropped_one() {
+    let mut replica = Replica::with("region:it");
+    replica.add_cluster("rome", "");
+    replica.apply("first", 2, policy("region:ti"));
+    replica.assert_in_force("region:it", 1);
+}
+
+#[test]
+fn a_new_replica_accepts_an_edit_that_cannot_displace_anything() {
+    let mut replica = Replica::starting();
+    let after = "tier:paris tier:ohio";
+    replica.apply("first", 2, policy(after).with_last_valid(policy("tier:ohio").into(), Some(1)));
+    replica.assert_in_force(after, 0);
+}
+
+#[test]
 fn a_refused_edit_ends_with_its_object() {
     let mut replica = Replica::with("tier:ohio");
     replica.apply("first", 2, policy("tier:rome"));
     replica.apply("second", 1, policy("tier:rome tier:tokyo"));
     replica.assert_in_force("tier:rome tier:tokyo", 0);
     replica.apply("second", 2, policy("tier:paris"));
-    replica.observe(Observation { key: policy_key(), object: None });
+    replica.remove(policy_key());
     replica.add_cluster("paris", "eu");
     assert_eq!((replica.statement(), replica.sites.edits.findings().count()), (None, 0));
 }
@@ -154,6 +282,11 @@ fn a_refused_edit_ends_with_its_object() {
 fn a_new_replica_follows_the_status_until_it_has_read_the_clusters() {
     for (before, after, result, refusals) in [
         ("tier:ohio", "tier:ohoi", "tier:ohio", 1),
+        ("label:ohio", "label:ohoi", "label:ohio", 1),
+        ("", "tier:ohoi tier:tokyo", "", 1),
+        ("weight:* zero:tokyo", "weight:ohoi weight:tokyo", "weight:* zero:tokyo", 1),
+        ("", "target:wbe", "", 1),
+        ("", "tier:ohio tier:tokyo", "tier:ohio tier:tokyo", 0),
         ("tier:ohio", "tier:tokyo", "tier:tokyo", 0),
         ("tier:rome", "tier:paris", "tier:paris", 0),
     ] {

@@ -1,0 +1,276 @@
+//! Decides whether an edit of a policy is refused.
+//!
+//! It is refused if it adds a reference that matches nothing, and a pool or a target loses its place: no reference
+//! selects it any longer, or it had traffic with all pools healthy and would get none.
+//!
+//! What has not been read may exist, so a pool or a target that is only *possible* can lose its place too.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::{
+    ClusterName, LabelOperator, LabelSelector, RecordId,
+    check::{Diagnostic, Reason},
+    health::Health,
+    level_label,
+    traffic::{ExternalTarget, Policy, Weights},
+};
+
+use super::{
+    Inspector,
+    policy_references::{Reference, Referent, references},
+};
+use crate::{ClusterState, adapters::Workload, store::Lookup};
+
+/// Stands for the name of a possible pool that no reference names.
+const UNNAMED: &str = "a pool that has not been read";
+
+/// Two versions of a policy, and what is known about the things that they refer to.
+struct Edit<'a> {
+    inspector: Inspector<'a>,
+    before: &'a Policy,
+    after: &'a Policy,
+    /// Whether there may be further clusters, and further objects in any cluster.
+    may_lack_clusters: bool,
+}
+
+/// What one version of a policy does with a pool.
+#[derive(Clone, Copy)]
+struct Place {
+    /// Whether a tier or an entry of the weights other than `*` selects it.
+    is_selected: bool,
+    /// Its tier, and whether its weight is 0. While all pools are healthy, those with the lowest rank get the traffic.
+    rank: (usize, bool),
+}
+
+/// The places of a pool in both versions. An external target has none in a version that lacks it.
+#[derive(Clone, Copy)]
+struct Move<'a> {
+    pool: &'a str,
+    before: Option<Place>,
+    after: Option<Place>,
+}
+
+/// The pools of one record.
+#[derive(Default)]
+struct Pools<'a> {
+    known: Vec<Move<'a>>,
+    possible: Vec<Move<'a>>,
+}
+
+impl Inspector<'_> {
+    /// Returns the error for an edit of a policy that must be refused. Unless all sources `are_read`, any cluster or
+    /// workload may exist.
+    pub fn refusal_of_edit(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Diagnostic> {
+        let may_lack_clusters = !are_read || self.facts.unknown_lists().any(|list| list.member().is_none());
+        let edit = Edit { inspector: *self, before, after, may_lack_clusters };
+        let mut added = edit.added_references();
+        if added.is_empty() {
+            return None;
+        }
+        let known = self.known_names(after);
+        added.retain(|one| !known.contains(one.referent));
+        let unmatched = *added.first()?;
+        let loss = edit.lost_target().or_else(|| edit.lost_pool(&added))?;
+        let message = format!("{}, and the edit {loss}", unmatched.describe_unknown());
+        let help = format!("{}; if it is right, add it in a separate edit", known.suggest(unmatched.referent));
+        Some(Diagnostic::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
+    }
+}
+
+impl<'a> Edit<'a> {
+    /// Returns the references that are new in the tiers, the weights or the targets. A reference to an external target
+    /// counts as new too, because the edit may have renamed the target.
+    fn added_references(&self) -> Vec<Reference<'a>> {
+        let identity = |one: Reference<'a>| (one.referent, one.index.is_some());
+        let old: BTreeSet<_> = references(self.before).map(identity).collect();
+        let was_external = |referent| self.before.external_targets.iter().any(|target| refers_to(referent, target));
+        references(self.after).filter(|one| !old.contains(&identity(*one)) || was_external(one.referent)).collect()
+    }
+
+    /// Describes the first target that the policy no longer covers.
+    fn lost_target(&self) -> Option<String> {
+        let kept: BTreeSet<_> = self.after.records().collect();
+        let is_lost = |target: &&RecordId| {
+            let mut dropped = Policy::selected_by(target).filter(|one| !kept.contains(one));
+            dropped.any(|one| self.has_records(&one) || self.may_be_unread(&one))
+        };
+        self.before.targets.iter().find(is_lost).map(|target| format!("drops {target}"))
+    }
+
+    /// Whether a record object, or a workload itself, has a record.
+    fn has_records(&self, key: &RecordId) -> bool {
+        let layer = self.inspector.layer;
+        layer.model().records_of(key).iter().any(|record| layer.records().contains_key(record))
+    }
+
+    /// Whether a target may exist in a source that has not been read.
+    fn may_be_unread(&self, target: &RecordId) -> bool {
+        let facts = self.inspector.facts;
+        self.may_lack_clusters
+            || target.workload().is_some_and(|workload| {
+                facts.may_lack_targets(target) || facts.unread_workloads().any(|unread| unread == workload)
+            })
+    }
+
+    /// Describes the first pool that loses its place in any record.
+    fn lost_pool(&self, unmatched: &[Reference<'a>]) -> Option<String> {
+        let external = self.external_pools();
+        let unlisted = self.pools_of_unlisted_clusters(unmatched);
+        let loss_in = |workload: Option<Workload<'a>>| {
+            let mut pools = self.pools_of(workload);
+            pools.known.extend(&external);
+            pools.possible.extend(&unlisted);
+            pools.loss()
+        };
+        self.before.targets.iter().find_map(|target| {
+            let records = self.inspector.records_of_target(target);
+            if records.is_empty() && self.may_be_unread(target) {
+                return loss_in(None);
+            }
+            let model = self.inspector.layer.model();
+            records.iter().find_map(|record| loss_in(Some(model.workload(record)?)))
+        })
+    }
+
+    /// Returns the pools of a workload, or with `None`, those that an unread workload may have.
+    fn pools_of(&self, workload: Option<Workload<'a>>) -> Pools<'a> {
+        let facts = self.inspector.facts;
+        let placement = workload.and_then(Workload::placement);
+        let mut pools = Pools::default();
+        for (name, state) in &facts.clusters().states {
+            if !state.is_placed(name, placement.as_ref()) {
+                continue;
+            }
+            let list = match workload.map_or(Lookup::Unread, |workload| workload.export_in(name)) {
+                Lookup::Found(export) if export.is_placed => &mut pools.known,
+                Lookup::Unread => &mut pools.possible,
+                Lookup::Absent if self.may_lack_objects_in(name) => &mut pools.possible,
+                Lookup::Found(_) | Lookup::Absent => continue,
+            };
+            list.push(self.cluster_move(name, state.locality.region.as_deref(), Some(&state.fact().labels)));
+            pools.possible.extend(self.moves_in_unknown_region(name, state));
+        }
+        for export in workload.into_iter().flat_map(Workload::stored_exports).map(|one| &one.export) {
+            let Some(outside) = &export.outside else { continue };
+            let region = outside.region.as_deref().and_then(level_label);
+            pools.known.push(self.cluster_move(&export.cluster, region.as_deref(), None));
+        }
+        pools
+    }
+
+    fn may_lack_objects_in(&self, cluster: &ClusterName) -> bool {
+        self.may_lack_clusters || self.inspector.facts.unknown_lists().any(|list| list.member() == Some(cluster))
+    }
+
+    /// An unready cluster may not report its region, so it may be in any region that the previous version names.
+    fn moves_in_unknown_region(&self, name: &'a str, state: &ClusterState) -> Vec<Move<'a>> {
+        if state.health == Health::Ready || state.locality.region.is_some() {
+            return Vec::new();
+        }
+        let regions = self.before.failover.tiers.iter().flat_map(|tier| &tier.regions);
+        regions.map(|region| self.cluster_move(name, Some(region), Some(&state.fact().labels))).collect()
+    }
+
+    /// Returns the external targets of both versions.
+    fn external_pools(&self) -> Vec<Move<'a>> {
+        let place = |policy: &Policy, name: &str| {
+            let target = policy.external_targets.iter().find(|target| *target.name == *name)?;
+            let region = target.region.as_deref().and_then(level_label);
+            let weight = policy.weights.as_ref().map(|weights| weights.of_external(target));
+            Some(Place::new(policy, name, region.as_deref(), None, weight))
+        };
+        let targets = self.before.external_targets.iter().chain(&self.after.external_targets);
+        let mut names: BTreeSet<&str> = targets.map(|target| &*target.name).collect();
+        names.retain(|name| !self.inspector.facts.clusters().states.contains_key(*name));
+        let moves = |pool| Move { pool, before: place(self.before, pool), after: place(self.after, pool) };
+        names.into_iter().map(moves).collect()
+    }
+
+    /// Returns the possible pools in clusters that this server does not know of: one for each reference without a
+    /// match, and one that no reference selects.
+    fn pools_of_unlisted_clusters(&self, unmatched: &[Reference<'a>]) -> Vec<Move<'a>> {
+        if !self.may_lack_clusters {
+            return Vec::new();
+        }
+        let known = self.inspector.known_names(self.before);
+        let mut referents: BTreeSet<_> = references(self.before).map(|one| one.referent).collect();
+        referents.retain(|referent| !known.contains(*referent));
+        // If the only new reference turns out to match, the edit is accepted anyway.
+        if unmatched.len() > 1 {
+            referents.extend(unmatched.iter().map(|one| one.referent));
+        }
+        let moves = referents.into_iter().filter_map(|referent| match referent {
+            Referent::Pool(name) => Some(self.cluster_move(name, None, None)),
+            Referent::Region(region) => Some(self.cluster_move(UNNAMED, Some(region), None)),
+            Referent::Selector(selector) => Some(self.cluster_move(UNNAMED, None, Some(&labels_for(selector)))),
+            Referent::Target(_) => None,
+        });
+        moves.chain([self.cluster_move(UNNAMED, None, None)]).collect()
+    }
+
+    fn cluster_move(&self, pool: &'a str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> Move<'a> {
+        let place = |policy: &Policy| {
+            let weight = policy.weights.as_ref().map(|weights| weights.of_cluster(pool, None, 1));
+            Place::new(policy, pool, region, labels, weight)
+        };
+        Move { pool, before: Some(place(self.before)), after: Some(place(self.after)) }
+    }
+}
+
+impl Place {
+    fn new(
+        policy: &Policy,
+        name: &str,
+        region: Option<&str>,
+        labels: Option<&BTreeMap<String, String>>,
+        weight: Option<u32>,
+    ) -> Self {
+        let tier = policy.failover.tier_of(name, region, labels);
+        let is_weighted = matches!(&policy.weights, Some(Weights::Static(weights)) if weights.contains_key(name));
+        Self { is_selected: tier < policy.failover.tiers.len() || is_weighted, rank: (tier, weight == Some(0)) }
+    }
+}
+
+impl Pools<'_> {
+    fn all(&self) -> impl Iterator<Item = &Move<'_>> {
+        self.known.iter().chain(&self.possible)
+    }
+
+    /// Describes the first pool that loses its place.
+    fn loss(&self) -> Option<String> {
+        let best = self.known.iter().filter_map(|one| one.before).map(|place| place.rank).min();
+        self.all().find_map(|one| {
+            let before = one.before?;
+            if before.is_selected && !one.after.is_some_and(|after| after.is_selected) {
+                return Some(format!("drops {}", one.pool));
+            }
+            let had_traffic = best.is_none_or(|best| before.rank <= best);
+            let loses_traffic = had_traffic && one.after.is_none_or(|after| self.is_overtaken(before, after));
+            loses_traffic.then(|| format!("takes all traffic from {}", one.pool))
+        })
+    }
+
+    /// Whether a pool that did not rank before the one with these places does so after the edit.
+    fn is_overtaken(&self, before: Place, after: Place) -> bool {
+        self.all().any(|other| {
+            let was_ahead = other.before.is_some_and(|place| place.rank < before.rank);
+            let is_ahead = other.after.is_some_and(|place| place.rank < after.rank);
+            is_ahead && !was_ahead
+        })
+    }
+}
+
+fn refers_to(referent: Referent<'_>, target: &ExternalTarget) -> bool {
+    match referent {
+        Referent::Pool(name) => *target.name == *name,
+        Referent::Region(name) => target.region.as_ref().is_some_and(|region| region.eq_ignore_ascii_case(name)),
+        Referent::Selector(_) | Referent::Target(_) => false,
+    }
+}
+
+/// Returns the labels of a cluster that a selector would match.
+fn labels_for(selector: &LabelSelector) -> BTreeMap<String, String> {
+    let requirements = selector.requirements.iter();
+    let required = requirements.filter(|one| matches!(one.operator, LabelOperator::In | LabelOperator::Exists));
+    required.map(|one| (one.key.clone(), one.values.first().cloned().unwrap_or_default())).collect()
+}
