@@ -22,8 +22,10 @@ use tokio::{
 };
 
 use crate::{
-    connection::{self, Failure, Outcome},
-    grpc, http_status, lock, time_limit,
+    connection::{self, Failure, Outcome, Pass},
+    grpc,
+    http_status::{self, Head},
+    lock, time_limit,
     tls::{self, Trust},
 };
 
@@ -125,7 +127,7 @@ impl Client {
     async fn ask(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
         let check = &target.probe.check;
         match check.protocol {
-            Protocol::Tcp => Ok(()),
+            Protocol::Tcp => Ok(Pass::Plain),
             Protocol::Grpc => {
                 let request = Request::builder().header(header::USER_AGENT, &self.user_agent);
                 let scheme = if check.tls { "https" } else { "http" };
@@ -138,15 +140,24 @@ impl Client {
                 let (host, agent) = (&target.authority, self.user_agent.to_str().unwrap_or(USER_AGENT));
                 let request =
                     format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n");
-                let status = http_status::fetch(&mut stream, request.as_bytes()).await?;
+                let Head { status, https_host } = http_status::fetch(&mut stream, request.as_bytes()).await?;
                 if target.tls.is_some() {
                     // Servers log a missing close_notify as an error.
                     let _ = stream.shutdown().now_or_never();
                 }
                 let is_expected =
                     check.expected_statuses.iter().any(|(first, last)| (*first..=*last).contains(&status));
-                if is_expected { Ok(()) } else { Err(Failure::HttpStatus(status)) }
+                if !is_expected {
+                    return Err(Failure::HttpStatus(status));
+                }
+                let is_upgrade = target.tls.is_none() && https_host.is_some_and(|other| is_same_host(&other, host));
+                Ok(if is_upgrade { Pass::HttpsRedirect } else { Pass::Plain })
             }
         }
     }
+}
+
+/// Ignores ports, case and a final dot.
+fn is_same_host(one: &Authority, other: &Authority) -> bool {
+    one.host().trim_end_matches('.').eq_ignore_ascii_case(other.host().trim_end_matches('.'))
 }

@@ -22,7 +22,16 @@ pub(crate) const MAX_HEADER: usize = 64 << 10;
 pub(crate) const MAX_FIELDS: usize = 1024;
 
 /// The result of one probe.
-pub(crate) type Outcome = Result<(), Failure>;
+pub(crate) type Outcome = Result<Pass, Failure>;
+
+/// How a probe has passed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pass {
+    /// Nothing casts doubt on the result.
+    Plain,
+    /// A request without TLS was redirected to HTTPS on the same host. A proxy does that without asking its backend.
+    HttpsRedirect,
+}
 
 /// Why a probe did not pass. No variant can hold text that the target has chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

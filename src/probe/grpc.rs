@@ -6,7 +6,7 @@ use http::{HeaderMap, Method, StatusCode, header, request, uri};
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::connection::{Failure, Outcome, drive};
+use crate::connection::{Failure, Outcome, Pass, drive};
 
 pub(crate) const PATH: &str = "/grpc.health.v1.Health/Check";
 /// Size limit of a response in bytes; a real one has seven.
@@ -76,7 +76,7 @@ fn interpret(trailers: &HeaderMap, body: &[u8]) -> Outcome {
             if u32::try_from(message.len()) == Ok(u32::from_be_bytes([*a, *b, *c, *d])) =>
         {
             let is_serving = HealthCheckResponse::decode(message).or(Err(INVALID))?.status == SERVING;
-            if is_serving { Ok(()) } else { Err(Failure::Remote("the service is not SERVING")) }
+            if is_serving { Ok(Pass::Plain) } else { Err(Failure::Remote("the service is not SERVING")) }
         }
         (0, _) => Err(INVALID),
         (status, _) => Err(Failure::GrpcStatus(status)),

@@ -2,13 +2,24 @@
 
 use std::mem::MaybeUninit;
 
+use http::{
+    Uri,
+    uri::{Authority, Scheme},
+};
 use httparse::{ParserConfig, Response, Status};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::connection::{Failure, MAX_FIELDS, MAX_HEADER};
 
-/// Sends a request, and returns the final status once its header is complete.
-pub(crate) async fn fetch(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &[u8]) -> Result<u16, Failure> {
+/// What a probe needs from the header of a response.
+pub(crate) struct Head {
+    pub(crate) status: u16,
+    /// The host of a redirect to HTTPS. The target has chosen it, so it must not be shown.
+    pub(crate) https_host: Option<Authority>,
+}
+
+/// Sends a request, and returns the final response once its header is complete.
+pub(crate) async fn fetch(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &[u8]) -> Result<Head, Failure> {
     // A target may have answered and closed without reading the request.
     if stream.write_all(request).await.is_ok() {
         let _ = stream.flush().await;
@@ -18,9 +29,9 @@ pub(crate) async fn fetch(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), re
         if !matches!(stream.read_buf(&mut buffer).await, Ok(1..)) {
             return Err(Failure::CLOSED);
         }
-        while let Some((status, length)) = parse(&buffer[start..])? {
-            if status >= 200 || status == 101 {
-                return Ok(status);
+        while let Some((head, length)) = parse(&buffer[start..])? {
+            if head.status >= 200 || head.status == 101 {
+                return Ok(head);
             }
             start += length;
         }
@@ -28,9 +39,9 @@ pub(crate) async fn fetch(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), re
     Err(Failure::LARGE_HEADER)
 }
 
-/// Returns the status and the length of the first header; `None` if it is incomplete.
+/// Returns the first header and its length; `None` if it is incomplete.
 #[expect(clippy::large_stack_arrays, reason = "32 KiB that are neither initialised nor moved")]
-fn parse(bytes: &[u8]) -> Result<Option<(u16, usize)>, Failure> {
+fn parse(bytes: &[u8]) -> Result<Option<(Head, usize)>, Failure> {
     let mut fields = [const { MaybeUninit::uninit() }; MAX_FIELDS];
     let mut response = Response::new(&mut []);
     // Browsers accept malformed fields too, so a target that sends them is serving.
@@ -41,10 +52,22 @@ fn parse(bytes: &[u8]) -> Result<Option<(u16, usize)>, Failure> {
         .parse_response_with_uninit_headers(&mut response, bytes, &mut fields);
     match (parsed, response.code) {
         (Ok(Status::Partial), _) => Ok(None),
-        (Ok(Status::Complete(length)), Some(status @ 100..)) if is_framed(&response) => Ok(Some((status, length))),
+        (Ok(Status::Complete(length)), Some(status @ 100..)) if is_framed(&response) => {
+            Ok(Some((Head { status, https_host: https_host(&response) }, length)))
+        }
         (Err(httparse::Error::TooManyHeaders), _) => Err(Failure::LARGE_HEADER),
         _ => Err(Failure::NOT_HTTP),
     }
+}
+
+/// Returns the host that a response redirects to, if the new location uses HTTPS (RFC 9110 section 15.4).
+fn https_host(response: &Response<'_, '_>) -> Option<Authority> {
+    if !matches!(response.code, Some(301..=303 | 307 | 308)) {
+        return None;
+    }
+    let field = response.headers.iter().find(|one| one.name.eq_ignore_ascii_case("location"))?;
+    let location = Uri::try_from(field.value).ok()?;
+    if location.scheme() == Some(&Scheme::HTTPS) { location.into_parts().authority } else { None }
 }
 
 /// Whether a client could tell where the body ends (RFC 9112 section 6.3).
@@ -84,6 +107,7 @@ mod tests {
         ) {
             let (first, second) = text.as_bytes().split_at(cut.index(text.len()));
             let own = fetch(&mut join(first.chain(second), sink()), b"").now_or_never().unwrap();
+            let own = own.map(|head| head.status);
             let (client, mut server) = tokio::io::duplex(1024);
             let status = connection::request(client, http::Request::default(), |one| ready(Ok(one.status().as_u16())));
             let serve = async {

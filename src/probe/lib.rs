@@ -258,14 +258,14 @@ impl Source for ProbeSource {
         Box::pin(async {
             loop {
                 self.0.changed.notified().await;
-                let (held_down, results) = {
+                let (flags, results) = {
                     let mut table = lock(&self.0.table);
-                    (table.changed_held_down(), table.take_changes())
+                    (table.changed_flags(), table.take_changes())
                 };
                 let mut findings = lock(&self.0.findings);
                 let is_changed = std::mem::take(&mut findings.is_changed);
                 let status = is_changed.then(|| SourceStatus::with_findings(findings.by_subject.values().cloned()));
-                let changes = Vec::from_iter((!results.is_empty()).then(|| Change::Probes(results, held_down)));
+                let changes = Vec::from_iter((!results.is_empty()).then(|| Change::Probes(results, flags)));
                 if !changes.is_empty() || status.is_some() {
                     return SourceEvent::new(Self::ID, changes, status);
                 }

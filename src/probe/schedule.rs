@@ -117,7 +117,10 @@ mod tests {
     use tokio::time::{sleep, timeout};
 
     use super::*;
-    use crate::{connection::Failure, tracker::Tracker};
+    use crate::{
+        connection::{Failure, Pass},
+        tracker::Tracker,
+    };
 
     /// A backend on a paused clock. Times are in milliseconds.
     struct Script {
@@ -136,8 +139,8 @@ mod tests {
             let index = self.starts.borrow().len().min(self.outcomes.len() - 1);
             self.starts.borrow_mut().push(self.start.elapsed().as_millis());
             let (outcome, millis) = match self.outcomes.as_bytes()[index] {
-                b'+' => (Ok(()), 0),
-                b's' => (Ok(()), 700),
+                b'+' => (Ok(Pass::Plain), 0),
+                b's' => (Ok(Pass::Plain), 700),
                 b'-' => (Err(Failure::CLOSED), 0),
                 b'h' => (Err(Failure::TIMEOUT), 1000),
                 _ => (Err(Failure::Local("no route")), 0),

@@ -40,7 +40,7 @@ pub struct ProtocolStatistics {
 impl ProtocolStatistics {
     pub(crate) fn count(&mut self, outcome: Outcome, duration: Duration) {
         match outcome {
-            Ok(()) => self.passed += 1,
+            Ok(_) => self.passed += 1,
             Err(Failure::Local(_)) => return self.local_errors += 1,
             Err(_) => self.failed += 1,
         }

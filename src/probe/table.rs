@@ -1,7 +1,7 @@
 //! All probes with this server's results and those of its peers. Nothing here does I/O or reads a clock.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, HashSet},
     hash::{BuildHasher as _, RandomState},
     num::ParseIntError,
     ops::RangeInclusive,
@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_model::traffic::{AddressVerdict, Probe, ProbeResult};
+use mcdns_model::traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -85,6 +85,8 @@ struct Entry {
     result: Option<ProbeResult>,
     /// Whether the result would be a pass if no server held the address down.
     is_held_down: bool,
+    /// Whether the result is a pass, and this server's own probe was redirected to HTTPS.
+    is_redirected: bool,
 }
 
 struct Replica {
@@ -118,7 +120,14 @@ impl Table {
         let probe = probe.clone();
         let new = match variant {
             Some(variant) => Entry { probe, ..variant.clone() },
-            None => Entry { probe, tracker: Tracker::default(), probed_at: None, result: None, is_held_down: false },
+            None => Entry {
+                probe,
+                tracker: Tracker::default(),
+                probed_at: None,
+                result: None,
+                is_held_down: false,
+                is_redirected: false,
+            },
         };
         if self.entries.entry(id).or_insert(new).result.is_some() {
             self.changed.insert(id);
@@ -202,10 +211,18 @@ impl Table {
         !self.changed.is_empty()
     }
 
-    /// Returns the probes that are only held down, among those that [`Table::take_changes`] returns next.
-    pub(crate) fn changed_held_down(&self) -> BTreeSet<Probe> {
-        let entries = self.changed.iter().filter_map(|id| self.entries.get(id));
-        entries.filter(|entry| entry.is_held_down).map(|entry| entry.probe.clone()).collect()
+    /// Returns the flags of the results that [`Table::take_changes`] returns next.
+    pub(crate) fn changed_flags(&self) -> ProbeFlags {
+        let mut flags = ProbeFlags::default();
+        for entry in self.changed.iter().filter_map(|id| self.entries.get(id)) {
+            if entry.is_held_down {
+                flags.held_down.insert(entry.probe.clone());
+            }
+            if entry.is_redirected {
+                flags.redirected.insert(entry.probe.clone());
+            }
+        }
+        flags
     }
 
     pub(crate) fn take_changes(&mut self) -> Vec<(Probe, ProbeResult)> {
@@ -257,7 +274,10 @@ impl Entry {
             _ => "it fails from most vantage points".to_owned(),
         };
         let before = self.result.replace(ProbeResult { verdict, reason, votes });
-        std::mem::replace(&mut self.is_held_down, is_held_down) != is_held_down || before != self.result
+        let is_redirected = verdict == AddressVerdict::Passing && self.tracker.is_redirected();
+        let was_held_down = std::mem::replace(&mut self.is_held_down, is_held_down);
+        let was_redirected = std::mem::replace(&mut self.is_redirected, is_redirected);
+        was_held_down != is_held_down || was_redirected != is_redirected || before != self.result
     }
 }
 
@@ -296,8 +316,9 @@ mod tests {
     use rstest::rstest;
 
     use super::*;
+    use crate::connection::Pass;
 
-    const PASS: Outcome = Ok(());
+    const PASS: Outcome = Ok(Pass::Plain);
     const FAIL: Outcome = Err(Failure::TIMEOUT);
     const LOCAL: Outcome = Err(Failure::Local("no route"));
 
@@ -413,7 +434,20 @@ mod tests {
             for peer in peers {
                 table.hear(peer.report(now), now);
             }
-            assert_eq!((table.changed_held_down().len(), changes(&mut table)[0].0), (held_down, Failing));
+            assert_eq!((table.changed_flags().held_down.len(), changes(&mut table)[0].0), (held_down, Failing));
+        }
+    }
+
+    #[test]
+    fn a_redirect_is_reported_when_it_begins_and_when_it_ends() {
+        const REDIRECT: Outcome = Ok(Pass::HttpsRedirect);
+        let now = Instant::now();
+        let mut table = server("a", PASS, now);
+        table.take_changes();
+        for (outcome, flagged, results) in [(REDIRECT, 1, 1), (REDIRECT, 0, 0), (FAIL, 0, 0), (PASS, 0, 1)] {
+            table.record(ProbeId::of(&key()), outcome, Duration::ZERO, now);
+            assert_eq!(table.changed_flags().redirected.len(), flagged);
+            assert_eq!(changes(&mut table), vec![(Passing, 1); results]);
         }
     }
 

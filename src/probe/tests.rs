@@ -22,6 +22,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
+use crate::connection::Pass;
 
 const PATIENCE: Duration = Duration::from_mins(1);
 const TOKEN: &str = "0123456789abcdef";
@@ -143,22 +144,61 @@ async fn tcp_passes_if_the_port_is_open() {
     let check = check(Protocol::Tcp, port(&socket));
     assert_eq!(probe(check.clone()).await, Err(Failure::Remote("connection refused")));
     let _listener = socket.listen(8).unwrap();
-    assert_eq!(probe(check).await, Ok(()));
+    assert_eq!(probe(check).await, Ok(Pass::Plain));
 }
 
 #[rstest]
-#[case::ok(OK, Ok(()))]
-#[case::old_version("HTTP/1.0 204 No Content\r\n\r\n", Ok(()))]
-#[case::redirect("HTTP/1.1 302 Found\r\nLocation: /elsewhere\r\n\r\n", Ok(()))]
-#[case::endless_body("HTTP/1.1 200 OK\r\nContent-Length: 999999999\r\n\r\nsecret", Ok(()))]
+#[case::same_host(308, Some("shop.example"), "https://shop.example/", Ok(Pass::HttpsRedirect))]
+#[case::other_spelling(301, Some("shop.example:80"), "HTTPS://Shop.Example.:8443/a?b", Ok(Pass::HttpsRedirect))]
+#[case::address(302, None, "https://127.0.0.1", Ok(Pass::HttpsRedirect))]
+#[case::other_host(302, Some("shop.example"), "https://shop.example.net/", Ok(Pass::Plain))]
+#[case::without_tls(302, Some("shop.example"), "http://shop.example/login", Ok(Pass::Plain))]
+#[case::malformed(302, Some("shop.example"), "https://shop example", Ok(Pass::Plain))]
+#[case::no_redirect(201, Some("shop.example"), "https://shop.example/", Ok(Pass::Plain))]
+#[case::failure(503, Some("shop.example"), "https://shop.example/", Err(Failure::HttpStatus(503)))]
+#[tokio::test]
+async fn http_notices_a_redirect_to_https_on_the_same_host(
+    #[case] status: u16,
+    #[case] host: Option<&str>,
+    #[case] location: &'static str,
+    #[case] outcome: Outcome,
+) {
+    let port = http(None, move |_| format!("HTTP/1.1 {status} A\r\nlocation: {location}\r\n\r\n"));
+    assert_eq!(probe(CheckPolicy { host: host.map(Into::into), ..check(Protocol::Http, port) }).await, outcome);
+}
+
+#[tokio::test]
+async fn a_redirect_within_https_is_a_plain_pass() {
+    let identity = Identity::new();
+    let port = http(Some(&identity), |_| "HTTP/1.1 302 Found\r\nLocation: https://127.0.0.1/login\r\n\r\n".to_owned());
+    let check = CheckPolicy { ca: Some(identity.certificate.into()), ..check(Protocol::Https, port) };
+    assert_eq!(probe(check).await, Ok(Pass::Plain));
+}
+
+#[tokio::test]
+async fn a_redirect_reaches_the_runtime_as_a_flag() {
+    let port = http(None, |_| "HTTP/1.1 308 Moved\r\nLocation: https://127.0.0.1/\r\n\r\n".to_owned());
+    let key = key(check(Protocol::Http, port));
+    let mut server = Server::open(&[]).unwrap().start([&key]);
+    let event = timeout(PATIENCE, server.source.next()).await.unwrap();
+    let [Change::Probes(results, flags)] = &event.changes[..] else { panic!("{:?}", event.changes) };
+    assert_eq!(*results, [(key.clone(), ProbeResult::new(AddressVerdict::Passing))]);
+    assert_eq!(flags.redirected, [key].into());
+}
+
+#[rstest]
+#[case::ok(OK, Ok(Pass::Plain))]
+#[case::old_version("HTTP/1.0 204 No Content\r\n\r\n", Ok(Pass::Plain))]
+#[case::redirect("HTTP/1.1 302 Found\r\nLocation: /elsewhere\r\n\r\n", Ok(Pass::Plain))]
+#[case::endless_body("HTTP/1.1 200 OK\r\nContent-Length: 999999999\r\n\r\nsecret", Ok(Pass::Plain))]
 #[case::interim("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 503 secret\r\n\r\n", Err(Failure::HttpStatus(503)))]
 #[case::other_protocol("SSH-2.0-secret\r\n", Err(Failure::Remote("the response is not valid HTTP/1.1")))]
 #[case::endless_header(
     &format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(4 * connection::MAX_HEADER)),
     Err(Failure::Remote("the response header exceeds 64 KiB or 1,024 fields")),
 )]
-#[case::many_fields(&format!("HTTP/1.1 200 OK\r\n{}\r\n", "Set-Cookie: a=b\r\n".repeat(1000)), Ok(()))]
-#[case::malformed_fields("HTTP/1.1 200 OK\r\nA: b\r\n c\r\nD : e\r\nno colon\r\n\r\n", Ok(()))]
+#[case::many_fields(&format!("HTTP/1.1 200 OK\r\n{}\r\n", "Set-Cookie: a=b\r\n".repeat(1000)), Ok(Pass::Plain))]
+#[case::malformed_fields("HTTP/1.1 200 OK\r\nA: b\r\n c\r\nD : e\r\nno colon\r\n\r\n", Ok(Pass::Plain))]
 #[tokio::test]
 async fn http_reads_only_the_status(#[case] response: &str, #[case] outcome: Outcome) {
     let (response, (sender, mut requests)) = (response.to_owned(), mpsc::unbounded_channel());
@@ -180,15 +220,15 @@ async fn https_verifies_the_certificate_unless_told_not_to() {
     let identity = Identity::new();
     let port = http(Some(&identity), |_| OK.to_owned());
     let good = CheckPolicy { ca: Some(identity.certificate.as_str().into()), ..check(Protocol::Https, port) };
-    assert_eq!(probe(good.clone()).await, Ok(()));
-    assert_eq!(probe(CheckPolicy { host: Some("localhost".into()), ..good.clone() }).await, Ok(()));
+    assert_eq!(probe(good.clone()).await, Ok(Pass::Plain));
+    assert_eq!(probe(CheckPolicy { host: Some("localhost".into()), ..good.clone() }).await, Ok(Pass::Plain));
     let strict = CheckPolicy { expected_statuses: vec![(204, 204)], ..good.clone() };
     assert_eq!(probe(strict).await, Err(Failure::HttpStatus(200)));
     let other_host = CheckPolicy { host: Some("shop.example".into()), ..good.clone() };
     assert_eq!(probe(other_host).await, Err(Failure::Remote("the certificate is for another host")));
     let other_ca = CheckPolicy { ca: Some(Identity::new().certificate.into()), ..good.clone() };
     assert_eq!(probe(other_ca.clone()).await, Err(Failure::Remote("the certificate is not signed by a trusted CA")));
-    assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..other_ca }).await, Ok(()));
+    assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..other_ca }).await, Ok(Pass::Plain));
     assert!(matches!(probe(CheckPolicy { ca: Some("text".into()), ..good }).await, Err(Failure::Local(_))));
 }
 
@@ -225,7 +265,7 @@ async fn a_key_that_cannot_be_verified_passes_only_without_verification() {
         let port = http(Some(&identity), |_| OK.to_owned());
         let verified = CheckPolicy { ca: Some(identity.certificate.into()), ..check(Protocol::Https, port) };
         assert_eq!(probe(verified.clone()).await, Err(Failure::Remote("the TLS handshake failed")));
-        assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..verified }).await, Ok(()), "{scheme:?}");
+        assert_eq!(probe(CheckPolicy { insecure_skip_verify: true, ..verified }).await, Ok(Pass::Plain), "{scheme:?}");
     }
 }
 
@@ -236,7 +276,7 @@ async fn grpc_passes_if_the_service_is_serving(#[values(false, true)] tls: bool)
     let port = serve(tls.then_some(&identity), grpc);
     let check = CheckPolicy { tls, ca: Some(identity.certificate.into()), ..check(Protocol::Grpc, port) };
     for (service, outcome) in [
-        ("", Ok(())),
+        ("", Ok(Pass::Plain)),
         ("down", Err(Failure::Remote("the service is not SERVING"))),
         ("other", Err(Failure::GrpcStatus(5))),
         ("long", Err(Failure::Remote("the response is not a valid gRPC health response"))),

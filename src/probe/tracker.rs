@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use mcdns_model::traffic::{AddressVerdict, CheckPolicy};
 
-use crate::connection::{Failure, Outcome};
+use crate::connection::{Failure, Outcome, Pass};
 
 /// An address flaps if it fails sooner than this after a recovery.
 const STABLE: Duration = Duration::from_mins(5);
@@ -56,7 +56,7 @@ impl Tracker {
                     }
                 }
             }
-            Ok(()) => {
+            Ok(_) => {
                 (self.passes, self.failures, self.local_errors) = (self.passes.saturating_add(1), 0, 0);
                 if !is_failing {
                     self.settled = Some(outcome);
@@ -94,7 +94,7 @@ impl Tracker {
 
     pub(crate) fn verdict(&self) -> Option<AddressVerdict> {
         self.settled.map(|outcome| match outcome {
-            Ok(()) => AddressVerdict::Passing,
+            Ok(_) => AddressVerdict::Passing,
             Err(Failure::Local(_)) => AddressVerdict::Unknown,
             Err(_) => AddressVerdict::Failing,
         })
@@ -108,6 +108,11 @@ impl Tracker {
     /// Why the address does not pass.
     pub(crate) fn failure(&self) -> Option<Failure> {
         self.settled?.err()
+    }
+
+    /// Whether the address passes with a redirect to HTTPS.
+    pub(crate) fn is_redirected(&self) -> bool {
+        self.settled == Some(Ok(Pass::HttpsRedirect))
     }
 
     /// Whether the address would pass but for its hold-down.
@@ -136,7 +141,7 @@ mod tests {
             let step = |outcome| {
                 self.2 += self.1.interval;
                 let outcome = match outcome {
-                    '+' => Ok(()),
+                    '+' => Ok(Pass::Plain),
                     '-' => Err(Failure::TIMEOUT),
                     _ => Err(Failure::Local("no route")),
                 };

@@ -1,6 +1,6 @@
 //! The input of the runtime: sources, their events and their status.
 
-use std::{collections::BTreeSet, future::pending, sync::Arc, time::Instant};
+use std::{future::pending, sync::Arc, time::Instant};
 
 use futures::future::BoxFuture;
 use mcdns_answer::{
@@ -15,7 +15,7 @@ use mcdns_model::{
     InventoryReport, Observation,
     check::Diagnostic,
     report::Lists,
-    traffic::{Probe, ProbeResult},
+    traffic::{Probe, ProbeFlags, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
 
@@ -72,8 +72,8 @@ pub enum Change {
     /// Changed and deleted objects. The second field, if the source provides it, says which clusters the cluster
     /// inventory itself has just reported.
     Objects(Vec<Observation>, Option<InventoryReport>),
-    /// Changed probe results, and the probes that count as failing only because of a hold-down.
-    Probes(Vec<(Probe, ProbeResult)>, BTreeSet<Probe>),
+    /// Changed probe results, and their flags.
+    Probes(Vec<(Probe, ProbeResult)>, ProbeFlags),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.

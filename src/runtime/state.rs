@@ -348,8 +348,8 @@ impl State {
                 self.journal.record_report(&version);
                 self.set_own_report(version.report, false, now, commit);
             }
-            Change::Probes(results, held_down) => {
-                self.compute(now, commit, |engine| engine.apply_probes(results, &held_down, Some(now)));
+            Change::Probes(results, flags) => {
+                self.compute(now, commit, |engine| engine.apply_flagged_probes(results, &flags, Some(now)));
             }
             Change::Options(options) => {
                 self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());

@@ -9,7 +9,7 @@ use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, InventoryReport, Timestamp,
-    traffic::{Confirmation, Drain, Probe, ProbeResult},
+    traffic::{Confirmation, Drain, Probe, ProbeFlags, ProbeResult},
 };
 
 use super::Engine;
@@ -92,8 +92,21 @@ impl Engine {
         held_down: &BTreeSet<Probe>,
         now: Option<Timestamp>,
     ) -> Update {
+        let mut flags = ProbeFlags::default();
+        flags.held_down.clone_from(held_down);
+        self.apply_flagged_probes(results, &flags, now)
+    }
+
+    /// Like [`Engine::apply_probes`], with all flags of the results.
+    #[doc(hidden)]
+    pub fn apply_flagged_probes(
+        &mut self,
+        results: Vec<(Probe, ProbeResult)>,
+        flags: &ProbeFlags,
+        now: Option<Timestamp>,
+    ) -> Update {
         self.facts.advance_clock(now);
-        let (touched, reason) = self.traffic.apply_probes(results, held_down);
+        let (touched, reason) = self.traffic.apply_probes(results, flags);
         Update { asked: Some(reason), causes: Causes::all("health checks"), ..self.update(&touched, &[]) }
     }
 

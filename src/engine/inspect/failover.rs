@@ -52,7 +52,7 @@ impl Inspector<'_> {
         let message = format!("cannot fail over from {clusters} when no Pod is ready there, because {why}");
         let finding = Diagnostic::new(Reason::CannotFailOver, message)
             .with_severity(Severity::Info)
-            .help("if it should, give it a TrafficPolicy with a health check; behind a proxy, use HTTP or HTTPS");
+            .help("if it should, give it a TrafficPolicy with a health check; behind a proxy, use HTTPS, or else HTTP");
         Some(finding.at_origin(workload.object()?.origin.as_ref()).with_subject(key))
     }
 

@@ -38,6 +38,7 @@ impl Context<'_> {
             .map(|(name, one)| one.clone().diagnostic(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
         let probes = self.evaluator().probe_findings(&computed.traffic).into_iter();
         let probes = probes
+            .chain(self.evaluator().redirect_finding(&computed.traffic))
             .chain(computed.traffic.family_finding())
             .chain(self.evaluator().unusable_outside_pools(workload))
             .chain(self.replacement_findings(workload.record_id().as_ref()))

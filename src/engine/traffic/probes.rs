@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_model::traffic::{AddressVerdict, Probe, ProbeResult};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
+};
 
-use super::{LayeredRecord, Traffic};
+use super::{Evaluator, LayeredRecord, Traffic, evaluation::Evaluation};
 use crate::store::Touched;
 
 /// The probes of all records.
@@ -20,6 +23,7 @@ struct ProbeState {
     users: BTreeSet<LayeredRecord>,
     result: Option<ProbeResult>,
     is_held_down: bool,
+    is_redirected: bool,
     is_announced: bool,
 }
 
@@ -30,6 +34,10 @@ impl Probes {
 
     pub(crate) fn is_held_down(&self, key: &Probe) -> bool {
         self.probes.get(key).is_some_and(|probe| probe.is_held_down)
+    }
+
+    fn is_redirected(&self, key: &Probe) -> bool {
+        self.probes.get(key).is_some_and(|probe| probe.is_redirected)
     }
 
     pub(super) fn add(&mut self, key: &Probe, user: &LayeredRecord) {
@@ -66,18 +74,20 @@ impl Traffic {
         self.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
     }
 
-    /// Stores the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only
-    /// because they have flapped. Returns the records to evaluate again, and the reason.
+    /// Stores the results of probes, and ignores those that no record uses. Returns the records to evaluate again,
+    /// and the reason.
     pub(crate) fn apply_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,
-        held_down: &BTreeSet<Probe>,
+        flags: &ProbeFlags,
     ) -> (BTreeSet<Touched>, String) {
         let (mut records, mut reasons) = (BTreeSet::new(), Vec::new());
         for (key, result) in results {
             let Some(probe) = self.probes.probes.get_mut(&key) else { continue };
-            let was_held_down = std::mem::replace(&mut probe.is_held_down, held_down.contains(&key));
+            let was_held_down = std::mem::replace(&mut probe.is_held_down, flags.held_down.contains(&key));
+            let was_redirected = std::mem::replace(&mut probe.is_redirected, flags.redirected.contains(&key));
             if was_held_down != probe.is_held_down
+                || was_redirected != probe.is_redirected
                 || probe
                     .result
                     .as_ref()
@@ -105,5 +115,27 @@ impl Traffic {
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.
     pub(crate) fn settle_probes(&mut self) {
         self.probes.settle(&mut self.changes.probes);
+    }
+}
+
+impl Evaluator<'_> {
+    /// Warns if a record's check passes with a redirect to HTTPS, so that it may never reach the application.
+    pub(crate) fn redirect_finding(&self, evaluation: &Evaluation) -> Option<Diagnostic> {
+        let policy = evaluation.source.as_ref()?;
+        evaluation.check.as_ref()?;
+        let is_redirected = |pool: &&Pool| {
+            let mut probes = pool.addresses().into_iter().filter_map(|address| evaluation.probe(address));
+            pool.is_probed() && probes.any(|probe| self.traffic.probes.is_redirected(&probe))
+        };
+        let pools: Vec<&str> = evaluation.pools.iter().filter(is_redirected).map(|pool| &*pool.name).collect();
+        if pools.is_empty() {
+            return None;
+        }
+        let message = format!(
+            "the health check only sees a redirect to HTTPS in {}, which a proxy sends even if the application is down",
+            pools.join(", ")
+        );
+        let help = format!("set `protocol: HTTPS` and the HTTPS port in spec.healthCheck of TrafficPolicy {policy}");
+        Some(Diagnostic::new(Reason::RedirectDefeatsCheck, message).with_severity(Severity::Warning).help(help))
     }
 }

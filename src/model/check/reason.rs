@@ -179,6 +179,8 @@ reasons! {
         ProbeForbidden = "probe-forbidden",
         /// A name with a health check has a TTL above 60 seconds, so clients keep a failed address for that long.
         TtlDefeatsCheck = "ttl-defeats-check",
+        /// An HTTP health check passes with a redirect to HTTPS, which a proxy sends even if the application is down.
+        RedirectDefeatsCheck = "redirect-defeats-check",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
         /// An entry of a Drain's `records` matches no record.

@@ -1,6 +1,7 @@
 //! Health checks of addresses, their results, and where probes may go.
 
 use std::{
+    collections::BTreeSet,
     fmt,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     ops::RangeInclusive,
@@ -102,6 +103,16 @@ pub struct ProbeResult {
     pub reason: String,
     /// The vantage points that took part, this one included.
     pub votes: Vec<Vote>,
+}
+
+/// What a batch of [`ProbeResult`]s says beside their verdicts. A probe of the batch that is not in a set has lost that flag.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProbeFlags {
+    /// The probes that fail only because they have flapped.
+    pub held_down: BTreeSet<Probe>,
+    /// The HTTP probes that pass with a redirect to HTTPS on the same host.
+    pub redirected: BTreeSet<Probe>,
 }
 
 /// The vote of one vantage point on a probe.

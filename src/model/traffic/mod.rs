@@ -23,7 +23,7 @@ mod pool;
 mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
-pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, ProbeResult, Protocol, Vote};
 pub use class::{Backends, BestCluster};
 pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;

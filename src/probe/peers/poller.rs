@@ -22,11 +22,14 @@ use tokio::{
 use super::{Context, PATH, warning};
 use crate::{
     Shared,
-    connection::{self, Failure, Outcome},
+    connection::{self, Failure},
     lock,
     table::Report,
     tls,
 };
+
+/// The result of one request to a peer.
+type Outcome = Result<(), Failure>;
 
 /// Size limit of a report in bytes; enough for 200,000 probes.
 const MAX_REPORT: usize = 16 << 20;

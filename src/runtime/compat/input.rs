@@ -19,7 +19,7 @@ use mcdns_model::{
     ClusterName, RecordKey, check,
     compat::{Diagnostic, HostWord, Observation, convert},
     discovery::DiscoveryOptions,
-    traffic::{Confirmation, Drain, ProbeResult},
+    traffic::{Confirmation, Drain, ProbeFlags, ProbeResult},
 };
 use mcdns_state::{HistoryLimits, Recovered, StateDirectory, StateError};
 
@@ -207,14 +207,14 @@ impl internal::Source for Released<dyn Source> {
 }
 
 macro_rules! convert_events {
-    ($convert:ident: $($from:ident)::+ => $($to:ident)::+, probes $probe:expr $(, held_down $held:expr)? $(, without $newer:pat)?) => {
+    ($convert:ident: $($from:ident)::+ => $($to:ident)::+, probes $probe:expr $(, flags $flags:expr)? $(, without $newer:pat)?) => {
         /// Returns `None` for a change that the released type cannot express.
         fn $convert(change: $($from)::+::Change) -> Option<$($to)::+::Change> {
             use $($from)::+::Change;
             use $($to)::+::Change as To;
             Some(match change {
                 Change::Objects(objects, report) => To::Objects(convert(&objects), report.as_ref().map(Into::into)),
-                Change::Probes(value, ..) => To::Probes(value.into_iter().map($probe).collect() $(, $held)?),
+                Change::Probes(value, ..) => To::Probes(value.into_iter().map($probe).collect() $(, $flags)?),
                 Change::Options(value) => To::Options(value),
                 Change::ClientOptions(value) => To::ClientOptions(value),
                 Change::Geoip(value) => To::Geoip(value),
@@ -239,7 +239,7 @@ macro_rules! convert_events {
     };
 }
 
-convert_events!(successor: super::input => internal, probes |(key, result)| ((&key).into(), result), held_down [].into());
+convert_events!(successor: super::input => internal, probes |(key, result)| ((&key).into(), result), flags ProbeFlags::default());
 convert_events!(
     released: internal => super::input,
     probes |(probe, result)| ((&probe).into(), result),

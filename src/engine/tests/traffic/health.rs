@@ -7,7 +7,8 @@ use mcdns_model::{
     ConditionStatus, NamespacedName, Object, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind, Scope,
     ServiceRecordFact,
     traffic::{
-        AddressVerdict, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, ProbeLimits, ProbeResult, Protocol, Tier,
+        AddressVerdict, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, ProbeFlags, ProbeLimits, ProbeResult,
+        Protocol, Tier,
     },
 };
 use rstest::rstest;
@@ -29,6 +30,24 @@ fn a_failing_address_leaves_all_levels_and_returns() {
     federation.fail(&[]);
     assert_eq!((federation.content(""), federation.findings()), ("A 1 2 3".into(), vec!["wrong-object".to_owned()]));
     assert!(federation.report().contains("for up to 180 s after it fails its health check"));
+}
+
+#[test]
+fn a_check_that_passes_with_a_redirect_gets_a_warning_while_that_lasts() {
+    let mut federation = with_policy(THREE, Policy { ttl: Some(10), failover: tiers("a"), ..checked() });
+    let probes: Vec<_> = federation.engine.traffic().probe_results().map(|(probe, _)| probe.clone()).collect();
+    let results = probes.iter().map(|probe| (probe.clone(), ProbeResult::new(AddressVerdict::Passing))).collect();
+    let mut flags = ProbeFlags::default();
+    flags.redirected.extend(probes.into_iter().take(2));
+    federation.engine.apply_flagged_probes(results, &flags, federation.now);
+    let report = federation.report();
+    assert_eq!(federation.findings().len(), 1, "{report}");
+    for part in ["warning[", "test/nginx", "only sees a redirect to HTTPS in a, b,", "`protocol: HTTPS`", "test/web"] {
+        assert!(report.contains(part), "{report}");
+    }
+    assert_eq!(federation.answers(""), "a=1");
+    federation.fail(&[]);
+    assert_eq!(federation.report(), "");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use mcdns_model::{
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     site::{Contact, Links, SiteOptions},
-    traffic::{AddressVerdict, ProbeResult},
+    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{PublishedZone, lease::ZoneLease};
@@ -303,7 +303,7 @@ impl Process {
                 ProbeResult::new(if is_lost || is_refused { AddressVerdict::Failing } else { AddressVerdict::Passing });
             known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))
         });
-        let changes = vec![Change::Probes(results.collect(), [].into())];
+        let changes = vec![Change::Probes(results.collect(), ProbeFlags::default())];
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 

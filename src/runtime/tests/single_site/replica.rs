@@ -23,7 +23,7 @@ use mcdns_model::{
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     steering::Target,
-    traffic::{AddressVerdict, ProbeResult},
+    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, WantedName};
 use mcdns_publish::{NamesToPublish, OmittedLevels, PublishedZone, WantedSource};
@@ -159,7 +159,7 @@ impl Replica {
             .engine()
             .probe_results()
             .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(probe.address))));
-        let changes = vec![Change::Probes(results.collect(), [].into())];
+        let changes = vec![Change::Probes(results.collect(), ProbeFlags::default())];
         self.has_probed = true;
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)));
     }
