@@ -60,6 +60,7 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     assert_eq!(link_state(&sites), before);
 
     let mut policy = policy.clone();
+    policy["spec"]["healthCheck"]["protocol"] = "HTTP".into();
     policy["spec"]["healthCheck"]["port"] = port.into();
     sites["ohio"].api().apply(kinds::TRAFFIC_POLICY, &policy);
     sites.servers().for_each(|site| assert_serves(site, &[&ohio]));

@@ -121,10 +121,11 @@ impl Guide {
         Self::apply_policy(world, &self.documents[0], port);
     }
 
-    /// Applies the policy `shop/web` with the backends' port, and waits until the leader has accepted it.
+    /// Applies the policy `shop/web` with the backends' protocol and port, and waits until the leader has accepted it.
     #[track_caller]
     pub(crate) fn apply_policy(world: &World, policy: &Value, port: u16) {
         let mut policy = policy.clone();
+        policy["spec"]["healthCheck"]["protocol"] = "HTTP".into();
         policy["spec"]["healthCheck"]["port"] = port.into();
         world.request_strictly(POLICIES, &policy);
         let generation = world.host().apply(kinds::TRAFFIC_POLICY, &policy)["metadata"]["generation"].clone();

@@ -48,6 +48,8 @@ fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
 fn two_sites_with_two_replicas_each_survive_the_loss_of_a_region() {
     let page = read("docs/guides/region-loss.md");
     let [values, policy] = blocks(&page, "yaml")[..] else { panic!("the guide has other YAML blocks") };
+    // The test's application has no TLS.
+    let policy = &policy.replace("protocol: HTTPS", "protocol: HTTP");
     let [install, link, check, print_ds, move_coordinator, unlink, status] = blocks(&page, "sh")[..] else {
         panic!("the guide has other commands")
     };
