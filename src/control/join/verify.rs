@@ -93,7 +93,8 @@ fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
 }
 
 async fn ready(client: &Client) -> Result<(), String> {
-    let request = Request::get("/readyz").body(Vec::new()).map_err(|error| error.to_string())?;
+    // Like the server's probes, this accepts an API server that still serves while it shuts down.
+    let request = Request::get("/readyz?exclude=shutdown").body(Vec::new()).map_err(|error| error.to_string())?;
     match client.request_text(request).await {
         Ok(_) => Ok(()),
         Err(error) => Err(Failure(error).to_string()),

@@ -16,6 +16,9 @@ use super::{
     watch::{Session, jittered},
 };
 
+/// An API server fails its check `shutdown` throughout `--shutdown-delay-duration`, so that load balancers stop sending
+/// it new connections. It still serves the existing ones, and its cluster is healthy.
+const READYZ: &str = "/readyz?exclude=shutdown";
 /// Maximum size of a probe response, in octets.
 const MAX_RESPONSE: u64 = 64 << 10;
 /// Largest Namespace that is read, in octets.
@@ -129,10 +132,8 @@ impl Prober {
 #[tracing::instrument(level = "debug", skip(client, timeout))]
 pub(super) async fn probe(cluster: &str, client: &Client, timeout: Duration) -> ProbeOutcome {
     let fetch = async {
-        match request::get_body(client, "/readyz", ResponseFormat::Objects, timeout, MAX_RESPONSE).await {
-            Err(ApiError::NotFound) => {
-                request::get_body(client, "/healthz", ResponseFormat::Objects, timeout, MAX_RESPONSE).await
-            }
+        match request::get_body_or_disconnect(client, READYZ, timeout, MAX_RESPONSE).await {
+            Err(ApiError::NotFound) => request::get_body_or_disconnect(client, "/healthz", timeout, MAX_RESPONSE).await,
             response => response,
         }
     };
@@ -185,7 +186,81 @@ fn outcome(failure: ApiError, timeout: Duration) -> ProbeOutcome {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use axum::{Router, routing::get};
+    use http::{StatusCode, Uri};
+    use hyper::server::conn::http1;
+    use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+    use kube::Config;
+    use rstest::rstest;
+    use tokio::net::TcpListener;
+
     use super::*;
+    use crate::kubernetes::{client::watching_client, member_client::BuiltClient, tls};
+
+    const TIMEOUT: Duration = Duration::from_secs(30);
+
+    /// Answers like a kube-apiserver in which this check fails, if any.
+    fn api_server(failing: Option<&'static str>) -> Router {
+        let readyz = move |uri: Uri| async move {
+            match failing {
+                Some(check) if uri.query() != Some(&format!("exclude={check}")) => {
+                    (StatusCode::INTERNAL_SERVER_ERROR, format!("[-]{check} failed: reason withheld\n"))
+                }
+                _ => (StatusCode::OK, "ok".to_owned()),
+            }
+        };
+        Router::new().route("/readyz", get(readyz)).route("/apis/{*karmada_proxy}", get(readyz))
+    }
+
+    /// Starts a load balancer that gives the first connection to an API server in which this check fails, and all
+    /// others to a healthy one. Also returns the number of connections.
+    async fn load_balancer(failing: &'static str) -> (Config, Arc<AtomicUsize>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let config = Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
+        let connections = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&connections);
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let is_first = counter.fetch_add(1, Ordering::Relaxed) == 0;
+                let server = TowerToHyperService::new(api_server(is_first.then_some(failing)));
+                tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), server));
+            }
+        });
+        (config, connections)
+    }
+
+    fn member(config: Config) -> Client {
+        tls::client(config, tls::DisabledChecks::default()).unwrap()
+    }
+
+    fn host(config: Config) -> Client {
+        watching_client(config).unwrap()
+    }
+
+    fn karmada(config: Config) -> Client {
+        BuiltClient::through_karmada(&host(config), "us").client
+    }
+
+    #[rstest]
+    #[case::shutdown_is_no_failure("shutdown", [true, true, true], 1)]
+    #[case::a_failure_ends_the_connection("etcd", [false, true, true], 2)]
+    #[tokio::test]
+    async fn one_api_server_does_not_fail_its_cluster(
+        #[case] failing: &'static str,
+        #[case] expected: [bool; 3],
+        #[case] expected_connections: usize,
+        #[values(member, host, karmada)] connect: fn(Config) -> Client,
+    ) {
+        let (config, connections) = load_balancer(failing).await;
+        let client = connect(config);
+        for is_ready in expected {
+            let outcome = probe("us", &client, TIMEOUT).await;
+            assert_eq!(outcome == ProbeOutcome::Ready, is_ready, "{outcome:?}");
+        }
+        assert_eq!(connections.load(Ordering::Relaxed), expected_connections);
+    }
 
     #[test]
     fn api_errors_map_to_distinct_probe_outcomes() {

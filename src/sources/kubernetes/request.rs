@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::{AsyncBufRead, AsyncReadExt as _};
 use http::{Request, header};
+use hyper_util::client::legacy::connect::capture_connection;
 use kube::Client;
 
 use super::error::ApiError;
@@ -64,6 +65,26 @@ pub(crate) async fn get_body(
     tokio::time::timeout(timeout, read).await.unwrap_or(Err(ApiError::Timeout))
 }
 
+/// Like [`get_body`], but a failure also discards the connection. Behind a load balancer, the next request can then
+/// reach another API server.
+pub(super) async fn get_body_or_disconnect(
+    client: &Client,
+    path_and_query: &str,
+    timeout: Duration,
+    limit: u64,
+) -> Result<Vec<u8>, ApiError> {
+    let mut request = Request::get(path_and_query).header(header::ACCEPT, OBJECTS).body(Vec::new());
+    let capture = request.as_mut().ok().map(capture_connection);
+    let response = exchange(client, request, timeout, limit).await;
+    if response.is_err()
+        && let Some(capture) = capture
+        && let Some(connection) = &*capture.connection_metadata()
+    {
+        connection.poison();
+    }
+    response
+}
+
 /// Creates an object and returns the response body, with the same limits as [`get_body`].
 pub(super) async fn create(
     client: &Client,
@@ -73,7 +94,15 @@ pub(super) async fn create(
     limit: u64,
 ) -> Result<Vec<u8>, ApiError> {
     let request = Request::post(path).header(header::ACCEPT, OBJECTS).header(header::CONTENT_TYPE, OBJECTS);
-    let request = request.body(object.to_string().into_bytes());
+    exchange(client, request.body(object.to_string().into_bytes()), timeout, limit).await
+}
+
+async fn exchange(
+    client: &Client,
+    request: http::Result<Request<Vec<u8>>>,
+    timeout: Duration,
+    limit: u64,
+) -> Result<Vec<u8>, ApiError> {
     let read = async { read(send(client, request, timeout).await?, limit).await };
     tokio::time::timeout(timeout, read).await.unwrap_or(Err(ApiError::Timeout))
 }
