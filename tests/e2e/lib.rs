@@ -31,6 +31,7 @@ pub mod dns;
 pub mod dnssec;
 pub mod karmada;
 pub mod kubelet;
+pub mod load_balancer;
 pub mod manifests;
 pub mod mcdns;
 pub mod mcs;

@@ -7,6 +7,7 @@ use e2e::{
     api::kinds,
     authority::Authority,
     backend::Backend,
+    load_balancer::LoadBalancer,
     mcdns::Wanted,
     network::{self, Network},
     objects::{SYSTEM, merge, slice, traffic_policy},
@@ -18,8 +19,6 @@ use e2e::{
 };
 use serde_json::{Value, json};
 use support::{etcd::Etcd, process::Signal, route53::Route53, watchdog::Scratch};
-
-use super::load_balancer::LoadBalancer;
 
 pub(super) const APEX: &str = "example.com";
 pub(super) const SITES: [&str; 2] = ["ohio", "tokyo"];

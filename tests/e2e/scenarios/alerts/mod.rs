@@ -3,7 +3,6 @@
 #![allow(clippy::print_stderr, reason = "the timeline of a failed test")]
 
 mod fleet;
-mod load_balancer;
 mod table;
 
 use std::{

@@ -6,21 +6,23 @@ use std::{
     sync::Arc,
 };
 
-use e2e::{api::RUNTIME, network, wait_for};
 use tokio::{
     net::{TcpListener, TcpStream, UdpSocket},
     sync::watch,
     task::JoinSet,
 };
 
+use crate::{api::RUNTIME, network, wait_for};
+
 /// Forwards port 53 to one replica, until it is dropped.
-pub(super) struct LoadBalancer {
+pub struct LoadBalancer {
     replica: watch::Sender<SocketAddr>,
     _listeners: JoinSet<()>,
 }
 
 impl LoadBalancer {
-    pub(super) fn start(address: Ipv4Addr, replica: SocketAddr) -> Self {
+    /// Listens at this address.
+    pub fn start(address: Ipv4Addr, replica: SocketAddr) -> Self {
         let bind =
             async || io::Result::Ok((UdpSocket::bind((address, 53)).await?, TcpListener::bind((address, 53)).await?));
         let (udp, tcp) = wait_for("port 53 is free", || network::at(address, || RUNTIME.block_on(bind())));
@@ -30,7 +32,8 @@ impl LoadBalancer {
         Self { replica, _listeners: listeners }
     }
 
-    pub(super) fn forward_to(&self, replica: SocketAddr) {
+    /// Sends further queries and connections to this replica.
+    pub fn forward_to(&self, replica: SocketAddr) {
         self.replica.send_replace(replica);
     }
 }
