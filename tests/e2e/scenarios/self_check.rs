@@ -3,6 +3,7 @@
 use e2e::{
     api::kinds,
     backend::Backend,
+    load_balancer::LoadBalancer,
     network::{Network, isolated, load_balancer},
     objects::traffic_policy,
     programs,
@@ -52,6 +53,52 @@ fn leaders_report_a_broken_delegation_a_lost_service_and_different_tiers() {
         sites["ohio"].mcdns.until_ready();
         bind.stop();
         until_found(&sites["ohio"], &["info delegation-not-checked"]);
+    });
+}
+
+/// The sites share one list of name servers, as in `docs/guides/region-loss.md`. They listen at addresses that are not
+/// in it.
+#[test]
+fn a_site_without_advertise_reports_its_lost_service() {
+    let _installed = [programs::kube_apiserver(), programs::helm()];
+    isolated(2, |_| {
+        let options = Options { address: PARENT_SERVER.parse().ok(), ..Options::default() };
+        let bind = Primary::start_with(Kind::Bind, &[(PARENT, "")], options);
+        let unbound = Unbound::start(PARENT, &[bind.address]);
+        let name_servers = [1, 2]
+            .map(|region| json!({"name": format!("ns{region}.{ZONE}"), "addresses": [load_balancer(region, 53)]}));
+        let settings = json!({
+            "selfCheck": {"interval": "300ms", "resolver": unbound.address, "service": SERVICE},
+            "serve": {"zones": [{"apex": ZONE, "nameServers": name_servers}]},
+        });
+        let values = json!({"domain": {"zone": ZONE}, "advertise": [], "settings": settings});
+        let sites = Sites::linked(&["ohio", "tokyo"], &[], &values);
+        let (ohio, tokyo) = (&sites["ohio"], &sites["tokyo"]);
+        let balance = |site: &Site, host| {
+            expose(site, &site.address(host));
+            LoadBalancer::start(load_balancer(site.region, host), site.mcdns.server)
+        };
+        let _of_ohio = balance(ohio, 53);
+        let of_tokyo = balance(tokyo, 53);
+        delegate(&bind, ZONE, "ns1", &ohio.address(53));
+        until_found(tokyo, &["warning delegation-ns"]);
+        until_tokyo_survives(&sites, false);
+        delegate(&bind, ZONE, "ns2", &tokyo.address(53));
+        until_tokyo_survives(&sites, true);
+
+        tokyo.api().delete(kinds::SERVICE, SERVICE);
+        drop(of_tokyo);
+        until_found(tokyo, &["error dns-service-missing"]);
+        until_found(ohio, &["warning delegation-lame"]);
+        until_tokyo_survives(&sites, false);
+
+        let _moved = balance(tokyo, 54);
+        until_found(tokyo, &["error dns-service-address"]);
+        until_tokyo_survives(&sites, false);
+
+        let _restored = balance(tokyo, 53);
+        until_found(tokyo, &[]);
+        until_tokyo_survives(&sites, true);
     });
 }
 

@@ -1,6 +1,7 @@
 //! The leader's periodic look at the installation from outside: delegations, the DNS Service, and the tiers that linked
 //! sites serve. The results are findings and two fields of the site's report. They change no answer and no readiness.
 
+mod own_addresses;
 mod service;
 mod zone;
 

@@ -46,8 +46,13 @@ impl DnsService {
         Self { name: name.clone(), exposure: exposure(host, name, resolver).await }
     }
 
-    pub(super) fn has_address(&self, address: &IpAddr) -> bool {
-        matches!(&self.exposure, Ok(Exposure::LoadBalancer(addresses)) if addresses.contains(address))
+    /// The addresses at which clients reach the Service; `None` if they are unknown.
+    pub(super) fn addresses(&self) -> Option<&BTreeSet<IpAddr>> {
+        match &self.exposure {
+            Ok(Exposure::LoadBalancer(addresses)) => Some(addresses),
+            Ok(Exposure::Missing) => Some(const { &BTreeSet::new() }),
+            Ok(Exposure::Indirect) | Err(_) => None,
+        }
     }
 
     /// A difference is an error only if the name server does not answer, because a proxy may be in between.

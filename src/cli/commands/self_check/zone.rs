@@ -21,7 +21,10 @@ use mcdns_model::check::{
 };
 use mcdns_runtime::State;
 
-use super::service::{DnsService, OwnServer};
+use super::{
+    own_addresses::{Answers, SiteAddresses},
+    service::{DnsService, OwnServer},
+};
 use crate::{
     commands::{
         chain_of_trust,
@@ -45,8 +48,7 @@ pub(super) struct Zone {
     /// A provider has the zone too, so mcdns need not be its name server.
     is_published: bool,
     parent_servers: Vec<SocketAddr>,
-    advertised: BTreeSet<IpAddr>,
-    other_sites: BTreeSet<IpAddr>,
+    sites: SiteAddresses,
 }
 
 /// What the servers of the parent zone say.
@@ -80,8 +82,7 @@ impl Zone {
                 keys: keys.flat_map(Rrset::data).filter_map(|data| parse_key(data)).collect(),
                 is_published: published.contains(apex),
                 parent_servers: signing.map(|signing| signing.parent_servers.clone()).unwrap_or_default(),
-                advertised: engine.facts().options().advertise.iter().copied().collect(),
-                other_sites: delegation::addresses_of_other_sites(state.sites()),
+                sites: SiteAddresses::of(state),
             })
         };
         engine.inspect().delegable_apexes().filter_map(zone).collect()
@@ -107,7 +108,8 @@ impl Zone {
         }
         let (servers, mut responses) = self.query_servers(&listed).await;
         let answering = filter_servers(servers.clone(), &responses, is_authoritative);
-        let addresses = self.own_addresses(&listed);
+        let queried: Answers = servers.iter().map(|server| (server.1.ip(), answering.contains(server))).collect();
+        let addresses = self.sites.own(&listed, &queried, service.and_then(DnsService::addresses));
         let answers = answering.iter().any(|(_, server)| addresses.contains(&server.ip()));
         let own = OwnServer { apex: &self.apex, addresses, answers, is_delegated };
         let unresolved = listed.iter().filter(|(name, found)| found.is_empty() && !name.is_at_or_below(&self.apex));
@@ -185,20 +187,14 @@ impl Zone {
         let listed_addresses: BTreeSet<_> = ours.flat_map(|(_, addresses)| addresses).copied().collect();
         let is_ours = |address: &IpAddr| {
             listed_addresses.contains(address)
-                || self.advertised.contains(address)
-                || service.is_some_and(|service| service.has_address(address))
+                || self.sites.is_advertised(address)
+                || service.and_then(DnsService::addresses).is_some_and(|addresses| addresses.contains(address))
         };
         if addresses_of(&parent.name_servers).iter().any(is_ours) {
             return true;
         }
         parent.name_servers.keys().any(|name| listed.contains_key(name))
             && !self.query_servers(&parent.name_servers).await.1.iter().any(|(_, response)| is_authoritative(response))
-    }
-
-    /// The listed addresses that this site advertises, or else those that no other site does.
-    fn own_addresses(&self, listed: &NameServers) -> BTreeSet<IpAddr> {
-        let all = addresses_of(listed);
-        if all.is_disjoint(&self.advertised) { &all - &self.other_sites } else { &all & &self.advertised }
     }
 
     /// Compares the parent with the view that it matches best.

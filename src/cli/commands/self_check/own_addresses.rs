@@ -1,0 +1,112 @@
+//! Finds this site's addresses among those of a zone's name servers.
+//!
+//! Sites usually share one list of name servers, which does not say whose each entry is. The answer of another site or
+//! of a secondary must not be taken for this site's.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use mcdns_model::{check::delegation::NameServers, site::Contact};
+use mcdns_runtime::State;
+
+use crate::commands::delegation;
+
+/// Whether each queried address answers for the zone.
+pub(super) type Answers = BTreeMap<IpAddr, bool>;
+
+/// What the sites say about their own addresses.
+#[derive(Default, PartialEq)]
+pub(super) struct SiteAddresses {
+    advertised: BTreeSet<IpAddr>,
+    other_sites: BTreeSet<IpAddr>,
+    /// The number of silent servers that advertise no address. Each explains one name server that does not answer.
+    silent_sites: usize,
+}
+
+impl SiteAddresses {
+    pub(super) fn of(state: &State) -> Self {
+        let silent = state.sites().roster.servers().filter(|(_, peer)| matches!(peer.contact, Contact::Silent(_)));
+        let headers = silent.filter_map(|(_, peer)| peer.header());
+        Self {
+            advertised: state.engine().facts().options().advertise.iter().copied().collect(),
+            other_sites: delegation::addresses_of_other_sites(state.sites()),
+            silent_sites: headers.filter(|header| header.name_servers.addresses.is_empty()).count(),
+        }
+    }
+
+    pub(super) fn is_advertised(&self, address: &IpAddr) -> bool {
+        self.advertised.contains(address)
+    }
+
+    /// Returns the `listed` addresses that this site advertises, or else those that its DNS `service` has.
+    ///
+    /// If the Service has none of them, it has either lost its address or is behind a proxy. The name servers that do
+    /// not answer then count as this site's. Without any evidence, so do all that no other site advertises.
+    pub(super) fn own(
+        &self,
+        listed: &NameServers,
+        answers: &Answers,
+        service: Option<&BTreeSet<IpAddr>>,
+    ) -> BTreeSet<IpAddr> {
+        let all: BTreeSet<_> = listed.values().flatten().copied().collect();
+        if !all.is_disjoint(&self.advertised) {
+            return &all & &self.advertised;
+        }
+        let candidates = &all - &self.other_sites;
+        let Some(service) = service else { return candidates };
+        if !candidates.is_disjoint(service) {
+            return &candidates & service;
+        }
+        let servers = listed.values().map(|addresses| addresses & &candidates);
+        let unanswered: Vec<_> = servers.filter(|addresses| is_unanswered(addresses, answers)).collect();
+        if unanswered.len() > self.silent_sites { unanswered.into_iter().flatten().collect() } else { candidates }
+    }
+}
+
+/// Whether a name server was queried, and answers at none of its addresses.
+fn is_unanswered(addresses: &BTreeSet<IpAddr>, answers: &Answers) -> bool {
+    addresses.iter().filter_map(|address| answers.get(address)).max() == Some(&false)
+}
+
+#[cfg(test)]
+mod tests {
+    use rstest::rstest;
+
+    use super::*;
+
+    fn addresses(last_octets: &[u8]) -> BTreeSet<IpAddr> {
+        last_octets.iter().map(|last| IpAddr::from([192, 0, 2, *last])).collect()
+    }
+
+    fn sites(advertised: &[u8], other_sites: &[u8], silent_sites: usize) -> SiteAddresses {
+        SiteAddresses { advertised: addresses(advertised), other_sites: addresses(other_sites), silent_sites }
+    }
+
+    /// `ns1` has the address 1, and `ns2` has 2 and 3. The Pod has no route to the address 4 of `ns3`.
+    #[rstest]
+    #[case::advertised(sites(&[1], &[], 0), Some(vec![]), &[1], &[1])]
+    #[case::healthy(sites(&[], &[], 0), Some(vec![1]), &[1, 2, 3], &[1])]
+    #[case::other_server_down(sites(&[], &[], 0), Some(vec![1]), &[1], &[1])]
+    #[case::service_deleted(sites(&[], &[], 0), Some(vec![]), &[2, 3], &[1])]
+    #[case::address_changed(sites(&[], &[], 0), Some(vec![9]), &[2], &[1])]
+    #[case::service_deleted_and_site_lost(sites(&[], &[], 1), Some(vec![]), &[], &[1, 2, 3])]
+    #[case::behind_a_proxy(sites(&[], &[], 0), Some(vec![9]), &[1, 2], &[1, 2, 3, 4])]
+    #[case::behind_a_proxy_and_site_lost(sites(&[], &[], 1), Some(vec![9]), &[1], &[1, 2, 3, 4])]
+    #[case::behind_a_proxy_and_advertised_server_down(sites(&[], &[2, 3], 0), Some(vec![9]), &[1], &[1, 4])]
+    #[case::node_port(sites(&[], &[], 0), None, &[1], &[1, 2, 3, 4])]
+    fn another_name_server_does_not_answer_for_this_site(
+        #[case] sites: SiteAddresses,
+        #[case] service: Option<Vec<u8>>,
+        #[case] answering: &[u8],
+        #[case] expected: &[u8],
+    ) {
+        let listed = [("ns1", &[1][..]), ("ns2", &[2, 3]), ("ns3", &[4])];
+        let listed = listed.map(|(name, last)| (format!("{name}.example.com").parse().unwrap(), addresses(last)));
+        let answering = addresses(answering);
+        let answers = addresses(&[1, 2, 3]).into_iter().map(|one| (one, answering.contains(&one))).collect();
+        let service = service.as_deref().map(addresses);
+        assert_eq!(sites.own(&listed.into(), &answers, service.as_ref()), addresses(expected));
+    }
+}
