@@ -1,4 +1,5 @@
-//! The list of problems as metrics. Only causes have series, so that one outage raises one alert.
+//! The list of problems as metrics. Only problems that need an alert have series, so that each owner hears of an
+//! outage once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +32,7 @@ pub(crate) fn collect(list: &ProblemList, families: &mut Families) {
         .value(&[("scope", "namespaces")], verdicts.namespaces as u64);
 
     let (mut installation, mut workloads) = (BTreeSet::new(), BTreeMap::new());
-    for problem in list.iter().filter(|one| one.severity != Severity::Info && one.parent.is_none()) {
+    for problem in list.iter().filter(|one| one.needs_alert()) {
         let rank = (problem.severity, problem.reason.as_str());
         if let Some(workload) = workload(problem) {
             let worst = workloads.entry(workload).or_insert(rank);

@@ -19,7 +19,7 @@ use std::{
 pub use mcdns_model::check::Topic;
 use mcdns_model::{
     ResourceKind,
-    check::{Diagnostic, FindingCode, Reason, checklist::ScopeVerdicts},
+    check::{Diagnostic, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
 };
 
 pub use self::checklist::Audience;
@@ -58,11 +58,22 @@ impl Problem {
     /// The application namespace whose owners must fix the problem; `None` for a problem of the installation.
     pub fn namespace(&self) -> Option<&str> {
         use ResourceKind::{Domain, DomainRules, Drain, DrainStatus};
-        let is_of_workload = matches!(self.check, Topic::Names | Topic::Publishing | Topic::Publisher(_))
-            && self.code != FindingCode::Unreadable
-            && !self.key().is_some_and(|key| matches!(key.kind, Domain | DomainRules | Drain | DrainStatus));
+        let is_of_workload =
+            matches!(self.check, Topic::Names | Topic::Links | Topic::Publishing | Topic::Publisher(_))
+                && self.code != FindingCode::Unreadable
+                && !self.key().is_some_and(|key| matches!(key.kind, Domain | DomainRules | Drain | DrainStatus));
         let (namespace, _) = self.subject.as_ref()?.name()?;
         (is_of_workload && !namespace.is_empty()).then_some(namespace)
+    }
+
+    /// Whether the owner gets an alert. The alert of a root cause stands for its consequences, except for the errors of
+    /// a namespace: a team must learn that its workload is down, whatever the cause.
+    pub fn needs_alert(&self) -> bool {
+        match self.severity {
+            Severity::Error => self.parent.is_none() || self.namespace().is_some(),
+            Severity::Warning => self.parent.is_none(),
+            Severity::Info => false,
+        }
     }
 
     /// Whether the problem is an outage of a cluster or workload, rather than a mistake in an object.

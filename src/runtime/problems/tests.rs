@@ -85,6 +85,21 @@ fn only_errors_of_most_workloads_in_several_namespaces_concern_the_installation(
 }
 
 #[test]
+fn copies_that_differ_concern_the_owner_of_the_object() {
+    for (kind, expected) in [
+        (ResourceKind::TrafficPolicy, Some("shop")),
+        (ResourceKind::IngressRecord, Some("shop")),
+        (ResourceKind::Domain, None),
+        (ResourceKind::Drain, None),
+    ] {
+        for reason in [Reason::CopiesDiffer, Reason::CopySuperseded, Reason::CopyFallback] {
+            let finding = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
+            assert_eq!(Problem::new(SourceId::ENGINE, finding).namespace(), expected, "{reason:?} of {kind:?}");
+        }
+    }
+}
+
+#[test]
 fn a_problem_that_worsens_has_not_ended() {
     let [mild, severe] = [Severity::Warning, Severity::Error].map(|severity| list([workload("a", "1", severity)]));
     let count = |(new, ended): (Vec<_>, Vec<_>)| (new.len(), ended.len());

@@ -72,7 +72,9 @@ fn the_newest_copy_applies_everywhere_and_the_remaining_one_after_its_deletion()
 
     let hint = "TrafficPolicy shop/web: the copy at site tokyo is in force; the one at site ohio is superseded";
     until_printed(&sites, &format!("explain {NAME} --context ohio"), hint);
-    until_printed(&sites, &format!("status --admin {}", ohio.mcdns.admin), hint);
+    for site in [ohio, tokyo] {
+        until_printed(&sites, &format!("status -n shop --admin {}", site.mcdns.admin), hint);
+    }
     assert!(read(kinds::TRAFFIC_POLICY, WEB)["status"].to_string().contains("edit or recreate this copy"));
 
     tokyo.api().delete(kinds::TRAFFIC_POLICY, WEB);

@@ -29,13 +29,11 @@ pub(super) fn deploy(fleet: &Fleet<'_>) {
     let check = json!({"protocol": "HTTP", "port": BACKEND_PORT, "interval": "2s", "timeout": "2s"});
     fleet.prefer_ohio("shop/pay", "pay", &json!({"healthCheck": check}));
     fleet.claim_www("shop/web", BACKEND);
-    fleet.paris.api.serve("chat/web", &["127.3.1.80"]);
-    fleet.paris.api.patch(
-        kinds::SERVICE,
-        "chat/web",
-        "",
-        &json!({"metadata": {"labels": {"mcdns.io/publish": "true"}}}),
-    );
+    // `wiki/web` runs only in Paris.
+    for name in ["chat/web", "wiki/web"] {
+        fleet.paris.api.serve(name, &["127.3.1.80"]);
+        fleet.paris.api.patch(kinds::SERVICE, name, "", &json!({"metadata": {"labels": {"mcdns.io/publish": "true"}}}));
+    }
     fleet.until_served_from(PAY, "ohio");
     fleet.until_served_from("www.example.com", "ohio");
     let owner = "\"heritage=external-dns,external-dns/owner=old\"";
@@ -187,7 +185,10 @@ pub(super) const FAULTS: &[Row] = &[
         fault: "a member is unreachable",
         cause: |fleet| fleet.paris.suspend(),
         repair: |fleet| fleet.paris.revive(),
-        alerts: &["both | operators | critical | McdnsMemberDown | KubeFedCluster ~/paris | cluster-not-ready"],
+        alerts: &[
+            "both | operators | critical | McdnsMemberDown | KubeFedCluster ~/paris | cluster-not-ready",
+            "both | namespace wiki | warning | McdnsWorkloadFailing | Service wiki/web | all-clusters-unready",
+        ],
     },
     Row {
         fault: "a Pod crashes",

@@ -1,5 +1,6 @@
 //! A test fixture: two servers and an agent, with one replica each, that exchange their reports.
 
+mod alerts;
 mod flomesh;
 mod merging;
 
@@ -13,7 +14,7 @@ use mcdns_model::{
     check::Reason,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
     report::{ListId, ListState, Lists},
-    site::{Link, Links, SiteOptions, SiteRole, facts::Registry},
+    site::{CopyMode, Link, Links, SiteOptions, SiteRole, facts::Registry},
 };
 use mcdns_report::{Objects, Planner, Reader, Version};
 use mcdns_sites::SiteEvent;
@@ -45,6 +46,8 @@ struct World {
     disconnected: Option<usize>,
     /// The Nacos `id` that each site uses after its next restart.
     nacos: [Option<&'static str>; 3],
+    /// The `site.copies` that each site uses after its next restart.
+    copies: CopyMode,
     now: Timestamp,
 }
 
@@ -98,7 +101,7 @@ fn name(service: &str) -> OwnerName {
 }
 
 impl Site {
-    fn new(index: usize, report: Objects, nacos: Option<&str>, now: Timestamp) -> Self {
+    fn new(index: usize, report: Objects, nacos: Option<&str>, copies: CopyMode, now: Timestamp) -> Self {
         let sources = [SourceKind::Labels, SourceKind::Nacos, SourceKind::Flomesh].into();
         let advertise = vec![[198, 51, 100, u8::try_from(index).unwrap() + 1].into()];
         let setup = Setup {
@@ -108,6 +111,7 @@ impl Site {
                 name: NAMES[index].into(),
                 role: role(index),
                 join: index != OHIO,
+                copies,
                 registries: vec![Registry {
                     namespace: "shop".into(),
                     prefix: "public/g/".into(),
@@ -155,8 +159,9 @@ impl World {
     /// there have the address 192.0.2.N, where N is the site's index plus 1.
     fn unlinked() -> Self {
         let now = Timestamp(1_000_000);
-        let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, now)).collect();
-        let mut this = Self { sites, links: Links::new(), disconnected: None, nacos: [None; 3], now };
+        let copies = CopyMode::default();
+        let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, copies, now)).collect();
+        let mut this = Self { sites, links: Links::new(), disconnected: None, nacos: [None; 3], copies, now };
         let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         let record =
             Resource::ServiceRecord(ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() }.into());
@@ -207,7 +212,7 @@ impl World {
 
     /// Replaces a site's Pod with one that has no saved state. The new Pod finds only the objects that are `kept`.
     fn restart(&mut self, site: usize, kept: impl Fn(&ObjectKey) -> bool) {
-        let new = Site::new(site, self.sites[site].report.clone(), self.nacos[site], self.now);
+        let new = Site::new(site, self.sites[site].report.clone(), self.nacos[site], self.copies, self.now);
         let old = std::mem::replace(&mut self.sites[site], new);
         self.sites[site].lists = old.lists;
         self.start(site, old.objects.into_values().filter(|observation| kept(&observation.key)).collect());
