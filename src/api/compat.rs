@@ -85,7 +85,7 @@ pub struct Failover {
 
 impl From<Failover> for FailoverSpec {
     fn from(Failover { failback_delay, min_healthy_percent, tiers }: Failover) -> Self {
-        Self { failback_delay, min_healthy_percent, tiers }
+        Self { failback_delay, min_healthy_percent, tiers, ..Self::default() }
     }
 }
 
@@ -177,6 +177,6 @@ pub struct TrafficPolicyStatus {
 impl From<TrafficPolicyStatus> for PolicyStatus {
     fn from(TrafficPolicyStatus { conditions, observed_generation, records }: TrafficPolicyStatus) -> Self {
         let records = records.into_iter().map(|health| RecordStatus { health, ipv6: None }).collect();
-        Self { conditions, observed_generation, records, views: Vec::new() }
+        Self { conditions, observed_generation, records, ..Self::default() }
     }
 }

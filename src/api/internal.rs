@@ -48,12 +48,18 @@ pub struct PolicySpec {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct FailoverSpec {
+    /// With `Manual`, traffic returns to a preferred tier only after `mcdns failback`. The default is `Automatic`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failback: Option<String>,
     /// How long a preferred tier must be healthy before traffic returns to it. The default is `0s`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failback_delay: Option<String>,
     /// A tier with a smaller share of healthy pools is joined by the next. The default is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_healthy_percent: Option<i64>,
+    /// The ID of the pin to end, from `status.pins`; several are separated by commas. `mcdns failback` writes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resume: Option<String>,
     /// Sets of pools in order of preference. Pools in no tier form a last one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tiers: Vec<Tier>,
@@ -133,12 +139,40 @@ pub struct PolicyStatus {
     /// `metadata.generation` of the spec in force.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// With `failback: Manual`, the last pin of each workload that has failed over.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pins: Vec<PinStatus>,
     /// The leader's view of each record that the policy governs. Zone transfers and publishers follow it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<RecordStatus>,
     /// The same within each of the leader's `serve.views`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub views: Vec<ViewStatus>,
+}
+
+/// Keeps the traffic of a workload on a later tier until a person ends it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PinStatus {
+    /// When the pin was made.
+    pub creation_time: String,
+    /// When the workload failed over.
+    pub failover_time: String,
+    /// The value of `spec.failover.resume` that ends the pin.
+    pub id: String,
+    /// The kind of the workload or record object.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// The healthy pools that would get the traffic without the pin.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub next_pools: Vec<String>,
+    /// The pools that took over. All tiers before theirs are removed.
+    pub pools: Vec<String>,
+    /// `Active`; `Void` if the pools are in the first tier now; `Refused` if only other sites apply it; or `Ended`.
+    pub state: String,
+    /// The tier of the pools when the pin was made.
+    pub tier: i64,
 }
 
 /// The verdicts and tiers within one of `serve.views`.

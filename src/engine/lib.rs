@@ -53,7 +53,7 @@ pub use simulation::{
 };
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{
-    AppliedDrain, DrainCheckpoint, RemainingAddress, SharedDrain, Traffic, TrafficChanges, TrafficEvent,
-    TrafficEventKind, TrafficMemory, TrafficOptions,
+    AppliedDrain, DrainCheckpoint, FailbackRole, RemainingAddress, SharedDrain, SiteContacts, Traffic, TrafficChanges,
+    TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
 };
 pub use update::{Causes, NameChange, Update, ZoneDigests, zone_digest};

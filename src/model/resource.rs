@@ -144,6 +144,10 @@ pub struct Stamp {
     /// Set in a Drain once a different copy has won. Older releases set it in all kinds, where it is ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_to: Option<Winner>,
+    /// For a TrafficPolicy, the [`Policy::SCHEMA`](crate::traffic::Policy::SCHEMA) of the release that made the stamp.
+    /// A field that this release did not know may be missing from the copy without anyone having removed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema: Option<u32>,
 }
 
 /// The copy that another has lost to. Of two accounts of one loss, the greater counts.

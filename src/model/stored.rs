@@ -24,7 +24,7 @@ use crate::{
     compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
-    traffic::{PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone},
+    traffic::{PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
     view::ViewNames,
 };
 
@@ -99,6 +99,8 @@ pub struct StoredObject {
     service_details: Option<ServiceDetails>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     policy_additions: Option<PolicyAdditions>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    status_pins: Vec<PinStatus>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -163,6 +165,7 @@ impl StoredObject {
             when_none,
             ref service_details,
             ref policy_additions,
+            ref status_pins,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
@@ -184,7 +187,9 @@ impl StoredObject {
                         record.view.ipv6 = Some(tiers.clone());
                     }
                 }
-                Resource::PolicyStatus(PolicyStatus { records, views: status_views.clone() }.into())
+                Resource::PolicyStatus(
+                    PolicyStatus { records, views: status_views.clone(), pins: status_pins.clone() }.into(),
+                )
             }
             Resource::Cluster(mut cluster) => {
                 cluster.is_host = is_host;
@@ -244,6 +249,7 @@ impl From<&Object> for StoredObject {
             when_none: None,
             service_details: None,
             policy_additions: None,
+            status_pins: Vec::new(),
         };
         // Whatever these arms do not copy is in `fact`.
         match resource {
@@ -256,10 +262,15 @@ impl From<&Object> for StoredObject {
                 ..common
             },
             Resource::PolicyStatus(status) => {
-                let PolicyStatus { records, views } = &**status;
+                let PolicyStatus { records, views, pins } = &**status;
                 let records = records.iter().enumerate();
                 let ipv6_tiers = records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?)));
-                Self { ipv6_tiers: ipv6_tiers.collect(), status_views: views.clone(), ..common }
+                Self {
+                    ipv6_tiers: ipv6_tiers.collect(),
+                    status_views: views.clone(),
+                    status_pins: pins.clone(),
+                    ..common
+                }
             }
             Resource::Cluster(cluster) => Self { is_host: cluster.is_host, ..common },
             Resource::Ingress(ingress) => {

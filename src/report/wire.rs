@@ -23,7 +23,7 @@ use mcdns_model::{
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
-    traffic::{Policy, RecordHealth},
+    traffic::{Policy, RecordHealth, failback::FailbackReport},
     view::ViewNames,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -117,6 +117,9 @@ struct WireShard {
     /// [`config::Verdicts::views`], by the index of the statement.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     views: BTreeMap<usize, BTreeMap<Arc<str>, Vec<RecordHealth>>>,
+    /// The statements with a [`StatementKey::Failback`]. In `statements`, older releases would reject them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failbacks: Vec<(RecordId, Arc<FailbackReport>)>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -334,8 +337,14 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 
 /// Returns the object of a shard; `None` if it is too large.
 pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteReportSpec> {
-    let mut wire =
-        WireShard { statements: Statements::clone(&shard.statements).into_iter().collect(), ..WireShard::default() };
+    let mut wire = WireShard::default();
+    for (key, statement) in shard.statements.iter() {
+        if let (StatementKey::Failback(workload), Statement::Failback(report)) = (key, &**statement) {
+            wire.failbacks.push((workload.clone(), Arc::clone(report)));
+        } else {
+            wire.statements.push((key.clone(), Arc::clone(statement)));
+        }
+    }
     for (index, (_, statement)) in wire.statements.iter().enumerate() {
         if let Statement::Config(config::Statement::Verdicts(verdicts)) = &**statement
             && !verdicts.views.is_empty()
@@ -370,7 +379,10 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
             Arc::make_mut(verdicts).views = views;
         }
     }
-    let statements = Arc::new(wire.statements.drain(..).collect());
+    let failbacks = wire.failbacks.drain(..);
+    let failbacks =
+        failbacks.map(|(workload, report)| (StatementKey::Failback(workload), Statement::Failback(report).into()));
+    let statements = Arc::new(wire.statements.drain(..).chain(failbacks).collect());
     wire.share_names();
     let contents = wire.decode().map(|entries| ShardContents { entries: Arc::new(entries), statements });
     contents.ok_or_else(|| damaged("it has a kind or a source that this release does not know"))

@@ -92,11 +92,25 @@ pub(crate) fn prepare_step(
 /// Gives the engine changes that take effect with its next step. Returns the observations for that step, or `None` if
 /// no step is needed.
 pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<Observation>> {
-    let EngineChanges { observations, releases, policy_statuses, deletions, remote, drains, cordons, forces_step } =
-        changes;
+    let EngineChanges {
+        observations,
+        releases,
+        policy_statuses,
+        contacts,
+        failbacks,
+        deletions,
+        remote,
+        drains,
+        cordons,
+        forces_step,
+    } = changes;
     engine.adopt_releases(releases);
     for (policy, status) in policy_statuses {
         engine.set_reported_status(policy, status);
+    }
+    let contacts_changed = contacts.is_some_and(|contacts| engine.set_site_contacts(contacts));
+    for (site, workload, report) in failbacks {
+        engine.set_failback_report(site, &workload, report);
     }
     if let Some(PeerDeletions { confirmed, held, undecided }) = deletions {
         engine.postpone_deletions(undecided);
@@ -111,7 +125,8 @@ pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<O
         None => false,
     };
     let cordons_changed = cordons.is_some_and(|cordons| engine.set_ordered_cordons(cordons));
-    (forces_step || drains_changed || cordons_changed || !observations.is_empty()).then_some(observations)
+    (forces_step || contacts_changed || drains_changed || cordons_changed || !observations.is_empty())
+        .then_some(observations)
 }
 
 #[cfg(test)]
@@ -167,7 +182,7 @@ mod tests {
             let record = IngressRecordFact { hosts: vec!["web.example.com".to_owned()], ttl: 10 };
             let content = Content { key, object: Object::new(Resource::IngressRecord(record)).into(), rules: None };
             let lost_to = Some(Winner { site: "tokyo".into(), version: 2, ..Winner::default() });
-            let object = content.object.with_stamp(Stamp { hash: content.hash(), version: 1, lost_to });
+            let object = content.object.with_stamp(Stamp { hash: content.hash(), version: 1, lost_to, schema: None });
             Observation { key: content.key, object: Some(object.into()) }
         };
         let mut local: Vec<_> = (0..10).map(superseded).collect();

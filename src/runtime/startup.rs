@@ -16,6 +16,8 @@ const SOURCES_LIMIT: i64 = 5000;
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
+/// Milliseconds that readiness and publishers wait for reports that may have pins, once the host has been read.
+const PINS_LIMIT: i64 = 30_000;
 
 /// The conditions that a starting server waits for. The default waits for nothing.
 #[derive(Debug, Default)]
@@ -23,14 +25,16 @@ const PROBES_LIMIT: i64 = 15_000;
 pub(crate) struct Startup {
     /// The time of the last update.
     now: Option<Timestamp>,
-    /// The deadlines for the sources and the probes; `None` once the wait is over.
+    /// The deadlines for the sources, the probes and the pins; `None` once the wait is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
+    pins: Option<Timestamp>,
     /// The sources have not been read, and may have names that were created while the server was down.
     awaits_names: bool,
     /// The sources have not reported their zones yet. When they do, the wait for probes restarts.
     awaits_zones: bool,
     awaits_probes: bool,
+    awaits_pins: bool,
     /// The links come from the state directory, and have not been read from the host yet.
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
@@ -38,7 +42,9 @@ pub(crate) struct Startup {
     /// The links have been read, but another server has a newer report of this site than the saved state or the host
     /// cluster has.
     pub(crate) lags: bool,
-    is_starting: bool,
+    /// A policy has `failback: Manual`, and the report of another server is not known to be current.
+    pub(crate) may_lack_pins: bool,
+    pub(crate) is_starting: bool,
 }
 
 impl Startup {
@@ -72,8 +78,11 @@ impl Startup {
     ) {
         // A backward step of the clock must not extend the deadlines.
         let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
-        for end in [&mut self.sources, &mut self.probes] {
+        for end in [&mut self.sources, &mut self.probes, &mut self.pins] {
             *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
+        }
+        if self.awaits_links || self.awaits_zones {
+            self.pins = Some(Timestamp(now.0 + PINS_LIMIT));
         }
         if sync.zones && std::mem::take(&mut self.awaits_zones) {
             (self.sources, self.probes) = (None, Some(Timestamp(now.0 + PROBES_LIMIT)));
@@ -84,11 +93,14 @@ impl Startup {
             self.probes.take_if(|_| !self.awaits_probes);
         }
         let awaits_host = self.lags || self.has_other_servers && (self.awaits_links || self.awaits_zones);
-        self.is_starting &= awaits_host || self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
+        self.awaits_pins = self.is_starting && !self.awaits_zones && self.pins.is_some() && self.may_lack_pins;
+        let awaits_sources = self.sources.is_some() || !(has_zones || sync.zones);
+        self.is_starting &= awaits_host || awaits_sources || self.awaits_probes || self.awaits_pins;
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        [self.sources, self.probes].into_iter().flatten().min()
+        let pins = if self.awaits_pins { self.pins } else { None };
+        [self.sources, self.probes, pins].into_iter().flatten().min()
     }
 
     /// The data that is still missing, as gaps that restrict the server. [`Gap::Startup`] never returns once it has
@@ -97,6 +109,7 @@ impl Startup {
         let gaps = [
             self.awaits_names.then_some(&Gap::Resync),
             self.awaits_probes.then_some(&Gap::Probes),
+            self.awaits_pins.then_some(&Gap::Pins),
             self.is_starting.then_some(&Gap::Startup),
         ];
         gaps.into_iter().flatten()
@@ -149,6 +162,19 @@ mod tests {
             assert_eq!(at(&mut startup, 3601, READ, false)[0], !has_other_servers);
             startup.awaits_links = false;
             assert!(at(&mut startup, 3602, READ, false)[0]);
+        }
+    }
+
+    #[test]
+    fn a_site_that_may_lack_pins_waits_for_the_reports_but_only_for_a_limited_time() {
+        for (report_at, ready_at) in [(110, 110), (200, 130)] {
+            let mut startup = Startup { has_other_servers: true, ..Startup::new(Timestamp(0)) };
+            at(&mut startup, 0, UNREAD, false);
+            for seconds in 100..140 {
+                startup.may_lack_pins = seconds < report_at;
+                let is_over = seconds >= ready_at;
+                assert_eq!(at(&mut startup, seconds, READ, false), [is_over, is_over, true], "{seconds}");
+            }
         }
     }
 

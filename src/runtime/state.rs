@@ -64,6 +64,8 @@ pub enum Input {
     SharedHolds(SharedHolds),
     /// The role of this replica has changed.
     Role(Role),
+    /// Whether this replica sees that another one holds the leader lease.
+    Follows(bool),
     /// Conditions that the engine does not compute have changed, for these records or for zones.
     Refresh(BTreeSet<RecordId>),
     /// The wall clock has stepped by this many milliseconds.
@@ -91,6 +93,8 @@ pub struct State {
     pub(crate) sources: SourceStatuses,
     overlay: Option<Overlay>,
     role: Role,
+    /// See [`Input::Follows`]. A server that does not read the lease assumes that there is a leader.
+    follows: bool,
     reports: Reports,
     sites: Sites,
     /// Readiness waits for the reports of the other server sites, if there are any.
@@ -167,6 +171,7 @@ impl State {
             }
             Input::SharedHolds(shared) => self.shared_holds = Some(shared),
             Input::Role(role) => self.role = role,
+            Input::Follows(follows) => self.follows = follows,
             Input::Refresh(records) => {
                 commit.statuses = records;
                 self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
@@ -447,6 +452,7 @@ impl State {
         self.settle_sites(now, commit);
         self.advance_startup(now);
         self.update_holder_role(now, commit);
+        self.update_failback_role(now, commit);
         self.catalog.hold_local_transfers(!self.may(Action::Transfer));
         if sync.names && !self.has_no_address() {
             self.addresses = AddressWait::Over;

@@ -8,8 +8,12 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{Engine, Remote, RemoteEntry, SharedDrain};
-use mcdns_model::{ClusterName, NamespacedName, ObjectKey, Observation, traffic::PolicyStatus};
+use mcdns_engine::{Engine, Remote, RemoteEntry, SharedDrain, SiteContacts};
+use mcdns_model::{
+    ClusterName, NamespacedName, ObjectKey, Observation, RecordId,
+    site::SiteName,
+    traffic::{PolicyStatus, failback::FailbackReport},
+};
 
 /// The input from linked sites for one step of the engine. A field that is `None` leaves the engine's value as it is.
 #[derive(Debug, Default)]
@@ -21,6 +25,10 @@ pub struct EngineChanges {
     pub releases: BTreeSet<String>,
     /// The changed statuses of TrafficPolicies that have no object in this host. `None` removes a status.
     pub policy_statuses: BTreeMap<NamespacedName, Option<PolicyStatus>>,
+    /// Which reports are current.
+    pub contacts: Option<SiteContacts>,
+    /// The changed statements about delays and pins, each with its site and workload. `None` removes a statement.
+    pub failbacks: Vec<(SiteName, RecordId, Option<Arc<FailbackReport>>)>,
     /// How the other servers treat the deletions that are pending here.
     pub deletions: Option<PeerDeletions>,
     /// The clusters and report entries of other sites.

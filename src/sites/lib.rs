@@ -8,6 +8,7 @@
 //!                                     ┌─ facts: clusters and exports ──────┐
 //!   transport ─► SiteEvent ─► Roster ─┼─ config: Domains, policies, ... ───┼─► EngineChanges
 //!                                     ├─ operations: cordons and drains ───┼─► statements in this site's report
+//!                                     ├─ failback: delays and pins ────────┤
 //!                                     └─ records: dynamic records ─────────┘
 //! ```
 //!
@@ -29,6 +30,7 @@ pub mod config;
 mod digests;
 mod explain;
 pub mod facts;
+mod failback;
 mod findings;
 mod link_memory;
 mod merge;
@@ -41,6 +43,7 @@ pub mod transport;
 
 pub use changes::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges};
 pub use digests::Digests;
+pub use failback::SharedFailbacks;
 pub use link_memory::LinkMemory;
 pub use merge::{SiteEvent, Sites};
 pub use roster::{Peer, Roster, SavedRoster};

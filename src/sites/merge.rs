@@ -16,11 +16,12 @@ use mcdns_model::{
         Contact, CopyMode, Links, ServedTiers, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey,
         config,
     },
+    traffic::Policy,
 };
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
 use crate::{
-    Digests, EngineChanges, Roster, SavedRoster,
+    Digests, EngineChanges, Roster, SavedRoster, SharedFailbacks,
     config::{PolicyEdits, ReportedStatus, SharedConfig},
     facts::{self, Facts},
     findings,
@@ -42,6 +43,8 @@ pub enum SiteEvent {
     Refused(SiteName, String),
     /// The heartbeats of a site have stopped or resumed.
     Contact(SiteName, Contact),
+    /// Whether a leader of this site has recently confirmed the report that this replica has read.
+    Running(bool),
     /// Whether the API server of another site rejects this site's token.
     TokenRejected(SiteName, bool),
     /// The self-check's value for [`SiteHeader::is_name_server_broken`].
@@ -56,6 +59,7 @@ pub enum SiteEvent {
 
 /// One replica's state of all linked sites.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Sites {
     /// The links and the reports.
     pub roster: Roster,
@@ -67,6 +71,8 @@ pub struct Sites {
     pub config: SharedConfig,
     /// The SOA serials and health verdicts of objects that have no copy in this host.
     pub status: ReportedStatus,
+    /// Delays and pins.
+    pub failbacks: SharedFailbacks,
     /// Cordons and drains.
     pub operations: Operations,
     /// Dynamic records.
@@ -81,6 +87,8 @@ pub struct Sites {
     was_linked: bool,
     /// See [`SiteHeader::is_complete`].
     is_complete: bool,
+    /// See [`SiteHeader::is_starting`].
+    is_starting: bool,
     convergence: Convergence,
     self_check: SelfCheck,
 }
@@ -132,7 +140,7 @@ impl Sites {
         self.handle(SiteEvent::Links(links));
         for (site, contact) in contacts {
             let version = reports.get(&site).and_then(|objects| Reader::new(COPY_NAME).read(objects).ok()?);
-            self.handle(SiteEvent::Contact(site.clone(), contact));
+            self.roster.peers.entry(site.clone()).and_modify(|peer| peer.recover_contact(contact));
             if let Some(version) = version {
                 self.handle(SiteEvent::Report(site, version));
             }
@@ -169,8 +177,9 @@ impl Sites {
                 self.roster.peers.entry(site).and_modify(|peer| peer.rejects_token = is_rejected);
             }
             SiteEvent::Contact(site, contact) => {
-                self.roster.peers.entry(site).and_modify(|peer| peer.contact = contact);
+                self.roster.peers.entry(site).and_modify(|peer| peer.set_contact(contact));
             }
+            SiteEvent::Running(is_running) => self.roster.is_running = is_running,
         }
         self.apply_unlinks();
         self.is_dirty = true;
@@ -197,6 +206,11 @@ impl Sites {
         std::mem::replace(&mut self.is_complete, is_synced) != is_synced && self.roster.is_linked()
     }
 
+    /// Records whether this replica is still starting. Returns true if that changes the report's header.
+    pub fn set_starting(&mut self, is_starting: bool) -> bool {
+        std::mem::replace(&mut self.is_starting, is_starting) != is_starting && self.roster.is_linked()
+    }
+
     /// Merges new `local` observations with the reports of all sites, and returns the input for the engine's next step.
     pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
         let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
@@ -208,7 +222,10 @@ impl Sites {
             self.config.resolve(roster, engine, now, &mut changes);
         }
         changes.policy_statuses = self.status.take_policy_statuses();
-        changes.forces_step = !changes.policy_statuses.is_empty();
+        if is_dirty {
+            self.failbacks.resolve(roster, &mut changes);
+        }
+        changes.forces_step = !changes.policy_statuses.is_empty() || !changes.failbacks.is_empty();
 
         // The first call after an unlink still runs, to remove what the other sites contributed.
         let was_linked = std::mem::replace(&mut self.was_linked, roster.is_linked());
@@ -235,6 +252,7 @@ impl Sites {
     pub fn resolve_recovered(&mut self, engine: &Engine, now: Timestamp) -> EngineChanges {
         let mut changes = EngineChanges::default();
         self.facts.resolve(&self.roster, engine, now, &mut changes);
+        self.failbacks.resolve(&self.roster, &mut changes);
         changes
     }
 
@@ -295,6 +313,8 @@ impl Sites {
             holders: if self.roster.is_server() { engine.holders().clone() } else { NameHolders::default() },
             is_name_server_broken: self.self_check.is_name_server_broken,
             tiers: self.self_check.tiers.clone(),
+            policy_schema: Some(Policy::SCHEMA),
+            is_starting: self.is_starting,
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),
         })
@@ -306,6 +326,7 @@ impl Sites {
             .chain(self.config.keys().chain(self.status.current().keys().cloned()).map(StatementKey::Config))
             .chain(self.operations.keys().map(StatementKey::Operation))
             .chain(self.records.keys().map(StatementKey::Record))
+            .chain(self.failbacks.keys().map(StatementKey::Failback))
     }
 
     /// Returns the keys of this site's statements that may have changed since the last call.
@@ -314,6 +335,7 @@ impl Sites {
             .chain(self.config.take_changed().into_iter().chain(self.status.take_changed()).map(StatementKey::Config))
             .chain(self.operations.take_changed().into_iter().map(StatementKey::Operation))
             .chain(self.records.take_changed().into_iter().map(StatementKey::Record))
+            .chain(self.failbacks.take_changed().into_iter().map(StatementKey::Failback))
             .collect();
         self.update_own_digests(&changed);
         changed.into_iter()
@@ -336,6 +358,7 @@ impl Sites {
             }
             StatementKey::Operation(key) => Statement::Operation(self.operations.statement(key)?),
             StatementKey::Record(key) => Statement::Record(self.records.statement(key)?),
+            StatementKey::Failback(workload) => Statement::Failback(self.failbacks.statement(workload)?),
         };
         Some(Arc::new(statement))
     }
@@ -406,6 +429,10 @@ impl Sites {
                     self.records.receive(site, key, Some(statement));
                 }
                 (Key::Record(key), None) if !is_own => self.records.receive(site, key, None),
+                (Key::Failback(workload), Some(Statement::Failback(report))) => {
+                    self.failbacks.receive(site, workload, Some(report));
+                }
+                (Key::Failback(workload), None) => self.failbacks.receive(site, workload, None),
                 _ => {}
             }
         }

@@ -22,6 +22,8 @@ pub struct Roster {
     is_known: bool,
     own_link: Option<Link>,
     pub(crate) own_report: Option<Arc<SiteReport>>,
+    /// See [`SiteEvent::Running`](crate::SiteEvent::Running).
+    pub(crate) is_running: bool,
     pub(crate) peers: BTreeMap<SiteName, Peer>,
     /// See [`SiteHeader::unlinked`].
     pub(crate) unlinked: BTreeMap<SiteName, u64>,
@@ -38,6 +40,8 @@ pub struct Peer {
     pub report: Option<Arc<SiteReport>>,
     /// Whether its heartbeats arrive.
     pub contact: Contact,
+    /// Its report has been current since this process started, or the site was silent even before.
+    is_accounted_for: bool,
     /// The reason why a newer report was refused, if one was.
     pub refusal: Option<String>,
     /// Its API server rejects this site's token.
@@ -65,6 +69,22 @@ impl Peer {
     /// Whether its cluster runs, but invalid tokens keep its reports away. It may have names that this site lacks.
     pub fn needs_tokens(&self) -> bool {
         self.rejects_token && self.contact != Contact::Heard
+    }
+
+    /// Whether its report is current.
+    pub(crate) fn is_in_contact(&self) -> bool {
+        self.contact == Contact::Heard && self.is_accounted_for
+    }
+
+    pub(crate) fn set_contact(&mut self, contact: Contact) {
+        self.contact = contact;
+        self.is_accounted_for |= contact == Contact::Heard;
+    }
+
+    /// Sets the contact from the state directory.
+    pub(crate) fn recover_contact(&mut self, contact: Contact) {
+        self.contact = contact;
+        self.is_accounted_for = contact != Contact::Heard;
     }
 
     /// Stores a report, unless it belongs to another epoch or is older than the stored one.
@@ -151,6 +171,13 @@ impl Roster {
                 && self.is_server()
                 && (peer.link.has_reported || self.own_link().is_some_and(is_earlier))
         })
+    }
+
+    /// Whether another server may have made a pin while this whole site was down. A replica that starts beside a
+    /// running one learns of pins from its own site.
+    pub fn may_lack_pins(&self) -> bool {
+        let has_ready_leader = self.is_running && self.own_header().is_some_and(|header| !header.is_starting);
+        !has_ready_leader && self.servers().any(|(_, peer)| !peer.is_accounted_for)
     }
 
     /// The sites that another server has linked and that have no Site in this host, as after a restore.

@@ -73,7 +73,9 @@ fn differing(
 
 fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&String) -> bool) -> Option<Diagnostic> {
     let inspector = engine.inspect();
-    let mut records = inspector.active_tiers().filter(|(view, record, _)| is_due(&key(view, record)));
+    let due = inspector.active_tiers().filter(|(view, record, _)| is_due(&key(view, record)));
+    // A dispute about a pin has its own finding, and no firewall is to blame.
+    let mut records = due.filter(|(_, record, _)| !inspector.has_disputed_pin(record));
     let (view, record, own) = records.next()?;
     let theirs = theirs.get(&key(view, record)).copied().unwrap_or_default();
     let (own, theirs) = own.into_iter().zip(theirs).find(|(own, theirs)| own != theirs)?;

@@ -24,7 +24,7 @@ fn read(object: &Value) -> Content {
 fn reported(mut object: Value) -> SiteCopy {
     object["metadata"] = json!({"namespace": "fed", "name": "web"});
     let content = read(&object);
-    let copy = SiteCopy { stamp: Stamp { hash: content.hash(), version: 7, lost_to: None }, content };
+    let copy = SiteCopy { stamp: Stamp { hash: content.hash(), version: 7, lost_to: None, schema: None }, content };
     assert_eq!(serde_json::from_value::<SiteCopy>(json!(copy)).expect("a copy"), copy);
     copy
 }

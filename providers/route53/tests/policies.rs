@@ -2,25 +2,15 @@
 //! would give. An expected answer such as `1 75%, 2 25%` gives the share of queries for 52.0.0.1 and 52.0.0.2. A
 //! *level* is a service's region or availability zone name.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    num::NonZeroU16,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
 use mcdns_core::{
-    dns::OwnerName,
-    model::{NamespacedName, Timestamp},
-    plan::{GuardOptions, PlanOptions, WantedName},
+    model::Timestamp,
+    plan::{GuardOptions, PlanOptions},
     records::EmptyLevels,
     traffic::{Affinity, Drain, DrainPhase, HealthCheck, Protocol, TrafficPolicy, Weights},
 };
-use mcdns_model::traffic::AddedField;
-use mcdns_publish::{
-    Destination, EngineSource, Leadership, Limitation, PublishedZone, Publishing, RoutedName, Scope, Timing,
-    WantedSource,
-};
+use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Publishing, Scope, Timing};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Action, Fault, Query, RecordSet};
@@ -124,37 +114,19 @@ async fn each_policy_converges(#[case] spec: &str, #[case] expected: &[(&str, &s
     assert_eq!(limitations(&writer), "");
 }
 
-/// A source whose policies all have a field that the released spec lacks.
-struct WithAddedField(EngineSource);
-
-impl WantedSource for WithAddedField {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.wanted_name(apex, owner)
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.0.routed_names(apex, owners)
-    }
-
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
-        let field = AddedField { path: "spec.other", varies_by_query: false };
-        policies.into_iter().map(|policy| (policy, vec![field])).collect()
-    }
-}
-
 #[tokio::test]
-async fn a_field_that_the_released_spec_lacks_stops_native_failover_and_is_reported() {
+async fn a_manual_failback_stops_native_failover_and_is_reported() {
     let federation = Federation::service(THREE);
-    federation.set_policy(Some(policy("check tiers=c/a")));
-    let fixture = Fixture::new();
-    let mut writer = fixture.writer(&managed());
-    assert!(writer.step(&WithAddedField(federation.source()), Scope::Zone).await.error.is_none());
+    let (fixture, mut writer) = published(&federation, policy("check tiers=c/a"), &managed()).await;
+    federation.fail(&[]);
+    federation.make_failback_manual();
+    writer.settle(&federation).await;
     assert_eq!(fixture.global("52.0.0.3"), "3 100%");
-    assert!(limitations(&writer).contains("cannot express spec.other: mcdns publishes its own choice"));
+    assert!(limitations(&writer).contains("cannot express spec.failover.failback: mcdns publishes its own choice"));
+    federation.fail(&["52.0.0.3"]);
+    federation.fail(&[]);
+    writer.settle(&federation).await;
+    assert_eq!(fixture.global(""), "1 100%");
 }
 
 #[tokio::test]

@@ -92,6 +92,8 @@ pub struct Controller {
     replica: watch::Sender<holds::Replica>,
     /// The role and the write problems last reported to the runtime.
     reported: (Role, Vec<Diagnostic>),
+    /// The last [`Input::Follows`].
+    follows: Option<bool>,
 }
 
 /// The tasks that write, and the values last passed to them.
@@ -133,6 +135,7 @@ impl Controller {
             renew_health: None,
             replica: watch::Sender::default(),
             reported: (Role::default(), Vec::new()),
+            follows: None,
         }
     }
 
@@ -339,6 +342,10 @@ impl Subscriber for Controller {
             if role.leads && !commit.serials.is_empty() {
                 writing.write_serials(commit, state);
             }
+        }
+        let follows = matches!(leadership, Leadership::Follower { holder: Some(_) });
+        if self.follows.replace(follows) != Some(follows) {
+            self.runtime.submit(Input::Follows(follows));
         }
         let problems = self.problems();
         if (role, &problems) != (self.reported.0, &self.reported.1) {

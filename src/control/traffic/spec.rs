@@ -10,8 +10,8 @@ use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
     traffic::{
-        Affinity, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier, Weights,
-        WhenNone,
+        Affinity, CheckPolicy, ExternalTarget, Failback, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier,
+        Weights, WhenNone,
     },
 };
 use serde_json::{Value, json};
@@ -37,11 +37,7 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
     json!(PolicySpec {
         affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
         external_targets: external_targets.iter().map(external_target).collect(),
-        failover: (*failover != FailoverPolicy::default()).then(|| FailoverSpec {
-            failback_delay: Some(show_duration(failover.failback_delay)),
-            min_healthy_percent: Some(failover.min_healthy_percent.into()),
-            tiers: failover.tiers.iter().map(tier).collect(),
-        }),
+        failover: (*failover != FailoverPolicy::default()).then(|| failover_spec(failover)),
         health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, ..check(one) }),
         max_addresses: max_addresses.map(|most| most.get().into()),
         proximity: proximity.then_some(api::Proximity {}),
@@ -57,6 +53,18 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
             },
         }),
     })
+}
+
+fn failover_spec(failover: &FailoverPolicy) -> FailoverSpec {
+    let FailoverPolicy { tiers, min_healthy_percent, failback_delay, failback, resume } = failover;
+    let resume: Vec<&str> = resume.iter().map(AsRef::as_ref).collect();
+    FailoverSpec {
+        failback: (*failback == Failback::Manual).then(|| "Manual".to_owned()),
+        failback_delay: Some(show_duration(*failback_delay)),
+        min_healthy_percent: Some((*min_healthy_percent).into()),
+        resume: (!resume.is_empty()).then(|| resume.join(",")),
+        tiers: tiers.iter().map(tier).collect(),
+    }
 }
 
 fn readiness_spec(ReadinessPolicy { min_endpoints, when_none }: ReadinessPolicy) -> ReadinessSpec {

@@ -9,7 +9,9 @@ use mcdns_api::{
 use mcdns_config::parse::{duration, show_duration};
 use mcdns_model::{
     Timestamp,
-    traffic::{AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool, TierState},
+    traffic::{
+        AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool, TierState, failback::PinStatus,
+    },
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -21,7 +23,22 @@ pub(crate) fn policy_status(status: &PolicyStatus, observed_generation: Option<i
         name: name.to_string(),
         records: records.iter().map(record_health).collect(),
     });
-    json!(internal::PolicyStatus { conditions: Vec::new(), observed_generation, records, views: views.collect() })
+    let pins = status.pins.iter().map(pin_status).collect();
+    json!(internal::PolicyStatus { conditions: Vec::new(), observed_generation, pins, records, views: views.collect() })
+}
+
+fn pin_status(PinStatus { workload, pin, effect, next_pools }: &PinStatus) -> internal::PinStatus {
+    internal::PinStatus {
+        creation_time: format_time(pin.created.0),
+        failover_time: format_time(pin.since.0),
+        id: pin.id.to_string(),
+        kind: workload.kind_name().to_owned(),
+        name: workload.name.name.to_string(),
+        next_pools: next_pools.iter().map(ToString::to_string).collect(),
+        pools: pin.pools.iter().map(ToString::to_string).collect(),
+        state: effect.as_str().to_owned(),
+        tier: i64::try_from(pin.tier).unwrap_or(i64::MAX),
+    }
 }
 
 fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::RecordStatus {

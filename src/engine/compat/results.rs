@@ -159,7 +159,7 @@ impl From<crate::Update> for Update {
 
 impl From<&crate::TrafficChanges> for TrafficChanges {
     fn from(changes: &crate::TrafficChanges) -> Self {
-        let crate::TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory } = *changes;
+        let crate::TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory, .. } = *changes;
         // An edit of `retryInterval` stops one probe and starts another with the same key.
         let starts_last = probes.iter().chain(probes.iter().filter(|(_, starts)| **starts));
         let probes = starts_last.map(|(probe, starts)| (probe.into(), *starts)).collect();
@@ -173,7 +173,7 @@ impl From<&TrafficChanges> for crate::TrafficChanges {
         let TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory } = *changes;
         let probes = probes.iter().map(|(key, starts)| (key.into(), *starts)).collect();
         let events = events.iter().map(|(record, event)| (record.into(), event.clone())).collect();
-        Self { probes, policies: policies.clone(), drains: drains.clone(), events, networks, memory }
+        Self { probes, policies: policies.clone(), drains: drains.clone(), events, networks, memory, ..Self::default() }
     }
 }
 

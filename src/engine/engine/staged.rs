@@ -6,9 +6,10 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, NamespacedName, ObjectKey,
+    ClusterName, NamespacedName, ObjectKey, RecordId, Timestamp,
     report::{SiteReport, Substitution},
-    traffic::PolicyStatus,
+    site::SiteName,
+    traffic::{PolicyStatus, failback::FailbackReport},
 };
 
 use super::Engine;
@@ -16,7 +17,7 @@ use crate::{
     guard::{DeletionGuard, SharedHolds},
     layer::HolderRole,
     store::{Remote, RemoteEntry},
-    traffic::SharedDrain,
+    traffic::{FailbackRole, SharedDrain, SiteContacts},
 };
 
 impl Engine {
@@ -72,6 +73,21 @@ impl Engine {
     /// Sets the status of a policy that has none in the host, from the site's report. It applies with the next update.
     pub fn set_reported_status(&mut self, name: NamespacedName, status: Option<PolicyStatus>) {
         self.traffic.set_reported_status(name, status);
+    }
+
+    /// Sets the part that this server has in failbacks. Returns whether that needs an update.
+    pub fn set_failback_role(&mut self, role: FailbackRole, now: Timestamp) -> bool {
+        self.traffic.set_failback_role(role, now)
+    }
+
+    /// Sets which reports of linked sites are current. Returns whether that needs an update.
+    pub fn set_site_contacts(&mut self, sites: SiteContacts) -> bool {
+        self.traffic.set_site_contacts(sites)
+    }
+
+    /// Sets or removes a site's statement about the delays and the pin of a workload, for the next update.
+    pub fn set_failback_report(&mut self, site: SiteName, workload: &RecordId, report: Option<Arc<FailbackReport>>) {
+        self.traffic.set_failback_report(site, workload, report);
     }
 
     /// Sets the drains of linked sites for the next update; `None` without a link. Returns whether that changes any.

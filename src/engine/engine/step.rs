@@ -150,8 +150,10 @@ impl Engine {
     pub(super) fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
         let Self { guard, facts, traffic, layers, .. } = self;
         let mut all = layers.recompute(facts, guard.read(facts), traffic, touched, clusters);
-        // The progress of a drain depends on its records, and they depend on it.
-        while let Some(touched) = traffic.review_drains(layers.drain_inputs(facts)) {
+        // The progress of a drain depends on its records, and they depend on it. The same goes for a pin.
+        while let Some(touched) =
+            traffic.review_drains(layers.drain_inputs(facts)).or_else(|| traffic.review_pins(facts))
+        {
             all.add(layers.recompute(facts, guard.read(facts), traffic, &touched, &[]));
         }
         all

@@ -11,15 +11,15 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, RecordId,
     traffic::{
-        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, Protocol, Removal, SteeredName,
-        Vote, Weights,
+        AddressVerdict, Affinity, Decision, DrainEffect, Failback, Family, FamilyDecision, Pool, Protocol, Removal,
+        SteeredName, Vote, Weights,
     },
     units::TimeSpan,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Inspector;
+use super::{Inspector, failback::describe_pin};
 use crate::{
     layer::ComputedRecord,
     traffic::{Coverage, Evaluation, RecordHealthState},
@@ -219,9 +219,10 @@ impl Evaluation {
             Removal::Weightless { .. } => "weights",
             Removal::Failing | Removal::Pending => "health",
             Removal::Drained(_) => "drain",
-            Removal::Standby | Removal::Recovering => "failover",
+            Removal::Standby | Removal::Recovering | Removal::Pinned => "failover",
         };
-        Some((step, removal.describe(self.terms)))
+        let is_manual = *removal == Removal::Recovering && self.policy.failover.failback == Failback::Manual;
+        Some((step, if is_manual { &Removal::Pinned } else { removal }.describe(self.terms)))
     }
 }
 
@@ -271,7 +272,7 @@ impl EvaluationAtName<'_> {
             ("eligibility", self.eligibility()),
             ("health", self.health()),
             ("drain", self.drains(record)),
-            ("failover", or_skipped(!policy.failover.tiers.is_empty(), self.failover())),
+            ("failover", or_skipped(!policy.failover.tiers.is_empty(), self.failover(record))),
             ("proximity", or_skipped(policy.proximity, proximity)),
             ("weights", self.weights(client)),
             ("maxAddresses", limit.unwrap_or_else(|| "not configured".to_owned())),
@@ -353,7 +354,22 @@ impl EvaluationAtName<'_> {
         Some(drains.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty()).unwrap_or_else(|| "none".to_owned())
     }
 
-    fn failover(&self) -> String {
+    fn failover(&self, record: &RecordId) -> String {
+        let active = self.active_tiers();
+        let state = self.inspector.traffic.failbacks().of(&record.without_host());
+        let pin = state.and_then(|state| state.pins.in_force());
+        let end = self.evaluation.health.all_tiers().flat_map(|tiers| tiers.recovering.values()).max();
+        match (pin, end, self.evaluation.policy.failover.failback) {
+            (Some(pin), ..) if self.evaluation.pinned_tier > 0 => {
+                format!("{active}; the failback is waiting: the workload {}", describe_pin(pin))
+            }
+            (_, Some(end), Failback::Automatic) => format!("{active}; the failback is waiting until {}", end.to_utc()),
+            (_, Some(_), Failback::Manual) => format!("{active}; the failback is manual, and a pin will follow"),
+            _ => active,
+        }
+    }
+
+    fn active_tiers(&self) -> String {
         self.by_family(|family| match family.active_tiers {
             None => "no tier has a healthy pool".to_owned(),
             Some((first, last)) if first == last => format!("tier {} is active", first + 1),

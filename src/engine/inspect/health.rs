@@ -136,6 +136,10 @@ impl Inspector<'_> {
         };
         causes.sort_by_key(|pool| (pool.fault == Some(PoolFault::Absent), &pool.name));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
+        if worst == PoolFault::AwaitsFailback {
+            // The pin has its own finding.
+            return None;
+        }
         let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
         let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
         let finding = Diagnostic::new(reason, format!("{what}: {}", list(why, "; "))).with_severity(Severity::Warning);

@@ -11,6 +11,7 @@ mod domains;
 mod drains;
 mod explain;
 mod explain_traffic;
+mod failback;
 mod failover;
 mod findings;
 mod health;

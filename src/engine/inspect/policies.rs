@@ -45,14 +45,14 @@ pub struct PolicyReport {
 impl Inspector<'_> {
     /// Returns [`PolicyReport::status`] without computing the conditions.
     pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
-        self.facts.policy(name)?;
+        let policy = self.facts.policy(name)?;
         let health = |inspector: &Self| -> Vec<RecordHealth> {
             let tracked = inspector.governed_by(name).into_iter();
             tracked.map(|(key, one)| RecordHealth { record: key.clone(), view: one.health.clone() }).collect()
         };
         let views = self.views().iter().zip(self.each_view());
         let views = views.map(|(view, inspector)| (view.name.clone(), health(&inspector))).collect();
-        Some(PolicyStatus { records: health(self), views })
+        Some(PolicyStatus { records: health(self), views, pins: self.pins_of(name, policy) })
     }
 
     /// Returns the existing records that a policy governs.
@@ -147,7 +147,7 @@ impl Inspector<'_> {
             let Some((object, policy)) = self.facts.policy_with_object(name) else { continue };
             let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
             let own = self.findings_of_policy(name, policy, &unread).into_iter().map(|(_, finding)| finding);
-            let own = own.chain(self.ttl_finding(name, policy));
+            let own = own.chain(self.ttl_finding(name, policy)).chain(self.pin_findings(name, policy));
             findings.extend(own.map(|finding| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
         }
         findings
@@ -254,6 +254,7 @@ impl Inspector<'_> {
             })
             .collect();
         findings.extend(self.unmatched_references(policy));
+        findings.extend(self.outdated_site_finding(name, policy).map(|finding| ("SiteOutdated", finding)));
         for (index, target) in policy.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
             if self.facts.clusters().states.contains_key(&target.name) {

@@ -3,7 +3,7 @@
 use mcdns_model::{
     ClusterName,
     steering::Choice,
-    traffic::{AddressVerdict, Backends, Exclusion, Removal},
+    traffic::{AddressVerdict, Backends, Exclusion, Failback, Removal},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -67,6 +67,8 @@ pub(crate) enum PoolFault {
     Blocked,
     CheckFailing,
     Recovering,
+    /// It is healthy, but the failback is manual.
+    AwaitsFailback,
     NoAddress,
     AddressPending,
     Absent,
@@ -90,10 +92,14 @@ impl PoolFault {
         let pool = &traffic.pools[index];
         let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
         let mut families = traffic.own().families.iter().filter_map(|family| family.pool(index));
-        let is_recovering = families.any(|one| one.removal == Some(Removal::Recovering));
+        let is_waiting = families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned)));
+        let wait = match traffic.policy.failover.failback {
+            Failback::Automatic => Self::Recovering,
+            Failback::Manual => Self::AwaitsFailback,
+        };
         Self::of_choice(traffic.choice(index), pool.backends)
             .or_else(|| pool.addresses().into_iter().any(fails).then_some(Self::CheckFailing))
-            .or(is_recovering.then_some(Self::Recovering))
+            .or(is_waiting.then_some(wait))
     }
 
     /// The words after the name of the pool. They stay the same while unready Pods come and go.
@@ -105,6 +111,7 @@ impl PoolFault {
             Self::Blocked => "has a proxy or another hop down",
             Self::CheckFailing => "fails its health check",
             Self::Recovering => "waits for failover.failbackDelay",
+            Self::AwaitsFailback => "waits for a manual failback",
             Self::NoAddress => "has no usable address",
             Self::AddressPending => "has no load balancer address yet",
             Self::Absent => "does not have the object, or no source selects it there",

@@ -258,7 +258,12 @@ impl ServedView<'_> {
             .filter(|(_, effect)| matches!(effect, DrainEffect::Moved | DrainEffect::Idle));
         let drains: Vec<_> = unblocked.map(|(drain, _)| drain).collect();
         // No address fails in this view, so it does not matter whether pools are unknown.
-        let decider = Decider { pools: &evaluation.pools, policy: &evaluation.policy, has_all_pools: true };
+        let decider = Decider {
+            pools: &evaluation.pools,
+            policy: &evaluation.policy,
+            has_all_pools: true,
+            pinned_tier: evaluation.pinned_tier,
+        };
         let mut decision = decider.decide(&view, &drains);
         // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
         if matches!(&evaluation.published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {

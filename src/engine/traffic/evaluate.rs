@@ -58,11 +58,14 @@ impl<'a> Evaluator<'a> {
         let rules = self.rules(key, workload, claim);
         let clusters = self.cluster_pools(workload, &rules, lists_all);
         let candidates = self.candidates(workload, &rules, &clusters);
-        let health = self.own_health(&rules, &candidates.pools);
+        let health = self.own_health(&rules, candidates.decider());
         let drains = RecordDrains::new(&rules.drains, &candidates.pools);
         let decider = candidates.decider();
         let stages = own_decisions(decider, &health.view, &drains);
         let (published, published_health) = self.published_decision(&rules, decider, &health.view, &drains.withdrawn());
+        let failback = stages.last().filter(|_| rules.policy.failover.delays_failback()).map(|(_, decision)| {
+            Box::new(self.record_failback(&rules, &candidates, &health, decision, &drains.complete()))
+        });
         let mut evaluation = Evaluation {
             clusters: ClusterResult::all(clusters, candidates.best_cluster, &candidates.pools, &published),
             drains: drains.results(key, decider, &health.view),
@@ -78,6 +81,8 @@ impl<'a> Evaluator<'a> {
             ready: candidates.ready,
             backends: candidates.backends,
             is_partial: candidates.is_partial,
+            pinned_tier: candidates.pinned_tier,
+            failback,
             best_cluster: candidates.best_cluster,
             health: health.view,
             kept_failing: health.kept_failing,
@@ -116,7 +121,7 @@ impl<'a> Evaluator<'a> {
     ) -> (Decision, HealthView) {
         let of_leader = match &rules.governing {
             Some(governing) if governing.has_status && !self.traffic.is_simulated => {
-                governing.published.cloned().unwrap_or_default()
+                governing.published_view(decider.pools).unwrap_or_default()
             }
             _ => return (decider.decide(own, drains), own.clone()),
         };

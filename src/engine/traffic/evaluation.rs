@@ -18,7 +18,7 @@ use mcdns_model::{
     },
 };
 
-use super::{RemainingAddress, clusters::ClusterResult, health::probes_of};
+use super::{RemainingAddress, clusters::ClusterResult, failback::RecordFailback, health::probes_of};
 
 /// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
 const IDLE_TTL: Ttl = 30;
@@ -53,6 +53,10 @@ pub(crate) struct Evaluation {
     pub(crate) backends: BTreeSet<NamespacedName>,
     /// Whether a view may have left out pools.
     pub(crate) is_partial: bool,
+    /// The first tier that a pin allows; 0 without one.
+    pub(crate) pinned_tier: usize,
+    /// Set if the policy delays failbacks.
+    pub(crate) failback: Option<Box<RecordFailback>>,
     /// The best state among the record's clusters.
     pub(crate) best_cluster: BestCluster,
     /// This server's health verdicts and active tiers, without `active_pools`; see [`Evaluation::answering`].

@@ -9,7 +9,7 @@ use std::{
 
 use mcdns_model::{
     Timestamp,
-    traffic::{AddressVerdict, CheckPolicy, HealthView, Pool, Probe, after},
+    traffic::{AddressVerdict, CheckPolicy, Decider, HealthView, Pool, Probe, after},
 };
 
 use super::{Evaluator, evaluate::Rules};
@@ -20,13 +20,16 @@ pub(super) struct OwnHealth {
     pub(super) view: HealthView,
     /// See [`Evaluator::kept_failing`].
     pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    /// The addresses that await their first probe, and have no earlier verdict.
+    pub(super) unprobed: BTreeSet<IpAddr>,
+    /// When the next failback delay ends.
+    next_failback: Option<Timestamp>,
 }
 
 impl OwnHealth {
     /// Returns when it changes without any input.
     pub(super) fn deadline(&self) -> Option<Timestamp> {
-        let failbacks = self.view.all_tiers().flat_map(|tiers| tiers.recovering.values());
-        failbacks.chain(self.kept_failing.values()).min().copied()
+        self.kept_failing.values().copied().chain(self.next_failback).min()
     }
 }
 
@@ -39,22 +42,30 @@ pub(super) fn probes_of(check: Option<&Arc<CheckPolicy>>, pools: &[Pool]) -> BTr
 
 impl Evaluator<'_> {
     /// Computes this server's verdicts and active tiers from the previous ones. A record without a policy has neither.
-    pub(super) fn own_health(&self, rules: &Rules<'_>, pools: &[Pool]) -> OwnHealth {
+    pub(super) fn own_health(&self, rules: &Rules<'_>, decider: Decider<'_>) -> OwnHealth {
         let Some(governing) = &rules.governing else { return OwnHealth::default() };
+        let pools = decider.pools;
+        let published = governing.published_view(pools);
         let tracked = self.layer.tracked.get(rules.key).map(|tracked| &tracked.health);
-        let mut view = tracked.or(governing.published).cloned().unwrap_or_default();
+        let mut view = tracked.or(published.as_ref()).cloned().unwrap_or_default();
+        view.drop_reordered_delays(pools);
         let kept_failing = self.kept_failing(rules);
         let mut verdicts = BTreeMap::new();
         let mut held_down = Vec::new();
+        let mut unprobed = BTreeSet::new();
         for probe in probes_of(rules.check.as_ref(), pools) {
             let is_kept = kept_failing.contains_key(&probe.address);
-            let verdict = if self.traffic.options.limits.refusal(probe.socket_address()).is_some() {
+            let is_forbidden = self.traffic.options.limits.refusal(probe.socket_address()).is_some();
+            let verdict = if is_forbidden {
                 AddressVerdict::Unknown
             } else if is_kept {
                 AddressVerdict::Failing
             } else {
-                self.verdict(&probe, &view, governing.published)
+                self.verdict(&probe, &view, published.as_ref())
             };
+            if !is_forbidden && !verdict.is_decided() && self.traffic.probes.result(&probe).is_none() {
+                unprobed.insert(probe.address);
+            }
             verdicts.insert(probe.address, verdict);
             if is_kept || self.traffic.probes.is_held_down(&probe) {
                 held_down.push(probe.address);
@@ -62,9 +73,12 @@ impl Evaluator<'_> {
         }
         view.addresses = verdicts;
         view.active_pools.clear();
-        view.lift_hold_downs(pools, &held_down);
-        view.settle(pools, &rules.policy, self.facts.now());
-        OwnHealth { view, kept_failing }
+        view.lift_hold_downs(decider, &held_down);
+        // Without a clock, every delay that can run out has done so.
+        let now = self.facts.now().unwrap_or(Timestamp(i64::MAX));
+        let shared = |family| self.shared_tiers(rules, pools, published.as_ref(), family);
+        let next_failback = view.advance_tiers(decider, shared, now);
+        OwnHealth { view, kept_failing, unprobed, next_failback }
     }
 
     /// Returns the result of a probe. Until there is one, the address keeps its previous verdict, or else takes the

@@ -114,7 +114,7 @@ impl Evaluation {
             }
         }
         // These policies have no health check, so it does not matter whether pools are unknown.
-        let decider = Decider { pools: &pools, policy: &policy, has_all_pools: true };
+        let decider = Decider { pools: &pools, policy: &policy, has_all_pools: true, pinned_tier: 0 };
         let mut stages = Vec::new();
         for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {
             let own = decider.decide(&self.health, &drains);

@@ -76,20 +76,23 @@ impl Traffic {
             let services = touched.iter().filter_map(Touched::record);
             records.extend(services.filter_map(|key| layer.backend_users.get(&key.name)).flatten().cloned());
         }
+        let workloads = self.failbacks.take_outdated(is_due);
+        records.extend(workloads.iter().flat_map(|workload| facts.model().records_of(workload)));
         self.drains.review_due(is_due);
         touched.extend(records.into_iter().map(Touched::Record));
     }
 
-    /// Returns when a record or a drain changes without any input.
+    /// Returns when a record, a pin or a drain changes without any input.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         let of_records = self.layers().filter_map(|layer| layer.deadlines.first()).map(|(at, _)| *at);
-        of_records.chain(self.drains.next_deadline()).min()
+        of_records.chain(self.failbacks.next_deadline()).chain(self.drains.next_deadline()).min()
     }
 
     /// Moves the schedules of drains and the ends of failback delays along with a step of the clock. Returns the
     /// records to evaluate again.
     pub(crate) fn shift(&mut self, millis: i64) -> Vec<Touched> {
         self.drains.shift(millis);
+        self.failbacks.shift(millis);
         let layers = self.views.iter_mut().map(|(_, layer)| layer).chain([&mut self.union]);
         for TrackedHealth { health, kept_failing, .. } in layers.flat_map(|layer| layer.tracked.values_mut()) {
             let tiers = health.ipv6.as_deref_mut().into_iter().chain([&mut health.tiers]);

@@ -9,6 +9,7 @@
 //! | `evaluate.rs` | the steps from the exports of a record to the decision among its pools |
 //! | `pools.rs`, `implied.rs` | the pools of a record, with their tiers and weights |
 //! | `health.rs` | the verdicts and active tiers at this server |
+//! | `failback/` | the delays and pins that keep traffic on a later tier |
 //! | `evaluation.rs`, `clusters.rs` | the result, and what statuses say about each cluster |
 //! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
 //! | `remaining.rs` | the addresses of a removed pool that others still serve |
@@ -19,6 +20,7 @@ mod clusters;
 mod drains;
 mod evaluate;
 mod evaluation;
+mod failback;
 mod health;
 mod implied;
 mod input;
@@ -39,7 +41,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     report::UnknownList,
-    traffic::{HealthView, Probe, ProbeLimits},
+    traffic::{HealthView, Probe, ProbeLimits, failback::Pin},
     view::View,
 };
 use serde::{Deserialize, Serialize};
@@ -55,11 +57,13 @@ pub(crate) use self::{
 };
 pub use self::{
     drains::{AppliedDrain, DrainCheckpoint, SharedDrain},
+    failback::{FailbackRole, SiteContacts},
     remaining::RemainingAddress,
     track::{TrafficEvent, TrafficEventKind},
 };
 use self::{
     drains::{DrainMemory, Drains},
+    failback::Failbacks,
     policies::Policies,
     probes::Probes,
 };
@@ -83,6 +87,8 @@ pub struct TrafficChanges {
     pub policies: BTreeSet<NamespacedName>,
     /// Drains whose [`crate::Inspector::report_drain`] may differ.
     pub drains: BTreeSet<Arc<str>>,
+    /// Workloads whose [`Traffic::failback_report`] has changed.
+    pub failbacks: BTreeSet<RecordId>,
     /// The latest change of each record's active tiers, according to this server's verdicts.
     pub events: BTreeMap<RecordId, TrafficEvent>,
     /// Whether the networks or the location of a member may differ.
@@ -91,7 +97,7 @@ pub struct TrafficChanges {
     pub memory: bool,
 }
 
-/// The health verdicts and local drains that are saved across a restart.
+/// The health verdicts, pins and local drains that are saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TrafficMemory {
@@ -101,6 +107,9 @@ pub struct TrafficMemory {
     /// Like `views`, for each of `serve.views`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     layers: BTreeMap<Arc<str>, Vec<(RecordId, HealthView)>>,
+    /// The last pin of each workload.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pins: Vec<(RecordId, Pin)>,
 }
 
 /// The state of policies, health checks and drains.
@@ -112,6 +121,7 @@ pub struct Traffic {
     policies: Policies,
     probes: Probes,
     drains: Drains,
+    failbacks: Failbacks,
     /// All records by their name alone, which is how a drain may list them.
     records_by_name: BTreeSet<(Arc<str>, RecordId)>,
     union: TrafficLayer,
@@ -179,13 +189,14 @@ impl Traffic {
         self.views = views.iter().map(|view| (view.name.clone(), TrafficLayer::default())).collect();
     }
 
-    /// Copies the options, drains and verdicts for a simulation on `facts`.
+    /// Copies the options, drains, verdicts and pins for a simulation on `facts`.
     pub(crate) fn copy_for_simulation(&self, facts: &Facts) -> Self {
         let views = self.views.iter().map(|(name, _)| (name.clone(), TrafficLayer::default())).collect();
         let mut copy = Self { options: self.options.clone(), is_simulated: true, views, ..Self::default() };
         copy.drains.shared.clone_from(&self.drains.shared);
         copy.policies.held.clone_from(&self.policies.held);
         copy.recover(self.memory());
+        copy.failbacks = self.failbacks.copy_for_simulation();
         for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
             let objects = facts.model().objects_of_kind(kind, &Scope::Host);
             copy.changed.extend(objects.map(|(name, _)| kind.key(Scope::Host, name)));
@@ -226,7 +237,8 @@ impl Traffic {
     /// Returns what to pass to [`crate::Engine::remember_traffic`] after a restart.
     pub fn memory(&self) -> TrafficMemory {
         let layers = self.views.iter().map(|(name, layer)| (name.clone(), layer.health_to_persist())).collect();
-        TrafficMemory { views: self.union.health_to_persist(), drains: self.drains.memory.clone(), layers }
+        let pins = self.failbacks.to_save();
+        TrafficMemory { views: self.union.health_to_persist(), drains: self.drains.memory.clone(), layers, pins }
     }
 
     pub(crate) fn recover(&mut self, memory: TrafficMemory) {
@@ -235,6 +247,7 @@ impl Traffic {
             layer.recover(memory.layers.get(name).unwrap_or(&memory.views));
         }
         self.drains.recover(memory.drains);
+        self.failbacks.recover(memory.pins);
     }
 
     fn layers(&self) -> impl Iterator<Item = &TrafficLayer> {

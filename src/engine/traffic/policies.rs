@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_model::{
     NamespacedName, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    traffic::{HealthView, Policy, PolicyStatus},
+    traffic::{Failback, HealthView, Policy, PolicyStatus, Pool},
 };
 
 use super::{Evaluator, Traffic};
@@ -31,18 +31,27 @@ pub(super) struct Policies {
 pub(super) struct GoverningPolicy<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Arc<Policy>,
+    pub(super) is_file: bool,
     /// False for a file, a held policy, and an object at another site until the site's report has its status.
     pub(super) has_status: bool,
     /// The record's health, as the leader has published it.
-    pub(super) published: Option<&'a HealthView>,
+    published: Option<&'a HealthView>,
+}
+
+impl GoverningPolicy<'_> {
+    /// Returns the record's health as the leader has published it, as far as it applies to these pools.
+    pub(super) fn published_view(&self, pools: &[Pool]) -> Option<HealthView> {
+        let mut view = self.published?.clone();
+        view.drop_reordered_delays(pools);
+        Some(view)
+    }
 }
 
 impl Policies {
     /// Returns the policies that refer to a record, the governing one first.
     pub(super) fn of(&self, record: &RecordId) -> impl Iterator<Item = &NamespacedName> + use<'_> {
-        let workload =
-            record.workload().filter(|_| !self.by_record.is_empty()).map(|one| RecordId::of_workload(&one, None));
-        self.by_record.get(workload.as_ref().unwrap_or(record)).into_iter().flatten().map(|(.., name)| name)
+        let ranks = if self.by_record.is_empty() { None } else { self.by_record.get(&record.without_host()) };
+        ranks.into_iter().flatten().map(|(.., name)| name)
     }
 
     /// Whether any policy has an external target of this name.
@@ -55,6 +64,12 @@ impl Traffic {
     /// Returns the names of all policies.
     pub fn policy_names(&self) -> impl Iterator<Item = &NamespacedName> {
         self.policies.indexed.keys()
+    }
+
+    /// Returns the names of the policies with `failback: Manual`.
+    pub fn manual_policies(&self) -> impl Iterator<Item = &NamespacedName> {
+        let policies = self.policies.indexed.iter();
+        policies.filter(|(_, (_, policy))| policy.failover.failback == Failback::Manual).map(|(name, _)| name)
     }
 
     /// Returns the policy that governs a record.
@@ -89,6 +104,7 @@ impl Traffic {
             self.changes.policies.insert(name);
         }
         for (record, winner) in &winners {
+            self.failbacks.note_record(record);
             // The statuses of the losing policies name the governing one, so they change only when it does.
             if self.governing_policy(record) != winner.as_ref() {
                 self.changes.policies.extend(self.policies.of(record).cloned());
@@ -141,6 +157,6 @@ impl<'a> Evaluator<'a> {
             status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
         // The same goes for a held policy, whose status can no longer be written.
         let has_status = has_status && !lacks_view && !self.traffic.policies.held.contains(name);
-        Some(GoverningPolicy { name, policy, has_status, published })
+        Some(GoverningPolicy { name, policy, is_file: object.origin.is_some(), has_status, published })
     }
 }

@@ -51,7 +51,9 @@ pub(super) struct Candidates {
     pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
     /// False while a member that has never been read may have a further pool.
-    has_all_pools: bool,
+    pub(super) has_all_pools: bool,
+    /// The first tier that a pin allows; 0 without one.
+    pub(super) pinned_tier: usize,
     /// Whether a view may have left out pools.
     pub(super) is_partial: bool,
     /// When the next pool exceeds `maxStale`.
@@ -60,7 +62,12 @@ pub(super) struct Candidates {
 
 impl Candidates {
     pub(super) fn decider(&self) -> Decider<'_> {
-        Decider { pools: &self.pools, policy: &self.policy, has_all_pools: self.has_all_pools }
+        Decider {
+            pools: &self.pools,
+            policy: &self.policy,
+            has_all_pools: self.has_all_pools,
+            pinned_tier: self.pinned_tier,
+        }
     }
 }
 
@@ -187,6 +194,7 @@ impl<'a> Evaluator<'a> {
         }
         self.remove_pools_of_other_views(&mut candidates, workload, clusters);
         self.await_unknown_pools(&mut candidates, rules);
+        candidates.pinned_tier = self.pinned_tier(rules, &candidates);
         candidates
     }
 

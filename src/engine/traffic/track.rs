@@ -15,7 +15,9 @@ use mcdns_model::{
     traffic::{AddressVerdict, CheckPolicy, Family, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
 };
 
-use super::{Coverage, Evaluator, LayerId, Traffic, drains::RecordEffect, evaluation::Evaluation};
+use super::{
+    Coverage, Evaluator, LayerId, Traffic, drains::RecordEffect, evaluation::Evaluation, failback::RecordFailback,
+};
 use crate::small::SmallMap;
 
 /// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
@@ -46,6 +48,8 @@ pub(crate) struct TrackedHealth {
     /// The `retryInterval` of the check when `health` was computed.
     pub(super) retry_interval: Option<Duration>,
     pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    /// Set if the policy delays failbacks.
+    pub(super) failback: Option<Box<RecordFailback>>,
     pub(super) failed_open: bool,
     /// Set if only one family has failed open.
     pub(crate) failed_family: Option<Family>,
@@ -204,6 +208,10 @@ impl Traffic {
         let health_to_persist = |tracked: &TrackedHealth| tracked.must_persist.then(|| tracked.health.clone());
         self.changes.memory |=
             before.as_ref().and_then(health_to_persist) != now.and_then(|(_, tracked)| health_to_persist(tracked));
+        let failback = now.and_then(|(_, tracked)| tracked.failback.as_ref());
+        if before.as_ref().and_then(|before| before.failback.as_ref()) != failback {
+            self.failbacks.note_record(key);
+        }
         let Some((policy, tracked)) = now else { return };
         self.changes.policies.insert(policy.clone());
         if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
@@ -217,7 +225,10 @@ impl Traffic {
     pub(crate) fn retain(&mut self, id: LayerId, exists: impl Fn(&RecordId) -> bool) {
         let before = self.tracked(id).len();
         self.layer_mut(id).tracked.retain(|key, _| exists(key));
-        self.changes.memory |= self.tracked(id).len() < before;
+        if self.tracked(id).len() < before {
+            self.changes.memory = true;
+            self.failbacks.review_all();
+        }
     }
 
     /// Takes the names whose steered answers may differ from those in a layer's snapshot.
@@ -249,6 +260,7 @@ impl Evaluator<'_> {
             health: HealthView { active_pools, ..evaluation.health.clone() },
             retry_interval: evaluation.check.as_ref().and_then(|check| check.retry_interval),
             kept_failing: evaluation.kept_failing.clone(),
+            failback: evaluation.failback.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
             failed_over: evaluation.is_failed_over(),

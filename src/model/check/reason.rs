@@ -181,6 +181,10 @@ reasons! {
         TtlDefeatsCheck = "ttl-defeats-check",
         /// An HTTP health check passes with a redirect to HTTPS, which a proxy sends even if the application is down.
         RedirectDefeatsCheck = "redirect-defeats-check",
+        /// A policy has `failback: Manual` but no health check, so an unreachable cluster can pin a healthy workload.
+        ManualWithoutCheck = "manual-without-check",
+        /// A linked site runs a release that ignores a field of a policy.
+        FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
         /// An entry of a Drain's `records` matches no record.
@@ -325,6 +329,12 @@ reasons! {
         ExternalTargetShadowed = "external-target-shadowed",
         /// A less preferred tier gets the traffic, because a preferred pool is down or missing.
         FailedOver = "failed-over" [event: Named("FailedOver")],
+        /// A workload with `failback: Manual` stays on a later tier until a person runs `mcdns failback`.
+        FailbackWaiting = "failback-waiting" [event: AtEverySite("FailbackWaiting")],
+        /// One linked site has pinned a workload to a later tier, and another has kept serving an earlier one.
+        PinDisputed = "pin-disputed" [event: AtEverySite("PinDisputed")],
+        /// The tiers of a pinned workload were reordered, so its pin removes nothing.
+        PinVoid = "pin-void" [event: Never],
         /// Every standby of a workload is down or missing.
         NoStandby = "no-standby" [event: Named("NoStandby")],
         /// A pool is down, or lacks a workload whose policy names it. Other pools answer.

@@ -198,7 +198,9 @@ impl Extension {
                 let records = records.into_iter();
                 let records = records
                     .map(|one| traffic::RecordHealth { record: one.target.record(namespace), view: one.view.into() });
-                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect(), views: [].into() }.into())
+                Resource::PolicyStatus(
+                    traffic::PolicyStatus { records: records.collect(), ..traffic::PolicyStatus::default() }.into(),
+                )
             }
             Self::DrainStatus(status) => Resource::DrainStatus(status.into()),
             Self::Restored(restored) => {

@@ -179,6 +179,7 @@ impl From<&Failover> for FailoverPolicy {
             tiers: failover.tiers.clone(),
             min_healthy_percent: failover.min_healthy_percent,
             failback_delay: failover.failback_delay,
+            ..Self::default()
         }
     }
 }

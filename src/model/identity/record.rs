@@ -80,6 +80,12 @@ impl RecordId {
         Some(WorkloadRef { kind, name: self.name.clone() })
     }
 
+    /// Returns the ID that stands for all records of its workload. A record object stands for itself.
+    #[must_use]
+    pub fn without_host(&self) -> Self {
+        self.workload().map_or_else(|| self.clone(), |workload| Self::of_workload(&workload, None))
+    }
+
     /// Returns the host, if the record is one host of a workload.
     pub fn host(&self) -> Option<&Arc<str>> {
         if let Requester::Workload { host, .. } = &self.requester { host.as_ref() } else { None }

@@ -14,6 +14,12 @@ impl Timestamp {
     pub fn plus_seconds(self, seconds: i64) -> Self {
         Self(self.0.saturating_add(seconds.saturating_mul(1000)))
     }
+
+    /// Formats it for a message, in whole seconds, such as `2027-01-01T10:02:11Z`.
+    #[doc(hidden)]
+    pub fn to_utc(self) -> String {
+        jiff::Timestamp::from_second(self.0.div_euclid(1000)).unwrap_or_default().to_string()
+    }
 }
 
 /// A time before 1970 counts as its first millisecond.

@@ -72,6 +72,9 @@ pub struct ObjectStatement {
     /// outlast its link.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
+    /// A policy keeps `failback: Manual` at this site, although its only copies are at sites that lack the field.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_manual_failback: bool,
 }
 
 /// The copy of an object at one site.
@@ -163,8 +166,16 @@ impl Content {
     }
 
     /// Returns the hash of a normalized spec. It follows the stored format, so all releases compute the same.
+    ///
+    /// It leaves out `failover.resume`. Ending a pin is no edit, and must not put a superseded copy in force.
     pub fn hash(&self) -> Arc<str> {
-        let spec = StoredObject::from(&self.object.spec());
+        let mut spec = self.object.spec();
+        if let Resource::TrafficPolicy(policy) = &mut spec.resource
+            && !policy.failover.resume.is_empty()
+        {
+            Arc::make_mut(policy).failover.resume.clear();
+        }
+        let spec = StoredObject::from(&spec);
         let digest = Sha256::digest(serde_json::to_vec(&(spec, &self.rules)).unwrap_or_default());
         data_encoding::HEXLOWER.encode(&digest[..8]).into()
     }

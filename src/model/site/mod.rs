@@ -12,7 +12,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterName, Timestamp};
+use crate::{ClusterName, RecordId, Timestamp, traffic::failback::FailbackReport};
 
 /// The name of a site.
 pub type SiteName = Arc<str>;
@@ -95,6 +95,7 @@ pub struct SiteOptions {
 /// What the report of a linked site says about the site itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteHeader {
     /// The author.
     pub name: SiteName,
@@ -139,6 +140,12 @@ pub struct SiteHeader {
     /// The tiers that its leader serves; `None` if it does not report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiers: Option<ServedTiers>,
+    /// The [`Policy::SCHEMA`](crate::traffic::Policy::SCHEMA) of its release; `None` for 660c9e76 and before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy_schema: Option<u32>,
+    /// Its leader is not ready yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_starting: bool,
 }
 
 /// The indexes of a record's first and last active tier, for IPv4 and for IPv6.
@@ -172,6 +179,8 @@ pub enum StatementKey {
     Operation(operations::Key),
     /// Dynamic records and keys.
     Record(records::Key),
+    /// The delays and the pin of a workload. A shard stores these beside the others, where older releases ignore them.
+    Failback(RecordId),
 }
 
 /// What a server tells the other servers beside its observations.
@@ -186,4 +195,6 @@ pub enum Statement {
     Operation(operations::Statement),
     /// For [`StatementKey::Record`].
     Record(records::Statement),
+    /// For [`StatementKey::Failback`].
+    Failback(Arc<FailbackReport>),
 }

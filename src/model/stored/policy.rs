@@ -1,20 +1,27 @@
 //! The fields of a TrafficPolicy that release 660c9e76 does not have.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
-use crate::traffic::{AddedField, CheckPolicy, FailoverPolicy, Policy, ReadinessPolicy};
+use crate::traffic::{AddedField, CheckPolicy, Failback, FailoverPolicy, Policy, ReadinessPolicy, failback::PinId};
 
 /// The stored form of these fields. Omit each one while it is unset, and add new ones at the end: linked sites compare
 /// hashes of the JSON, and an upgrade must not look like an edit.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct PolicyAdditions {}
+pub(super) struct PolicyAdditions {
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    manual_failback: bool,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    resume: BTreeSet<PinId>,
+}
 
 impl PolicyAdditions {
     /// Returns the fields to store; `None` if none is set.
     ///
     /// The patterns name every field, so that a new one does not compile until it is stored. Do not add `..` to them.
-    #[expect(clippy::unneeded_field_pattern, reason = "see above")]
+    #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
     pub(super) fn of(policy: &Policy) -> Option<Self> {
         let Policy {
             targets: _,
@@ -22,7 +29,7 @@ impl PolicyAdditions {
             readiness: ReadinessPolicy { min_endpoints: _, when_none: _ },
             health_check,
             max_stale: _,
-            failover: FailoverPolicy { tiers: _, min_healthy_percent: _, failback_delay: _ },
+            failover: FailoverPolicy { tiers: _, min_healthy_percent: _, failback_delay: _, failback, resume },
             proximity: _,
             weights: _,
             affinity: _,
@@ -49,19 +56,23 @@ impl PolicyAdditions {
                 retry_interval: _,
             } = **check;
         }
-        let additions = Self {};
+        let additions = Self { manual_failback: *failback == Failback::Manual, resume: resume.clone() };
         (additions != Self::default()).then_some(additions)
     }
 
     /// Sets the fields in a policy that was read from the released form.
-    pub(super) fn add_to(&self, _policy: &mut Policy) {
-        let Self {} = self;
+    pub(super) fn add_to(&self, policy: &mut Policy) {
+        let Self { manual_failback, resume } = self;
+        policy.failover.failback = if *manual_failback { Failback::Manual } else { Failback::Automatic };
+        policy.failover.resume.clone_from(resume);
     }
 
     /// Returns those of the fields that route traffic. Publishers are asked whether they can express them.
+    #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
     fn routing_fields(self) -> Vec<AddedField> {
-        let Self {} = self;
-        Vec::new()
+        let Self { manual_failback, resume: _ } = self;
+        let failback = AddedField { path: "spec.failover.failback", varies_by_query: false };
+        manual_failback.then_some(failback).into_iter().collect()
     }
 }
 

@@ -6,12 +6,12 @@ use std::{
 };
 
 use super::{
-    AddressVerdict, BestCluster, Drain, Exclusion, FailoverPolicy, Family, HealthView, Policy, Pool, TierState,
+    AddressVerdict, BestCluster, Drain, Exclusion, FailoverPolicy, Family, HealthView, Policy, Pool,
     class::{Check, Class},
-    view::TierHealth,
+    failback::{Delays, TierHealth},
 };
 use crate::{
-    ClusterName, Timestamp,
+    ClusterName,
     health::Standing,
     steering::{Choice, Terms},
 };
@@ -25,6 +25,8 @@ pub struct Decider<'a> {
     pub policy: &'a Policy,
     /// False while a member that has never been read may have a further pool.
     pub has_all_pools: bool,
+    /// The first tier that a [pin](super::failback::Pin) allows; 0 without one.
+    pub pinned_tier: usize,
 }
 
 /// What happens to each pool of a record.
@@ -87,8 +89,10 @@ pub enum Removal {
     },
     /// A better tier is active.
     Standby,
-    /// Its tier is healthy again, but `failbackDelay` has not passed.
+    /// Its tier is healthy again, but its failback delay has not ended.
     Recovering,
+    /// It is healthy, but a pin keeps the traffic on a later tier.
+    Pinned,
 }
 
 /// What a drain does to one record.
@@ -107,17 +111,34 @@ pub enum DrainEffect {
 impl Decider<'_> {
     /// Decides which pools answer, given a server's view of their health and the drains that apply.
     pub fn decide(&self, view: &HealthView, drains: &[&Drain]) -> Decision {
-        let mut families = keep_best_class(self.pools, self.policy, view);
+        let mut families = self.keep_best_class(view);
         // In order, so that a later drain never gives traffic back to the cluster of an earlier one.
         let drains = drains.iter().map(|drain| apply_drain(&mut families, self.pools, drain)).collect();
         prefer_more_endpoints(&mut families, self.pools);
         for one in &mut families {
-            one.fail_over(&self.policy.failover, view.tiers_of(one.family));
+            one.fail_over(&self.policy.failover, &view.tiers_of(one.family).delays());
         }
         if !self.has_all_pools {
             remove_failing_pools(&mut families, view);
         }
         Decision::of(families, drains)
+    }
+
+    /// Runs the steps before failover, without drains.
+    pub(super) fn classify(&self, view: &HealthView) -> Vec<FamilyDecision> {
+        let mut families = self.keep_best_class(view);
+        prefer_more_endpoints(&mut families, self.pools);
+        families
+    }
+
+    /// Removes the pools that a pin excludes, and then those that are not in the best [coarse](Class::coarse) class.
+    fn keep_best_class(&self, view: &HealthView) -> Vec<FamilyDecision> {
+        let view = self.policy.health_check.is_some().then_some(view);
+        let mut families = Family::ALL.map(|family| FamilyDecision::new(family, self.pools, view));
+        for family in &mut families {
+            family.remove_tiers_before(self.pinned_tier);
+        }
+        keep_best_class(families, self.pools)
     }
 }
 
@@ -161,10 +182,7 @@ fn remove_failing_pools(families: &mut [FamilyDecision], view: &HealthView) {
     }
 }
 
-/// Removes the pools that are not in the best [coarse](Class::coarse) class.
-fn keep_best_class(pools: &[Pool], policy: &Policy, view: &HealthView) -> Vec<FamilyDecision> {
-    let view = policy.health_check.is_some().then_some(view);
-    let mut families = Family::ALL.map(|family| FamilyDecision::new(family, pools, view));
+fn keep_best_class(mut families: [FamilyDecision; 2], pools: &[Pool]) -> Vec<FamilyDecision> {
     let best_of = |index| families.iter().filter_map(|one| one.pool(index)?.class).min().map(Class::coarse);
     let classes: Vec<_> = (0..pools.len()).map(best_of).collect();
     let [ipv4, ipv6] = &mut families;
@@ -241,6 +259,15 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
     let position = |name: &ClusterName| pools.iter().position(|pool| pool.name == *name);
     let Some(source) = position(&drain.cluster) else { return DrainEffect::Idle };
     let to = drain.to.as_ref().and_then(position);
+    // A pool that a pin has removed has traffic only at its region and availability-zone names.
+    let pinned = families.iter_mut().filter_map(|one| one.pools[source].as_mut());
+    let pinned: Vec<_> = pinned.filter(|pool| pool.removal == Some(Removal::Pinned)).collect();
+    if !pinned.is_empty() {
+        for pool in pinned {
+            pool.removal = Some(Removal::Drained(None));
+        }
+        return DrainEffect::Moved;
+    }
     let moving = families.iter_mut().filter(|one| one.pool(source).is_some_and(PoolDecision::is_live));
     match moving.map(|one| Ok((one.destination(source, to)?, one))).collect::<Result<Vec<_>, DrainEffect>>() {
         Err(_) if pools[source].backends.are_idle() => DrainEffect::Idle,
@@ -279,6 +306,25 @@ impl FamilyDecision {
 
     fn is_healthy(&self) -> bool {
         !self.failed_open && self.has_answer()
+    }
+
+    /// Takes the pools of the earlier tiers out of the classes, so that they do not answer even if all others fail.
+    fn remove_tiers_before(&mut self, tier: usize) {
+        for pool in self.pools.iter_mut().flatten().filter(|pool| pool.tier < tier) {
+            pool.class = None;
+            pool.removal.get_or_insert(Removal::Pinned);
+        }
+    }
+
+    /// Returns the health of each tier that has a pool. While the check is ignored, it says nothing about any.
+    pub(super) fn tier_health(&self) -> BTreeMap<usize, TierHealth> {
+        let mut tiers = BTreeMap::new();
+        for (_, pool) in self.pools() {
+            let health = if self.failed_open { TierHealth::Undecided } else { pool.tier_health() };
+            let known = tiers.entry(pool.tier).or_insert(health);
+            *known = health.max(*known);
+        }
+        tiers
     }
 
     /// If no pool is left, restores the selected ones with all their addresses.
@@ -320,7 +366,7 @@ impl FamilyDecision {
         }
     }
 
-    fn fail_over(&mut self, failover: &FailoverPolicy, state: &TierState) {
+    pub(super) fn fail_over(&mut self, failover: &FailoverPolicy, delays: &Delays) {
         // Healthy and placed pools by tier. A pool that was drained to another one lives on in that.
         let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
@@ -330,8 +376,8 @@ impl FamilyDecision {
             *placed += 1;
         }
         let healthy_tiers = || tiers.iter().filter(|(_, (healthy, _))| *healthy > 0).map(|(tier, _)| *tier);
-        let settled = healthy_tiers().find(|tier| !state.recovering.contains_key(tier));
-        let Some(first) = settled.or_else(|| healthy_tiers().next()) else { return };
+        let undelayed = healthy_tiers().find(|tier| !delays.contains_key(tier));
+        let Some(first) = undelayed.or_else(|| healthy_tiers().next()) else { return };
         let (mut last, mut healthy, mut placed) = (first, 0, 0);
         for (tier, counts) in tiers.range(first..) {
             (last, healthy, placed) = (*tier, healthy + counts.0, placed + counts.1);
@@ -381,11 +427,18 @@ impl PoolDecision {
         self.removal.is_none()
     }
 
+    /// Whether the pool is in the answer because it is healthy, and not for lack of a better one.
+    pub fn is_serving(&self) -> bool {
+        self.is_live() && self.class.map(Class::coarse) == Some(Class::Healthy)
+    }
+
     /// Whether the pool is in the names of its region and availability zones.
     pub fn is_in_levels(&self) -> bool {
         matches!(
             self.removal,
-            None | Some(Removal::Standby | Removal::Recovering | Removal::Weightless { is_near: false })
+            None | Some(
+                Removal::Standby | Removal::Recovering | Removal::Pinned | Removal::Weightless { is_near: false }
+            )
         )
     }
 
@@ -409,49 +462,19 @@ impl PoolDecision {
 }
 
 impl HealthView {
-    /// Brings the tiers of a view up to date with its verdicts. Without a clock, every delay has passed.
-    pub fn settle(&mut self, pools: &[Pool], policy: &Policy, now: Option<Timestamp>) {
-        let settle = |mut decision: FamilyDecision| {
-            let mut state = self.tiers_of(decision.family).clone();
-            if let Some(now) = now {
-                let mut tiers = BTreeMap::new();
-                for (_, pool) in decision.pools() {
-                    let health = if decision.failed_open { TierHealth::Undecided } else { pool.tier_health() };
-                    let known = tiers.entry(pool.tier).or_insert(health);
-                    *known = health.max(*known);
-                }
-                state.track(&tiers, &policy.failover, now);
-            } else {
-                state.recovering.clear();
-            }
-            decision.fail_over(&policy.failover, &state);
-            TierState { active: decision.active_tiers, ..state }
-        };
-        let mut families = keep_best_class(pools, policy, self);
-        prefer_more_endpoints(&mut families, pools);
-        let mut states = families.into_iter().map(settle);
-        let (first, second) = (states.next().unwrap_or_default(), states.next());
-        self.ipv6 = second.filter(|second| *second != first).map(Box::new);
-        self.tiers = first;
-    }
-
     /// Lets addresses that are held down after flapping pass, if their family has no healthy pool without them.
-    pub fn lift_hold_downs(&mut self, pools: &[Pool], held_down: &[IpAddr]) {
+    pub fn lift_hold_downs(&mut self, decider: Decider<'_>, held_down: &[IpAddr]) {
         for family in Family::ALL {
-            let mut held = held_down.iter().filter(|address| family.contains(**address)).peekable();
-            if held.peek().is_some() && !FamilyDecision::new(family, pools, Some(self)).has_answer() {
-                self.addresses.extend(held.map(|address| (*address, AddressVerdict::Passing)));
+            let held: Vec<_> = held_down.iter().filter(|address| family.contains(**address)).collect();
+            if held.is_empty() {
+                continue;
+            }
+            let mut decision = FamilyDecision::new(family, decider.pools, Some(self));
+            decision.remove_tiers_before(decider.pinned_tier);
+            if !decision.has_answer() {
+                self.addresses.extend(held.into_iter().map(|address| (*address, AddressVerdict::Passing)));
             }
         }
-    }
-
-    /// Whether a tier other than the first is active. A family that no earlier pool has is not failed over.
-    pub fn is_failed_over(&self, pools: &[Pool]) -> bool {
-        Family::ALL.into_iter().any(|family| {
-            let last = self.tiers_of(family).active.map_or(0, |(_, last)| last);
-            let earlier = pools.iter().filter(|pool| pool.tier < last);
-            last > 0 && earlier.map(|pool| family.may_be_in(pool)).max() != Some(false)
-        })
     }
 }
 
@@ -469,6 +492,7 @@ impl Removal {
             Self::Weightless { .. } => "its weight is 0",
             Self::Standby => "a preferred tier is active",
             Self::Recovering => "it is healthy again, but failover.failbackDelay has not passed",
+            Self::Pinned => "it is healthy again, but the failback is manual",
         };
         text.to_owned()
     }

@@ -39,6 +39,12 @@ impl Family {
         pool.targets.is_empty() || pool.backends.are_down() || self.is_in(pool)
     }
 
+    /// Whether it counts as a failover that this tier is active. It does not if all earlier pools lack the family.
+    pub fn has_left_first_tier(self, active: usize, pools: &[Pool]) -> bool {
+        let earlier = pools.iter().filter(|pool| pool.tier < active);
+        active > 0 && earlier.map(|pool| self.may_be_in(pool)).max() != Some(false)
+    }
+
     /// What messages call an address of one family, or of any.
     pub fn address_noun(family: Option<Self>) -> String {
         family.map_or_else(|| "address".to_owned(), |family| format!("{family} address"))

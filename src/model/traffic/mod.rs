@@ -3,8 +3,8 @@
 //! A *pool* is the addresses of one cluster or external target. Every step runs for each [`Family`].
 //!
 //! ```text
-//!   class ─► drains ─► minEndpoints ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
-//!   └──────────────────── Decision, per change ───────────┘   └────── SteeredName, per query ─────┘
+//!   pin ─► class ─► drains ─► minEndpoints ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
+//!   └─────────────────────── Decision, per change ───────────────┘   └────── SteeredName, per query ─────┘
 //! ```
 //!
 //! [`Decider::decide`] runs the steps of a change, also for a record without a policy.
@@ -17,9 +17,11 @@ mod check;
 mod class;
 mod decision;
 mod drain;
+pub mod failback;
 mod family;
 mod policy;
 mod pool;
+mod tiers;
 mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
@@ -30,11 +32,12 @@ pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
 pub use policy::{
-    AddedField, Affinity, ExternalTarget, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, Tier,
-    Weights, WhenNone,
+    AddedField, Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy,
+    RecordHealth, Tier, Weights, WhenNone,
 };
 pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
-pub use view::{HealthView, TierState};
+pub use tiers::TierState;
+pub use view::HealthView;
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The TrafficPolicy, after validation.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     num::{NonZeroU16, NonZeroU32},
     sync::Arc,
@@ -11,7 +11,10 @@ use std::{
 use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
 
-use super::{CheckPolicy, HealthView, Selection};
+use super::{
+    CheckPolicy, HealthView, Selection,
+    failback::{PinId, PinStatus},
+};
 use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind};
 
 /// The spec of a TrafficPolicy.
@@ -80,6 +83,20 @@ pub struct FailoverPolicy {
     pub min_healthy_percent: u8,
     /// How long a preferred tier must be healthy before traffic returns to it.
     pub failback_delay: Duration,
+    /// Whether traffic returns by itself.
+    pub failback: Failback,
+    /// The pins to end.
+    pub resume: BTreeSet<PinId>,
+}
+
+/// `spec.failover.failback`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Failback {
+    /// Traffic returns to a preferred tier after `failbackDelay`.
+    #[default]
+    Automatic,
+    /// Traffic returns when a person says so.
+    Manual,
 }
 
 /// A set of pools: those that match any of the fields.
@@ -136,6 +153,8 @@ pub struct PolicyStatus {
     pub records: Vec<RecordHealth>,
     /// The same within each of `serve.views`, by name.
     pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
+    /// The pins of its workloads, sorted by workload.
+    pub pins: Vec<PinStatus>,
 }
 
 /// The leader's verdicts and active tiers for one record.
@@ -150,13 +169,16 @@ pub struct RecordHealth {
 impl PolicyStatus {
     /// Whether it says nothing about any record.
     pub fn is_empty(&self) -> bool {
-        self.records.is_empty() && self.views.values().all(Vec::is_empty)
+        self.records.is_empty() && self.views.values().all(Vec::is_empty) && self.pins.is_empty()
     }
 }
 
 impl Policy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
     pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
+
+    /// Counts the releases that have added fields to the spec since 660c9e76. Linked sites compare it.
+    pub const SCHEMA: u32 = 1;
 
     /// Returns it with the version in its status.
     #[must_use]
@@ -220,6 +242,11 @@ fn plain_records_limitation(paths: &str) -> String {
 }
 
 impl FailoverPolicy {
+    /// Whether traffic may stay on a later tier although an earlier one is healthy.
+    pub fn delays_failback(&self) -> bool {
+        !self.tiers.is_empty() && (self.failback == Failback::Manual || !self.failback_delay.is_zero())
+    }
+
     /// Returns the index of the first tier that includes a pool. `labels` is `None` for an external target.
     pub fn tier_of(&self, name: &str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> usize {
         let includes = |tier: &Tier| {

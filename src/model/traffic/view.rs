@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{AddressVerdict, FailoverPolicy, Family, after};
+use super::{AddressVerdict, Family, TierState};
 use crate::{ClusterName, Timestamp};
 
 /// Everything beside the objects that a [`Decision`](super::Decision) depends on. Servers with equal views decide alike.
@@ -24,18 +24,6 @@ pub struct HealthView {
     pub active_pools: BTreeSet<ClusterName>,
 }
 
-/// The state of a record's tiers for one address family.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TierState {
-    /// Tiers that have failed and not recovered, by index. Tracked only with a `failbackDelay`.
-    pub failed: BTreeSet<usize>,
-    /// Tiers that are healthy again, with the end of their `failbackDelay`.
-    pub recovering: BTreeMap<usize, Timestamp>,
-    /// The first and the last active tier; `None` if no pool is left.
-    pub active: Option<(usize, usize)>,
-}
-
 /// The stored form of a view: the fields of the released one, and `ipv6`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -47,17 +35,6 @@ struct StoredView {
     active_pools: BTreeSet<ClusterName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ipv6: Option<Box<TierState>>,
-}
-
-/// What is known about the pools of a tier.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum TierHealth {
-    /// None has been read or probed yet, or an operator has taken them out.
-    Undecided,
-    /// One has failed, and none is healthy.
-    Failed,
-    /// One is healthy.
-    Healthy,
 }
 
 impl HealthView {
@@ -81,24 +58,6 @@ impl HealthView {
     /// Returns the states for all families.
     pub fn all_tiers(&self) -> impl Iterator<Item = &TierState> {
         [&self.tiers].into_iter().chain(self.ipv6.as_deref())
-    }
-}
-
-impl TierState {
-    /// Advances the `failbackDelay` of each tier.
-    pub(super) fn track(&mut self, tiers: &BTreeMap<usize, TierHealth>, failover: &FailoverPolicy, now: Timestamp) {
-        let health = |tier: &usize| tiers.get(tier).copied().unwrap_or(TierHealth::Undecided);
-        let until = after(now, failover.failback_delay);
-        let recovered = self.failed.extract_if(.., |tier| health(tier) == TierHealth::Healthy);
-        self.recovering.extend(recovered.map(|tier| (tier, until)));
-        self.failed.extend(tiers.keys().filter(|tier| health(tier) == TierHealth::Failed));
-        self.failed.retain(|tier| *tier < failover.tiers.len() && !failover.failback_delay.is_zero());
-        // The delay only keeps traffic where it is. If it has to move anyway, it goes to the best tier.
-        let active = self.active.map(|(first, _)| first).filter(|first| health(first) == TierHealth::Healthy);
-        self.recovering.retain(|tier, end| {
-            *end = until.min(*end);
-            now < *end && health(tier) != TierHealth::Failed && active.is_some_and(|active| *tier < active)
-        });
     }
 }
 

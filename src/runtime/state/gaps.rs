@@ -3,7 +3,7 @@
 //! A *gap* is data that the server has not read yet. A gap can forbid actions that treat missing data as absent, such
 //! as denying a name with NXDOMAIN or deleting a published record.
 
-use mcdns_engine::HolderRole;
+use mcdns_engine::{FailbackRole, HolderRole};
 use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
 use mcdns_serve::Condition;
 
@@ -173,6 +173,9 @@ impl State {
         // is to keep answering while the host is down.
         self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
         self.startup.lags = self.has_read_links() && self.has_gap(&Gap::Sites);
+        self.startup.may_lack_pins = self.startup.is_starting
+            && self.sites.roster.may_lack_pins()
+            && self.engine.traffic().manual_policies().next().is_some();
         self.change_gaps(|Self { startup, engine, .. }| {
             startup.update(
                 sync,
@@ -203,6 +206,24 @@ impl State {
             self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
         self.journal.update_memory(&self.engine);
+    }
+
+    /// Tells the engine whose failback delays and pins count.
+    pub(super) fn update_failback_role(&mut self, now: Timestamp, commit: &mut Commit) {
+        let is_starting = [Gap::Startup, Gap::Link, Gap::ServerReport].iter().any(|gap| self.has_gap(gap));
+        let role = if is_starting {
+            FailbackRole::Starting
+        } else if self.role.leads {
+            FailbackRole::Leader
+        } else if self.follows && !self.sources.by_id.values().any(|status| status.lost) {
+            FailbackRole::Follower
+        } else {
+            FailbackRole::Isolated
+        };
+        commit.sites |= self.sites.set_starting(is_starting);
+        if self.engine.set_failback_role(role, now) {
+            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
+        }
     }
 
     pub(super) fn has_no_address(&self) -> bool {

@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{DeletionGuard, DynamicRecords, Engine, Options, TrafficOptions};
+use mcdns_engine::{DeletionGuard, DynamicRecords, Engine, FailbackRole, Options, TrafficOptions};
 use mcdns_model::{
     InventoryReport, Observation, ResourceKind, Timestamp, discovery::DiscoveryOptions, site::SiteOptions, view::View,
 };
@@ -107,6 +107,7 @@ impl State {
             sources: SourceStatuses::default(),
             overlay,
             role: Role { leads: false, may_publish: !replicated },
+            follows: true,
             reports: Reports::default(),
             sites: Sites::new(site),
             awaits_servers: true,
@@ -128,6 +129,7 @@ impl State {
             this.sites.config.await_host();
         }
         this.engine.set_deletion_guard(deletion_guard);
+        this.engine.set_failback_role(FailbackRole::Starting, now);
         let mut commit = Commit { initial: true, ..Commit::default() };
         if let Some((state, recovered)) = &mut state {
             this.catalog.recover_from(state.clone(), recovered);

@@ -130,12 +130,13 @@ impl State {
     }
 
     /// Stores health check results and SOA serials in this site's report if their TrafficPolicy or Domain exists only
-    /// at another site, and so has no local object to store them in.
+    /// at another site, and so has no local object to store them in. Also updates the statements about failbacks.
     pub(super) fn report_statuses(&mut self, commit: &mut Commit) {
         let writes = self.sites.roster.is_server() && self.role.leads && self.role.may_publish && !self.awaits_servers;
         let (status, engine) = (&mut self.sites.status, &self.engine);
         status.review(engine, &commit.traffic.policies, writes);
         commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, due.serial, due.digest));
+        self.sites.failbacks.review(engine, &commit.traffic.failbacks);
         commit.statements.extend(self.sites.take_changed());
     }
 }

@@ -12,6 +12,7 @@
 //! An edit gets its version and takes effect at once. The report and the annotation then store that version. A site
 //! without links tracks only Drains that were superseded while it was linked.
 
+mod added_fields;
 mod conflict;
 mod edits;
 mod object;

@@ -17,10 +17,11 @@ use mcdns_model::{
         SiteName,
         config::{Content, ObjectStatement, Sharing, SiteCopy, Stamp},
     },
+    traffic::Policy,
 };
 
 use super::{
-    SiteContext,
+    LinkState, SiteContext, added_fields,
     conflict::{Conflict, Fallback},
     precedence::{self, Copies},
     tombstones,
@@ -133,7 +134,7 @@ impl SharedObject {
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
             tombstones::apply(key, &mut precedence::reported_copies(&self.reported), &mut tombstones);
             self.statement = if links.is_server {
-                ObjectStatement { copy: None, defeats: tombstones }.into()
+                ObjectStatement { defeats: tombstones, ..ObjectStatement::default() }.into()
             } else {
                 Arc::default()
             };
@@ -183,7 +184,8 @@ impl SharedObject {
                     let yields = if context.has_reported { change == LocalChange::Restored } else { links.has_joined };
                     estimate_version(&local.object, earlier, yields, now)
                 };
-                Stamp { hash, version, lost_to: None }
+                let schema = (key.kind == ResourceKind::TrafficPolicy).then_some(Policy::SCHEMA);
+                Stamp { hash, version, lost_to: None, schema }
             });
             SiteCopy { content, stamp }
         });
@@ -208,11 +210,40 @@ impl SharedObject {
         let due = wanted.filter(|wanted| annotated.as_ref() != Some(wanted));
         let applied = links.precedence.winner_at(&links.name, &copies);
         let fallback = self.track_fallback(applied, &copies, fallback, context, now);
-        let effective = applied
-            .map(|(site, copy)| effective_content(copy, (!is_own(copy)).then_some(site), local).created_at(created));
-        self.statement =
-            if links.is_server { ObjectStatement { copy: own, defeats: tombstones }.into() } else { Arc::default() };
+        let manual = applied.and_then(|applied| self.source_of_manual_failback(applied, &copies, links, current));
+        let keeps_manual_failback = manual.is_some() && added_fields::newest_with_field(&copies).is_none();
+        let effective = applied.map(|(site, copy)| match manual {
+            Some(source) => {
+                let site = if is_own(copy) { source } else { site };
+                effective_content(&added_fields::with_manual_failback(copy), Some(site), local)
+            }
+            None => effective_content(copy, (!is_own(copy)).then_some(site), local),
+        });
+        let effective = effective.map(|content| content.created_at(created));
+        let statement = ObjectStatement { copy: own, defeats: tombstones, keeps_manual_failback };
+        self.statement = if links.is_server { statement.into() } else { Arc::default() };
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
+    }
+
+    /// If the copy that applies lacks `failback: Manual` only because its release did not know the field, returns the
+    /// site that the field comes from. `current` is the object that the engine has.
+    fn source_of_manual_failback<'a>(
+        &self,
+        (site, copy): (&'a SiteName, &SiteCopy),
+        copies: &'a Copies,
+        links: &LinkState,
+        current: Option<&Arc<Object>>,
+    ) -> Option<&'a SiteName> {
+        if copy.stamp.schema.is_some() || *site == links.name && links.precedence.is_preferred(site, copy) {
+            return None;
+        }
+        if let Some((source, copy)) = added_fields::newest_with_field(copies) {
+            return added_fields::is_manual(&copy.content.object.resource).then_some(source);
+        }
+        // The only site with a copy was rolled back.
+        let was_manual = current.is_some_and(|object| added_fields::is_manual(&object.resource))
+            || self.reported.values().any(|statement| statement.keeps_manual_failback);
+        (was_manual && links.precedence.outdated.contains(site)).then_some(site)
     }
 
     /// Whether the local copy is known to be absent, rather than unread.
@@ -283,7 +314,8 @@ fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>
             // A restore can make a spec win that was superseded here. This copy's version must then exceed its
             // tombstone, but only just, so that it loses again if the former winner returns.
             let lost = superseded.into_iter().chain(tombstone).map(|stamp| stamp.version.saturating_add(1));
-            Stamp { version: lost.fold(winner.version, i64::max), lost_to: None, ..winner.clone() }
+            let version = lost.fold(winner.version, i64::max);
+            Stamp { hash: winner.hash.clone(), version, lost_to: None, schema: own.schema }
         }
         _ => superseded.or(tombstone).unwrap_or(own).clone(),
     }

@@ -39,6 +39,8 @@ pub(super) struct Precedence {
     pub(super) read: BTreeSet<SiteName>,
     /// The servers with `site.copies: own`.
     pub(super) prefer_own: BTreeSet<SiteName>,
+    /// The other servers whose release lacks fields of a policy.
+    pub(super) outdated: BTreeSet<SiteName>,
 }
 
 impl Precedence {
@@ -47,6 +49,7 @@ impl Precedence {
         for (site, header) in headers {
             this.read.extend(header.is_complete.then(|| site.clone()));
             this.prefer_own.extend(header.prefers_own_copies.then(|| site.clone()));
+            this.outdated.extend(header.policy_schema.is_none().then(|| site.clone()));
         }
         this
     }
@@ -58,7 +61,7 @@ impl Precedence {
     }
 
     /// Whether a copy applies at its own site even if another is newer.
-    fn is_preferred(&self, site: &str, SiteCopy { content, .. }: &SiteCopy) -> bool {
+    pub(super) fn is_preferred(&self, site: &str, SiteCopy { content, .. }: &SiteCopy) -> bool {
         self.prefer_own.contains(site) && content.key.kind != ResourceKind::Drain && content.is_valid()
     }
 

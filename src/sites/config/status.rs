@@ -74,7 +74,8 @@ impl ReportedStatus {
                 && engine.facts().host_resource(ResourceKind::PolicyStatus, &name).is_none();
             let object = engine.facts().policy_object(&name).filter(|object| object.is_remote() || awaits_status);
             let status = object.and_then(|_| engine.inspect().policy_health(&name)).filter(|status| !status.is_empty());
-            let verdicts = status.map(|PolicyStatus { records, views }| {
+            // The pins are in the workloads' own statements.
+            let verdicts = status.map(|PolicyStatus { records, views, .. }| {
                 Arc::new(Verdicts {
                     records: records.into_iter().map(|health| (health.record, health.view)).collect(),
                     views,
@@ -108,7 +109,7 @@ impl ReportedStatus {
             (Key::Verdicts(name), Some(Statement::Verdicts(verdicts))) => {
                 let Verdicts { records, views } = Verdicts::clone(verdicts);
                 let records = records.into_iter().map(|(record, view)| RecordHealth { record, view }).collect();
-                self.new_verdicts.insert(name.clone(), Some(PolicyStatus { records, views }));
+                self.new_verdicts.insert(name.clone(), Some(PolicyStatus { records, views, pins: Vec::new() }));
             }
             (Key::Verdicts(name), None) => _ = self.new_verdicts.insert(name.clone(), None),
             _ => return,

@@ -1,5 +1,6 @@
 //! Tests with three servers and real engines. The fixture simulates the hosts, and delivers the reports.
 
+mod added_fields;
 mod drains;
 mod edits;
 mod selection;

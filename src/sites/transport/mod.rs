@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use mcdns_model::{
     Timestamp,
     report::SiteReport,
-    site::{Links, SiteName},
+    site::{Contact, Links, SiteName},
 };
 use mcdns_report::{Objects, Version};
 
@@ -57,6 +57,10 @@ pub struct Collector {
     /// The name and epoch of this site, if it is linked.
     own: Option<(SiteName, u64)>,
     own_report: OwnReport,
+    /// The heartbeats of this site, which any of its replicas may have written.
+    own_liveness: Liveness,
+    /// The last [`SiteEvent::Running`].
+    is_running: bool,
     /// The copies from the state directory, until the links are known.
     saved: BTreeMap<SiteName, Objects>,
     authors: BTreeMap<SiteName, (ReportCopies, Liveness)>,
@@ -143,6 +147,9 @@ impl Collector {
         if let Some((_, liveness)) = self.authors.get_mut(author).filter(|author| author.0.epoch() == heartbeat.epoch) {
             liveness.observe(server, heartbeat, moment);
         }
+        if self.own.as_ref().is_some_and(|(name, epoch)| name == author && *epoch == heartbeat.epoch) {
+            self.own_liveness.observe(server, heartbeat, moment);
+        }
     }
 
     /// Returns what has changed. Call it after any input, and once a second.
@@ -153,6 +160,11 @@ impl Collector {
             if !is_isolated && let Some(contact) = liveness.update(copies.sequence(), Clocks::new(now, elapsed)) {
                 events.push(SiteEvent::Contact(name.clone(), contact));
             }
+        }
+        let own_contact = self.own_liveness.update(Some(self.own_report.sequence), Clocks::new(now, elapsed));
+        let is_running = own_contact.map_or(self.is_running, |contact| contact == Contact::Heard);
+        if std::mem::replace(&mut self.is_running, is_running) != is_running {
+            events.push(SiteEvent::Running(is_running));
         }
         events
     }

@@ -22,7 +22,7 @@ pub struct ReceivedVersion {
 #[derive(Debug, Default)]
 pub(super) struct OwnReport {
     /// The highest sequence number that was read.
-    sequence: u64,
+    pub(super) sequence: u64,
     /// The last version that changed a cluster whose entries are repeated from an earlier version instead of being
     /// read.
     repeats_since: u64,

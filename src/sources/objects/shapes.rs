@@ -127,7 +127,7 @@ pub(super) const TRAFFIC_POLICY: Shape = object![("spec", TRAFFIC_POLICY_SPEC), 
 const TRAFFIC_POLICY_SPEC: Shape = Only(&[
     ("targetRefs", Only(&[("kind", Any), ("name", Any)])),
     ("healthCheck", HEALTH_CHECK),
-    ("failover", Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any)])),
+    ("failover", FAILOVER),
     ("readiness", Only(&[("minEndpoints", Any), ("whenNone", Any)])),
     ("proximity", Only(&[])),
     ("weights", Only(&[("from", Any), ("clusters", Any)])),
@@ -136,6 +136,8 @@ const TRAFFIC_POLICY_SPEC: Shape = Only(&[
     ("ttl", Any),
     ("externalTargets", EXTERNAL_TARGET),
 ]);
+const FAILOVER: Shape =
+    Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any), ("failback", Any), ("resume", Any)]);
 const HEALTH_CHECK: Shape = Only(&[
     ("protocol", Any),
     ("port", Any),

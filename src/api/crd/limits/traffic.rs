@@ -57,7 +57,9 @@ pub(super) fn policy() -> Limits {
                 "pattern": format!("^{STATUS_CODE}([-,]{STATUS_CODE})*$")}),
         ),
         ("spec.failover.minHealthyPercent", range(0, 100)),
+        ("spec.failover.failback", json!({"enum": ["Automatic", "Manual"]})),
         ("spec.failover.failbackDelay", text(64)),
+        ("spec.failover.resume", json!({"pattern": "^([0-9a-f]{6}(, ?[0-9a-f]{6})*)?$", "maxLength": 16 << 10})),
         ("spec.failover.tiers", list(0)),
         ("spec.failover.tiers.[].clusters", list(0)),
         ("spec.failover.tiers.[].clusters.[]", object_name()),
@@ -159,9 +161,20 @@ fn steering_requirements() -> Vec<Requirement> {
          has(self.spec.externalTargets) && self.spec.externalTargets.exists(one, \
          has(one.weight) && one.weight > 0 && !(has($.clusters) && one.name in $.clusters))"
     );
+    let is_automatic = "!has(self.spec.failover.failback) || self.spec.failover.failback != 'Manual'";
     vec![
         unique("spec.targetRefs", "one.name == $[i].name && one.kind == $[i].kind"),
         delay("spec.failover.failbackDelay", 365),
+        requirement(
+            "spec.failover.failbackDelay",
+            &format!("{is_automatic} || !$.matches('[1-9]')"),
+            "cannot be combined with failback: Manual",
+        ),
+        requirement(
+            "spec.failover.minHealthyPercent",
+            &format!("{is_automatic} || $ == 0"),
+            "cannot be combined with failback: Manual",
+        ),
         requirement(
             "spec.failover.tiers",
             "$.all(one, has(one.clusters) && size(one.clusters) > 0 || has(one.regions) && size(one.regions) > 0 || \

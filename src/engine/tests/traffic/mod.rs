@@ -2,6 +2,7 @@
 
 mod classes;
 mod drains;
+mod failback;
 mod families;
 mod health;
 mod holds;

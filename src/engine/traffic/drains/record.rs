@@ -33,6 +33,11 @@ impl<'a> RecordDrains<'a> {
         stages
     }
 
+    /// Returns the drains that apply to all of this server's answers.
+    pub(crate) fn complete(&self) -> Vec<&'a Drain> {
+        self.specs(|drain| drain.percent == 100)
+    }
+
     /// Returns the drains whose clusters have left the zone's content.
     pub(crate) fn withdrawn(&self) -> Vec<&'a Drain> {
         self.specs(|drain| drain.phase().is_some_and(DrainPhase::is_withdrawn))

@@ -14,6 +14,7 @@
 
 mod configuration;
 mod deleted_crds;
+mod failback;
 mod operator;
 mod process;
 mod restores;

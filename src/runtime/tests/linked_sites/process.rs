@@ -1,4 +1,4 @@
-//! The leader of one simulated site: the real state machine, transport, report and lease, with simulated I/O.
+//! One server of a simulated site: the real state machine, transport, report and lease, with simulated I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -168,31 +168,41 @@ impl Process {
         }
     }
 
-    /// Delivers what the watches and the probes find.
+    /// Delivers what the watches and the probes find, and makes the process the leader.
     pub(super) fn read(&mut self, world: &World) {
+        if self.watch(world) {
+            self.probe(world);
+            self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
+        }
+    }
+
+    /// Delivers what the watches find. Returns false while they still withhold it.
+    pub(super) fn watch(&mut self, world: &World) -> bool {
         let site = self.site;
         let own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
-        self.own_versions.extend(own.inspect(|own| _ = self.link_memory.note_report(&own.report)));
+        if let Some(own) = own {
+            self.link_memory.note_report(&own.report);
+            self.collector.note_own_report(&own.report);
+            self.own_versions.push(own);
+        }
         let events = self.read_sites(world);
         self.events.extend(events);
         if !self.state.has_read_links() && self.collector.awaits_renewal(world.elapsed) {
-            return self.process(Input::Tick, world);
+            self.process(Input::Tick, world);
+            return false;
         }
         let holds = &world.hosts[site].holds;
         if std::mem::replace(&mut self.holds, holds.clone()) != *holds {
             self.process(Input::SharedHolds(holds.clone().for_server(self.is_host_only)), world);
         }
         let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
-        changes.extend(
-            self.own_versions.drain(..).inspect(|own| self.collector.note_own_report(&own.report)).map(Change::Report),
-        );
+        changes.extend(self.own_versions.drain(..).map(Change::Report));
         changes.extend(self.read_objects(world));
-        let mut event = event(changes, true, false);
+        let mut event = event(changes, true, world.down_hosts.contains(&site));
         event.status.as_mut().unwrap().gaps.extend(self.collector.server_ahead().map(|_| Gap::Sites));
         self.process(Input::Source(event), world);
         self.resolve(world);
-        self.probe(world);
-        self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
+        true
     }
 
     fn read_objects(&mut self, world: &World) -> Vec<Change> {
@@ -381,6 +391,23 @@ impl Process {
             }
             host.heartbeats[site] = Some(Heartbeat { epoch, renewed, reported, stored, seen });
         }
+    }
+
+    /// Renews the site's heartbeats without confirming its report, as a follower does.
+    pub(super) fn renew_heartbeat(&self, world: &mut World) {
+        let renewed = world.now(self.site);
+        for server in self.servers(world) {
+            let stored = Some(world.now(server));
+            if let Some(heartbeat) = &mut world.hosts[server].heartbeats[self.site] {
+                *heartbeat = Heartbeat { renewed, stored, ..*heartbeat };
+            }
+        }
+    }
+
+    /// Drops the report writer, so that the next one starts from the stored report.
+    pub(super) fn stop_writing(&mut self) {
+        self.planner = None;
+        self.version = None;
     }
 
     /// Renews or acquires the publishing lease, and publishes. With `pauses`, the process freezes between its last

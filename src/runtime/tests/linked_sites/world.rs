@@ -103,6 +103,8 @@ pub(super) struct World {
     pub(super) links: Links,
     /// The regions whose API server, process and backends are down.
     pub(super) lost: BTreeSet<usize>,
+    /// The sites whose API server is down, while their processes and backends run.
+    pub(super) down_hosts: BTreeSet<usize>,
     /// Pairs of a site and an API server that it cannot reach.
     pub(super) partitions: BTreeSet<(usize, usize)>,
     /// The sites that cannot read their member cluster. The value is true if only the discovered Services are
@@ -320,6 +322,7 @@ impl World {
             let (own, other) = (&self.hosts[site].links, &self.hosts[server].links);
             [site, server].iter().all(|&one| epoch(own, one).is_some() && epoch(own, one) == epoch(other, one))
                 && !self.is_rejected(site, server)
+                && !self.down_hosts.contains(&server)
                 && (site == server || !self.lost.contains(&server) && !self.partitions.contains(&(site, server)))
         };
         (0..AGENT).filter(reaches).collect()

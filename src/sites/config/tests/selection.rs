@@ -59,7 +59,8 @@ fn losses_that_an_older_release_has_recorded_are_read_and_ignored() {
         let stamp = Stamp { lost_to: serde_json::from_value(lost_to).unwrap(), ..object.stamp().unwrap().clone() };
         let content = Content { key: key("web"), object: object.clone(), rules: None }.normalized();
         let defeats = [("ohio".into(), stamp.clone())].into();
-        let statement = ObjectStatement { copy: Some(SiteCopy { content, stamp: stamp.clone() }), defeats };
+        let copy = Some(SiteCopy { content, stamp: stamp.clone() });
+        let statement = ObjectStatement { copy, defeats, keeps_manual_failback: false };
         let report = [(Key::Object(key("web")), Statement::Object(statement.into()))].into();
         servers[0].host.insert(key("web"), object.with_stamp(stamp).into());
         for server in &mut servers {

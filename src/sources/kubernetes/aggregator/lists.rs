@@ -258,8 +258,9 @@ mod tests {
         let key = ObjectKey::host(ResourceKind::Drain, "kube-federation-system", "ohio");
         let object = Object::new(mcdns_model::Resource::Drain(Drain::new("ohio".into()).into())).into();
         let content = config::Content { key: key.clone(), object, rules: None };
-        let stamp = config::Stamp { hash: content.hash(), version: 1, lost_to: None };
-        let statement = config::ObjectStatement { copy: Some(config::SiteCopy { content, stamp }), defeats: [].into() };
+        let stamp = config::Stamp { hash: content.hash(), version: 1, lost_to: None, schema: None };
+        let copy = Some(config::SiteCopy { content, stamp });
+        let statement = config::ObjectStatement { copy, defeats: [].into(), keeps_manual_failback: false };
         let statement = Statement::Config(config::Statement::Object(statement.into()));
         let (host, mut planner) = (ApiServer::host(), mcdns_report::Planner::resume("mcdns", &[].into(), 0));
         planner.set_statement(StatementKey::Config(config::Key::Object(key)), Some(statement.into()));

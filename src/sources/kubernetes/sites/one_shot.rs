@@ -55,6 +55,9 @@ pub async fn read_sites(
         }
         let mut collector = Collector::default();
         collector.set_links(&directory.own, &directory.links());
+        if let Some(report) = own {
+            collector.note_own_report(report);
+        }
         for namespace in directory.namespaces_since(&SiteDirectory::default()) {
             directory.collect_report(&directory.own, &namespace, &reports, &mut collector);
             directory.collect_heartbeat(&directory.own, &namespace, &leases, &mut collector, Duration::ZERO);

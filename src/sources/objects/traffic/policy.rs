@@ -3,7 +3,7 @@
 //! A *pool* is a cluster or an external target: the unit that failover tiers and weights refer to.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     num::{NonZeroU16, NonZeroU32},
     sync::Arc,
     time::Duration,
@@ -18,7 +18,10 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},
     level_label,
-    traffic::{Affinity, ExternalTarget, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone},
+    traffic::{
+        Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone,
+        failback::PinId,
+    },
 };
 
 use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
@@ -31,6 +34,7 @@ use crate::objects::{
 };
 
 const AFFINITIES: [(&str, Affinity); 2] = [("None", Affinity::None), ("ClientSubnet", Affinity::ClientSubnet)];
+const FAILBACKS: [(&str, Failback); 2] = [("Automatic", Failback::Automatic), ("Manual", Failback::Manual)];
 const WHEN_NONE: [(&str, WhenNone); 2] = [("Keep", WhenNone::Keep), ("Deny", WhenNone::Deny)];
 const MAX_ENDPOINTS: u32 = 1_000_000;
 const MAX_WEIGHT: u32 = 1_000_000;
@@ -111,11 +115,39 @@ fn readiness(spec: &ReadinessSpec) -> Result<ReadinessPolicy, FieldError> {
 fn failover(spec: &FailoverSpec) -> Result<FailoverPolicy, FieldError> {
     let percent = spec.min_healthy_percent.unwrap_or(0);
     let delay = duration("spec.failover.failbackDelay", spec.failback_delay.as_deref(), Duration::ZERO..=MAX_DELAY)?;
-    Ok(FailoverPolicy {
+    let failback = spec.failback.as_deref().map(|text| one_of("spec.failover.failback", text, &FAILBACKS));
+    let failover = FailoverPolicy {
         tiers: each("spec.failover.tiers", &spec.tiers, tier)?,
         min_healthy_percent: number("spec.failover.minHealthyPercent", percent, 0..=100)?,
         failback_delay: delay.unwrap_or_default(),
+        failback: failback.transpose()?.unwrap_or_default(),
+        resume: resume(spec.resume.as_deref().unwrap_or_default())?,
+    };
+    if failover.failback == Failback::Manual {
+        let excluded = |field| {
+            FieldError::invalid(field, "cannot be combined with `failback: Manual`").help("remove one of the two")
+        };
+        if !failover.failback_delay.is_zero() {
+            return Err(excluded("spec.failover.failbackDelay"));
+        }
+        if failover.min_healthy_percent > 0 {
+            return Err(excluded("spec.failover.minHealthyPercent"));
+        }
+    }
+    Ok(failover)
+}
+
+/// Parses the IDs of pins, which are separated by commas.
+fn resume(text: &str) -> Result<BTreeSet<PinId>, FieldError> {
+    let ids = text.split(',').map(str::trim).filter(|id| !id.is_empty());
+    ids.map(|id| {
+        if id.len() == 6 && id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
+            return Ok(id.into());
+        }
+        let error = FieldError::invalid("spec.failover.resume", format!("`{}` is not the ID of a pin", shorten(id)));
+        Err(error.help("run `mcdns failback POLICY`, or copy the six characters from `mcdns status`, such as f3a9c7"))
     })
+    .collect()
 }
 
 fn tier(field: &str, spec: &api::Tier) -> Result<Tier, FieldError> {
@@ -219,6 +251,7 @@ fn without_effect(policy: &Policy) -> Vec<FieldError> {
             }
         }
     }
+    warnings.extend(manual_failback_warning(policy));
     let weighted = policy.external_targets.iter().position(|target| target.weight.is_some());
     if let Some(index) = weighted.filter(|_| policy.weights.is_none()) {
         let warning =
@@ -226,4 +259,19 @@ fn without_effect(policy: &Policy) -> Vec<FieldError> {
         warnings.push(warning.help("add spec.weights, or remove it"));
     }
     warnings
+}
+
+/// Warns if a manual failback has no effect, or may pin a workload that has not failed.
+fn manual_failback_warning(policy: &Policy) -> Option<FieldError> {
+    let field = "spec.failover.failback";
+    if policy.failover.failback != Failback::Manual {
+        None
+    } else if policy.failover.tiers.is_empty() {
+        Some(FieldError::new(Reason::IneffectiveField, field, "has no effect").help("add spec.failover.tiers"))
+    } else if policy.health_check.is_none() {
+        let message = "without a health check, an outage of the primary's API server pins the standby";
+        Some(FieldError::new(Reason::ManualWithoutCheck, field, message).help("add spec.healthCheck"))
+    } else {
+        None
+    }
 }

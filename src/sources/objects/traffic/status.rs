@@ -8,6 +8,7 @@ use mcdns_model::{
     traffic::{
         AddressVerdict, DrainPhase, DrainStatus, HealthView, PolicyStatus, ReadyEndpoints, RecordHealth, ReportedPool,
         TierState,
+        failback::{Pin, PinEffect, PinStatus},
     },
 };
 use serde::{Deserialize, de::DeserializeOwned};
@@ -34,7 +35,8 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedAuxiliary {
     let parse = |field, records: &[internal::RecordStatus]| -> Result<Vec<_>, _> {
         records.iter().map(|record| record_health(field, &namespace, record)).collect()
     };
-    let mut parsed = PolicyStatus { records: parse("status.records", &status.records)?, views: [].into() };
+    let pins = status.pins.iter().map(|pin| pin_status(&namespace, pin)).collect::<Result<_, _>>()?;
+    let mut parsed = PolicyStatus { records: parse("status.records", &status.records)?, views: [].into(), pins };
     for view in status.views {
         parsed.views.insert(view.name.into(), parse("status.views", &view.records)?);
     }
@@ -82,6 +84,22 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
     view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
     let name = NamespacedName::new(namespace, &record.name);
     Ok(RecordHealth { record: record_id(field, &record.kind, &name, record.host.as_deref())?, view })
+}
+
+fn pin_status(namespace: &str, status: &internal::PinStatus) -> Result<PinStatus, FieldError> {
+    let field = "status.pins";
+    let effect = one_of(field, &status.state, &PinEffect::ALL.map(|effect| (effect.as_str(), effect)))?;
+    let names = |pools: &[String]| pools.iter().map(|pool| pool.as_str().into()).collect();
+    let pin = Pin {
+        created: time(field, &status.creation_time)?,
+        id: status.id.as_str().into(),
+        is_ended: effect == PinEffect::Ended,
+        since: time(field, &status.failover_time)?,
+        pools: names(&status.pools),
+        tier: number(field, status.tier, 0..=usize::from(u16::MAX))?,
+    };
+    let workload = record_id(field, &status.kind, &NamespacedName::new(namespace, &status.name), None)?;
+    Ok(PinStatus { workload, pin, effect, next_pools: names(&status.next_pools) })
 }
 
 fn tier_state(
@@ -151,7 +169,8 @@ mod tests {
         let ipv6 = TierState { recovering: [(0, Timestamp(1007))].into(), ..TierState::default() };
         assert_eq!((&record.view.tiers.failed, record.view.ipv6.as_deref()), (&[1].into(), Some(&ipv6)));
         let views = [("internal".into(), vec![record.clone()]), ("public".into(), Vec::new())].into();
-        let object = Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views }.into()));
+        let object =
+            Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views, pins: Vec::new() }.into()));
         let stored: StoredObject = serde_json::from_value(json!(StoredObject::from(&object))).unwrap();
         assert_eq!(*stored.open(&ObjectKey::host(ResourceKind::PolicyStatus, "shop", "web")), object);
     }

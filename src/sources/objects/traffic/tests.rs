@@ -158,6 +158,10 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
 #[case("weigths: {clusters: {a: 1}}", "weigths", "did you mean `weights`?")]
 #[case("failover: {minHealthyPercent: 101}", "failover.minHealthyPercent", "from 0 to 100")]
 #[case("failover: {tiers: [{clusters: [a]}, {clusters: []}]}", "failover.tiers[1]", "selects no pool")]
+#[case("failover: {failback: manual}", "failover.failback", "did you mean `Manual`?")]
+#[case("failover: {failback: Manual, failbackDelay: 1s}", "failover.failbackDelay", "cannot be combined")]
+#[case("failover: {failback: Manual, minHealthyPercent: 1}", "failover.minHealthyPercent", "cannot be combined")]
+#[case("failover: {resume: 'f3a9c7, yes'}", "failover.resume", "`yes` is not the ID of a pin")]
 #[case("failover: {tiers: [{regions: [us east]}]}", "failover.tiers[0].regions[0]", "not a DNS label")]
 #[case(
     "failover: {tiers: [{clusterSelector: {matchExpressions: [{key: a, operator: In}]}}]}",
@@ -216,6 +220,8 @@ fn lists_have_a_limit() {
 #[case("weights: {clusters: {a: 1, b: null}}", "spec.weights.clusters.b")]
 #[case("healthCheck: {protocol: TCP, port: 1, path: /a}", "spec.healthCheck.path")]
 #[case("failover: {tiers: [{clusters: [a]}, {clusters: [a]}]}", "spec.failover.tiers[1].clusters")]
+#[case("healthCheck: {protocol: HTTPS}, failover: {failback: Manual}", "spec.failover.failback")]
+#[case("failover: {failback: Manual, tiers: [{clusters: [a]}]}", "spec.failover.failback")]
 #[case("externalTargets: [{name: vm, addresses: [192.0.2.1], weight: 1}]", "spec.externalTargets[0].weight")]
 fn a_field_without_effect_is_a_warning(#[case] fields: &str, #[case] field: &str) {
     let content = read_policy(fields);

@@ -187,6 +187,7 @@ fn each_view_fails_over_and_back_by_itself() {
         });
         files.engine.apply_probes(results.collect(), &BTreeSet::new(), Some(files.now));
     };
+    fail(&mut files, "");
     fail(&mut files, "192.0.2.1");
     assert_eq!(at(&files, GLOBAL), ["10.0.0.1", "192.0.2.2"]);
     let report = files.engine.report_policy(&NamespacedName::new("shop", "web")).expect("a policy");

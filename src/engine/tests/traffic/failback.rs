@@ -1,0 +1,203 @@
+//! Delays and pins at one server. The simulations of the runtime cover several.
+
+use std::time::Duration;
+
+use mcdns_answer::clients::ClientMap;
+use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator};
+use mcdns_model::{
+    NamespacedName, Observation, RecordKind, Resource, ResourceKind, Timestamp,
+    check::Reason,
+    traffic::{
+        AddressVerdict, Drain, Failback, FailoverPolicy, Policy,
+        failback::{PinEffect, PinStatus},
+    },
+};
+use rstest::rstest;
+
+use super::{THREE, checked, federation, file_policy, host_policy, in_host, level, nginx, tiers, with_policy};
+use crate::federation::{Federation, base_objects, gone, service_alone, slice};
+
+fn manual(text: &str) -> Policy {
+    Policy { failover: FailoverPolicy { failback: Failback::Manual, ..tiers(text) }, ..checked() }
+}
+
+fn delayed(text: &str) -> Policy {
+    Policy { failover: FailoverPolicy { failback_delay: Duration::from_secs(30), ..tiers(text) }, ..checked() }
+}
+
+/// A workload that has failed over from `a` at second 0, and whose addresses all pass again.
+fn pinned(clusters: &str, failing: &[&str]) -> Federation {
+    let mut federation = with_policy(clusters, manual("a | b | c"));
+    federation.fail(failing);
+    federation.wait_until(30);
+    federation.fail(&[]);
+    federation
+}
+
+impl Federation {
+    fn pins(&self) -> Vec<PinStatus> {
+        self.engine.inspect().policy_health(&NamespacedName::new("test", "web")).expect("a policy").pins
+    }
+
+    fn resume(&mut self, text: &str) {
+        let mut policy = manual(text);
+        policy.failover.resume = self.pins().into_iter().map(|entry| entry.pin.id).collect();
+        self.load(vec![file_policy(policy)]);
+    }
+
+    fn policy_status(&self) -> Observation {
+        let status = self.engine.inspect().policy_health(&NamespacedName::new("test", "web")).expect("a policy");
+        in_host(ResourceKind::PolicyStatus, "web", Resource::PolicyStatus(status.into()))
+    }
+}
+
+#[test]
+fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
+    let mut federation = pinned(THREE, &["10.0.0.1"]);
+    federation.wait_until(1_000_000);
+    assert_eq!((federation.answers(""), federation.content("")), ("b=2".into(), "A 2".into()));
+    assert_eq!(federation.content("us"), "A 1 2", "regional names ignore it");
+    assert!(federation.endpoints(RecordKind::Service).iter().any(|line| line.ends_with(" 10.0.0.2")));
+
+    let id = federation.pins()[0].pin.id.clone();
+    let text = format!("failed over at 1970-01-01T00:00:00Z, and pin {id} keeps it on b");
+    let problems = federation.engine.inspect().problems();
+    let problems: Vec<_> = problems.iter().filter(|one| one.reason != Reason::TtlDefeatsCheck).collect();
+    assert!(
+        matches!(problems[..], [one] if one.reason == Reason::FailbackWaiting && one.message.ends_with(&text)),
+        "{problems:?}"
+    );
+    let name = level("").parse().expect("a name");
+    let explained = federation.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("steered");
+    assert!(explained.steps.iter().any(|step| step.summary.ends_with(&text)), "{explained:?}");
+
+    federation.load(vec![file_policy(Policy { ttl: Some(5), ..manual("a | b | c") })]);
+    assert_eq!(federation.content(""), "A 2", "another edit ends nothing");
+    federation.resume("a | b | c");
+    assert_eq!(federation.content(""), "A 1");
+    federation.load(vec![file_policy(manual("a | b | c"))]);
+    assert_eq!((federation.content(""), federation.pins()[0].effect), ("A 1".into(), PinEffect::Ended));
+}
+
+#[test]
+fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
+    let mut federation = pinned(THREE, &["10.0.0.1"]);
+    federation.fail(&["10.0.0.2"]);
+    assert_eq!(federation.content(""), "A 3");
+    federation.fail(&["10.0.0.2", "10.0.0.3"]);
+    assert_eq!(federation.content(""), "A 2");
+    federation.load(vec![slice("b", "nginx-1", &[false]), slice("c", "nginx-1", &[false])]);
+    assert_eq!(federation.content(""), "", "a ServiceDNSRecord denies a name without ready endpoints");
+    federation.load(["b", "c"].map(|cluster| gone(service_alone(cluster, &[]).key)).into());
+    assert_eq!(federation.content(""), "A 1", "a name without any remaining pool ignores the pin");
+}
+
+#[test]
+fn a_failover_of_one_family_pins_both() {
+    let federation = pinned("a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2", &["fd::1"]);
+    assert_eq!(federation.content(""), "A 2, AAAA fd::2");
+}
+
+#[rstest]
+#[case::a_short_cordon(false, 29, "A 1")]
+#[case::a_cordon(false, 30, "A 2")]
+#[case::an_incomplete_drain(true, 100, "A 1")]
+#[case::a_complete_drain(true, 1000, "A 2")]
+fn taking_the_primary_out_pins_the_standby(#[case] drains: bool, #[case] seconds: i64, #[case] afterwards: &str) {
+    let mut federation = with_policy(THREE, manual("a | b | c"));
+    let take_out = |federation: &mut Federation, is_out: bool| {
+        if drains {
+            let drain = Drain { to: Some("b".into()), ..Drain::new("a".into()) };
+            federation.engine.set_local_drain(&"a".into(), is_out.then_some(drain), federation.now);
+        } else {
+            federation.engine.request_cordon(&"a".into(), is_out, federation.now);
+        }
+    };
+    take_out(&mut federation, true);
+    federation.wait_until(seconds);
+    take_out(&mut federation, false);
+    assert_eq!(federation.content(""), afterwards);
+}
+
+#[test]
+fn reordered_tiers_make_a_pin_void_until_they_are_restored() {
+    let mut federation = pinned(THREE, &["10.0.0.1"]);
+    federation.load(vec![file_policy(manual("b | a | c"))]);
+    assert_eq!((federation.content(""), federation.pins()[0].effect), ("A 2".into(), PinEffect::Void));
+    federation.load(vec![file_policy(manual("a | b | c"))]);
+    assert_eq!((federation.content(""), federation.pins()[0].effect), ("A 2".into(), PinEffect::Active));
+}
+
+#[test]
+fn reordered_tiers_do_not_inherit_a_delay() {
+    let mut federation = with_policy(THREE, delayed("a | b"));
+    federation.fail(&["10.0.0.1"]);
+    federation.fail(&[]);
+    federation.load(vec![file_policy(delayed("b | a"))]);
+    assert_eq!(federation.content(""), "A 2");
+}
+
+#[test]
+fn a_pin_survives_a_restart_and_a_pruned_policy_but_not_an_automatic_failback() {
+    let before = pinned(THREE, &["10.0.0.1"]);
+    let memory = serde_json::to_string(&before.engine.traffic().memory()).expect("JSON");
+    let mut after = Federation { now: before.now, ..Federation::default() };
+    after.engine.remember_traffic(serde_json::from_str(&memory).expect("the memory"));
+    let policy = || file_policy(manual("a | b | c"));
+    after.load([base_objects(THREE), vec![nginx(), policy()]].concat());
+    assert_eq!(after.content(""), "A 2");
+    after.load(vec![gone(policy().key)]);
+    after.load(vec![policy()]);
+    assert_eq!(after.content(""), "A 2");
+    after.load(vec![file_policy(Policy { failover: tiers("a | b | c"), ..checked() })]);
+    after.load(vec![policy()]);
+    assert_eq!(after.content(""), "A 1");
+}
+
+#[test]
+fn a_simulation_applies_the_pin() {
+    let federation = pinned(THREE, &["10.0.0.1"]);
+    let scenario = Scenario::Fail { clusters: vec!["b".into(), "c".into()], regions: Vec::new() };
+    let simulator = Simulator::for_scenario(&federation.engine, &scenario);
+    let simulation = simulator.simulate(&scenario, Duration::ZERO).expect("known clusters");
+    let global = simulation.names.iter().find(|one| one.name.to_string() == level("")).expect("the global name");
+    assert_eq!((global.outcome, &global.after), (SimulatedOutcome::NoHealthyTarget, &["b".into()].into()));
+}
+
+#[test]
+fn the_status_tells_a_new_replica_of_a_pin_and_a_command_where_traffic_would_go() {
+    let policy = || host_policy("web", manual("a | b | c"));
+    let mut leader = federation(THREE, vec![policy()]);
+    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
+    leader.fail(&[]);
+    leader.fail(&["10.0.0.1"]);
+    leader.wait_until(30);
+    leader.load(vec![leader.policy_status()]);
+    assert_eq!(leader.pins()[0].next_pools, ["b".into()].into());
+    leader.fail(&[]);
+    assert_eq!(leader.pins()[0].next_pools, ["a".into()].into());
+    let replica = federation(THREE, vec![policy(), leader.policy_status()]);
+    assert_eq!((replica.answers(""), replica.content("")), ("b=2".into(), "A 2".into()));
+}
+
+#[test]
+fn a_primary_that_was_down_from_the_start_gets_no_delay() {
+    let mut federation = federation(THREE, vec![file_policy(delayed("a | b"))]);
+    federation.probe(|address| (address.to_string() != "10.0.0.1").then_some(AddressVerdict::Passing));
+    federation.fail(&["10.0.0.1"]);
+    federation.fail(&[]);
+    assert_eq!(federation.content(""), "A 1");
+}
+
+#[test]
+fn an_uncordon_during_a_delay_publishes_no_primary_before_the_next_status() {
+    let mut leader = federation(THREE, vec![host_policy("web", delayed("a | b"))]);
+    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
+    leader.fail(&[]);
+    leader.fail(&["10.0.0.1"]);
+    leader.engine.request_cordon(&"a".into(), true, leader.now);
+    leader.fail(&[]);
+    leader.load(vec![leader.policy_status()]);
+    leader.engine.request_cordon(&"a".into(), false, leader.now);
+    assert_eq!((leader.answers(""), leader.content("")), ("b=2".into(), "A 2".into()));
+}

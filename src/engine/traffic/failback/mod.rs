@@ -1,0 +1,212 @@
+//! Applies the rules of [`mcdns_model::traffic::failback`], with what the other servers have said.
+//!
+//! Delays advance when their record is evaluated (`record.rs`). Pins belong to a whole workload, so they are reviewed
+//! after its records (`review.rs`), which are evaluated again if that changes the pin in force.
+
+mod record;
+mod review;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::Arc,
+};
+
+use mcdns_model::{
+    RecordId, Timestamp,
+    site::SiteName,
+    traffic::failback::{FailbackReport, Pin, PinState, PinStatus},
+};
+
+pub(crate) use self::record::RecordFailback;
+use super::Traffic;
+
+/// The part that this server has in the failbacks of its site.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum FailbackRole {
+    /// It is not ready yet.
+    Starting,
+    /// It is not the leader, and cannot read the status of one.
+    #[default]
+    Isolated,
+    /// It reads the status that another replica writes.
+    Follower,
+    /// It writes the status and the report.
+    Leader,
+}
+
+/// Which reports of linked sites are current.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SiteContacts {
+    /// The name of this site.
+    pub own: SiteName,
+    /// Whether a leader of this site has recently confirmed its report.
+    pub is_running: bool,
+    /// The other servers whose leaders have.
+    pub in_contact: BTreeSet<SiteName>,
+    /// The other servers whose release ignores `failback`.
+    pub outdated: BTreeSet<SiteName>,
+}
+
+/// The state of all workloads whose policies delay failbacks, or that have had a pin.
+#[derive(Debug, Default)]
+pub(crate) struct Failbacks {
+    role: FailbackRole,
+    /// When the role last changed.
+    role_since: Option<Timestamp>,
+    sites: SiteContacts,
+    /// The statements of all servers about each workload, including those of this site.
+    reports: BTreeMap<RecordId, BTreeMap<SiteName, Arc<FailbackReport>>>,
+    workloads: BTreeMap<RecordId, WorkloadFailback>,
+    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    /// The workloads whose records must be evaluated again.
+    outdated: BTreeSet<RecordId>,
+    /// The workloads whose pins must be reviewed.
+    unreviewed: BTreeSet<RecordId>,
+}
+
+/// The result of a workload's last review.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct WorkloadFailback {
+    pub(crate) pins: PinState,
+    /// Its entries of `status.pins`.
+    pub(crate) statuses: Vec<PinStatus>,
+    /// This site's statement about it.
+    report: Option<Arc<FailbackReport>>,
+}
+
+impl Failbacks {
+    pub(crate) fn of(&self, workload: &RecordId) -> Option<&WorkloadFailback> {
+        self.workloads.get(workload)
+    }
+
+    pub(crate) fn sites(&self) -> &SiteContacts {
+        &self.sites
+    }
+
+    /// Returns the statements of the other servers about a workload, current or not.
+    pub(crate) fn foreign_reports(&self, workload: &RecordId) -> impl Iterator<Item = (&SiteName, &FailbackReport)> {
+        let reports = self.reports.get(workload).into_iter().flatten();
+        reports.filter(|(site, _)| **site != self.sites.own).map(|(site, report)| (site, &**report))
+    }
+
+    /// Returns the statements of the sites in contact about a workload.
+    pub(crate) fn current_reports(&self, workload: &RecordId) -> impl Iterator<Item = (&SiteName, &FailbackReport)> {
+        self.foreign_reports(workload).filter(|(site, _)| self.sites.in_contact.contains(*site))
+    }
+
+    fn own_report(&self, workload: &RecordId) -> Option<&FailbackReport> {
+        self.reports.get(workload)?.get(&self.sites.own).map(AsRef::as_ref)
+    }
+
+    /// Queues the workload of a record for a review.
+    pub(super) fn note_record(&mut self, record: &RecordId) {
+        self.unreviewed.insert(record.without_host());
+    }
+
+    pub(super) fn review_all(&mut self) {
+        self.unreviewed.extend(self.workloads.keys().cloned());
+    }
+
+    /// Queues the workloads whose deadline has passed, and returns those whose records must be evaluated again.
+    pub(super) fn take_outdated(&mut self, is_due: impl Fn(&Timestamp) -> bool) -> BTreeSet<RecordId> {
+        let due = self.deadlines.iter().take_while(|(at, _)| is_due(at));
+        self.unreviewed.extend(due.map(|(_, workload)| workload.clone()));
+        self.unreviewed.extend(self.outdated.iter().cloned());
+        take(&mut self.outdated)
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    /// Moves the measured times along with a step of the clock.
+    pub(super) fn shift(&mut self, millis: i64) {
+        for workload in self.workloads.values_mut() {
+            workload.pins.shift(millis);
+        }
+        if let Some(since) = &mut self.role_since {
+            since.0 = since.0.saturating_add(millis);
+        }
+        self.review_all();
+    }
+
+    /// Returns the pins for the state directory.
+    pub(super) fn to_save(&self) -> Vec<(RecordId, Pin)> {
+        let pins = self.workloads.iter();
+        pins.filter_map(|(workload, state)| Some((workload.clone(), state.pins.taken.clone()?))).collect()
+    }
+
+    pub(super) fn recover(&mut self, saved: Vec<(RecordId, Pin)>) {
+        for (workload, pin) in saved {
+            self.workloads.entry(workload).or_default().pins.taken = Some(pin);
+        }
+        self.review_all();
+    }
+
+    /// Copies the pins. A simulation applies them, but makes and ends none.
+    pub(super) fn copy_for_simulation(&self) -> Self {
+        Self { workloads: self.workloads.clone(), ..Self::default() }
+    }
+
+    /// Returns whether any workload depends on the role or the sites.
+    fn outdate_all(&mut self) -> bool {
+        self.outdated.extend(self.workloads.keys().chain(self.reports.keys()).cloned());
+        !self.outdated.is_empty()
+    }
+}
+
+impl Traffic {
+    /// Returns this site's statement about a workload.
+    pub fn failback_report(&self, workload: &RecordId) -> Option<&Arc<FailbackReport>> {
+        self.failbacks.workloads.get(workload)?.report.as_ref()
+    }
+
+    pub(crate) fn failbacks(&self) -> &Failbacks {
+        &self.failbacks
+    }
+
+    pub(crate) fn set_failback_role(&mut self, role: FailbackRole, now: Timestamp) -> bool {
+        let failbacks = &mut self.failbacks;
+        if failbacks.role == role {
+            return false;
+        }
+        failbacks.role = role;
+        failbacks.role_since = Some(now);
+        failbacks.outdate_all()
+    }
+
+    pub(crate) fn set_site_contacts(&mut self, sites: SiteContacts) -> bool {
+        if self.failbacks.sites == sites {
+            return false;
+        }
+        if self.failbacks.sites.outdated != sites.outdated {
+            let policies: Vec<_> = self.manual_policies().cloned().collect();
+            self.changes.policies.extend(policies);
+        }
+        self.failbacks.sites = sites;
+        self.failbacks.outdate_all()
+    }
+
+    pub(crate) fn set_failback_report(
+        &mut self,
+        site: SiteName,
+        workload: &RecordId,
+        report: Option<Arc<FailbackReport>>,
+    ) {
+        let failbacks = &mut self.failbacks;
+        if site == failbacks.sites.own {
+            failbacks.unreviewed.insert(workload.clone());
+        } else {
+            failbacks.outdated.insert(workload.clone());
+        }
+        let reports = failbacks.reports.entry(workload.clone()).or_default();
+        match report {
+            Some(report) => reports.insert(site, report),
+            None => reports.remove(&site),
+        };
+        if reports.is_empty() {
+            failbacks.reports.remove(workload);
+        }
+    }
+}

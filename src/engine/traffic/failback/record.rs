@@ -1,0 +1,172 @@
+//! What the evaluation of one record takes from the pins and the other servers, and what it tells them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::{
+    ClusterName, RecordId, Timestamp,
+    traffic::{
+        Decider, Decision, Drain, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
+        failback::{Delays, Failover, FamilyReport, LeaderDelays, Pin, RecordReport, SharedTiers},
+    },
+};
+
+use super::FailbackRole;
+use crate::{
+    facts::Facts,
+    traffic::{Evaluator, evaluate::Rules, health::OwnHealth, pools::Candidates},
+};
+
+/// What a record whose policy delays failbacks serves at this server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct RecordFailback {
+    pub(super) report: RecordReport,
+    /// The tier of each cluster and external target that has the record.
+    pub(super) tiers: BTreeMap<ClusterName, usize>,
+    /// The first tier that serves in any family.
+    pub(super) serving_tier: Option<usize>,
+    /// The latest tier that serves in place of the first, in any family.
+    pub(super) failover: Option<Failover>,
+    /// The pools that would serve without the pin.
+    pub(super) next_pools: BTreeSet<ClusterName>,
+}
+
+impl RecordFailback {
+    /// Whether the record has a pool before this tier.
+    pub(super) fn has_pool_before(&self, tier: usize) -> bool {
+        self.tiers.values().any(|other| *other < tier)
+    }
+}
+
+/// Returns the tier that a pin's pools have in a policy. `tiers` has the pools of the workload.
+pub(super) fn tier_of_pin(facts: &Facts, policy: &Policy, pin: &Pin, tiers: &BTreeMap<ClusterName, usize>) -> usize {
+    let listed = |name: &ClusterName| {
+        let cluster = facts.clusters().states.get(name);
+        let region = cluster.and_then(|cluster| cluster.locality.region.as_deref());
+        let tier = policy.failover.tier_of(name, region, cluster.map(|cluster| &cluster.fact().labels));
+        (tier < policy.failover.tiers.len()).then_some(tier)
+    };
+    pin.tier_among(tiers, listed)
+}
+
+/// Returns the tiers of the pools that have the record, or may have it.
+fn tiers_of(pools: &[Pool]) -> BTreeMap<ClusterName, usize> {
+    let existing = pools.iter().filter(|pool| pool.exclusion != Some(Exclusion::Absent));
+    existing.map(|pool| (pool.name.clone(), pool.tier)).collect()
+}
+
+/// Converts the delays of another site, which names pools.
+fn delays_of(report: &FamilyReport, pools: &[Pool]) -> Delays {
+    pools.iter().filter_map(|pool| Some((pool.tier, *report.delayed.get(&pool.name)?))).collect()
+}
+
+fn serving_tiers(report: &FamilyReport, pools: &[Pool]) -> BTreeSet<usize> {
+    pools.iter().filter(|pool| report.serving.contains(&pool.name)).map(|pool| pool.tier).collect()
+}
+
+impl Evaluator<'_> {
+    /// Returns the first tier that the workload's pin allows. A record without any pool from there on ignores the pin.
+    pub(in crate::traffic) fn pinned_tier(&self, rules: &Rules<'_>, candidates: &Candidates) -> usize {
+        if rules.policy.failover.failback != Failback::Manual {
+            return 0;
+        }
+        let state = self.traffic.failbacks.of(&rules.key.without_host());
+        let Some(pin) = state.and_then(|state| state.pins.in_force()) else { return 0 };
+        let tiers = tiers_of(&candidates.pools);
+        let pinned = tier_of_pin(self.facts, &rules.policy, pin, &tiers);
+        let has_remaining = !candidates.has_all_pools || tiers.values().any(|tier| *tier >= pinned);
+        if has_remaining { pinned } else { 0 }
+    }
+
+    /// Returns what this server and the others have served of a record. `published` is the leader's view.
+    pub(in crate::traffic) fn shared_tiers(
+        &self,
+        rules: &Rules<'_>,
+        pools: &[Pool],
+        published: Option<&HealthView>,
+        family: Family,
+    ) -> SharedTiers {
+        let mut shared = SharedTiers::default();
+        let Some(governing) = rules.governing.as_ref().filter(|_| rules.policy.failover.delays_failback()) else {
+            return shared;
+        };
+        if let Some(before) = self.layer.tracked.get(rules.key).and_then(|tracked| tracked.failback.as_ref()) {
+            shared.served_here = serving_tiers(&before.report[family as usize], pools);
+        }
+        if governing.is_file {
+            return shared;
+        }
+        let reports = self.current_reports(rules.key, family);
+        shared.served_elsewhere = reports.iter().flat_map(|report| serving_tiers(report, pools)).collect();
+        let delays = published.map(|view| view.tiers_of(family).delays()).unwrap_or_default();
+        let failbacks = &self.traffic.failbacks;
+        match failbacks.role {
+            FailbackRole::Starting => {
+                shared.inherited = reports.iter().map(|report| delays_of(report, pools)).chain([delays]).collect();
+            }
+            FailbackRole::Follower if governing.has_status => {
+                let followed_since = failbacks.role_since.unwrap_or(Timestamp(0));
+                shared.leader = Some(LeaderDelays { delays, followed_since });
+            }
+            _ => {}
+        }
+        shared
+    }
+
+    /// Returns what the sites in contact say about a record in this view. A site without the view speaks for all.
+    fn current_reports(&self, key: &RecordId, family: Family) -> Vec<&FamilyReport> {
+        let view = self.model.view.as_ref().map_or("", |view| &view.name);
+        let host = key.host().map_or("", AsRef::as_ref);
+        let workload = key.without_host();
+        let reports = self.traffic.failbacks.current_reports(&workload).filter_map(|(_, report)| {
+            let hosts = report.records.get(view).or_else(|| report.records.get(""))?;
+            Some(&hosts.get(host)?[family as usize])
+        });
+        reports.collect()
+    }
+
+    /// Describes what a record serves in `decision`, which applies the complete `drains`.
+    pub(in crate::traffic) fn record_failback(
+        &self,
+        rules: &Rules<'_>,
+        candidates: &Candidates,
+        health: &OwnHealth,
+        decision: &Decision,
+        drains: &[&Drain],
+    ) -> RecordFailback {
+        let pools = &candidates.pools;
+        let mut record = RecordFailback { tiers: tiers_of(pools), ..RecordFailback::default() };
+        for family in Family::ALL {
+            let serving = serving_pools(decision, family, pools, health);
+            let delays = health.view.tiers_of(family).delays();
+            let delayed = pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
+            let names: BTreeSet<_> = serving.iter().map(|pool| pool.name.clone()).collect();
+            record.report[family as usize] = FamilyReport { serving: names.clone(), delayed: delayed.collect() };
+
+            let Some(tier) = serving.iter().map(|pool| pool.tier).min() else { continue };
+            record.serving_tier = record.serving_tier.into_iter().chain([tier]).min();
+            // Tiers that have no pool in a view have not failed there.
+            let is_missing_in_view = candidates.is_partial && !record.has_pool_before(tier);
+            if !family.has_left_first_tier(tier, pools) || is_missing_in_view {
+                continue;
+            }
+            let reports = self.current_reports(rules.key, family);
+            let is_contradicted = reports.iter().flat_map(|report| serving_tiers(report, pools)).any(|one| one < tier);
+            let failover = Failover { tier, pools: names, is_contradicted };
+            record.failover = record.failover.take().into_iter().chain([failover]).reduce(Failover::merge);
+        }
+        let unpinned = (candidates.pinned_tier > 0)
+            .then(|| Decider { pinned_tier: 0, ..candidates.decider() }.decide(&health.view, drains));
+        for family in Family::ALL {
+            let next = serving_pools(unpinned.as_ref().unwrap_or(decision), family, pools, health);
+            record.next_pools.extend(next.into_iter().map(|pool| pool.name.clone()));
+        }
+        record
+    }
+}
+
+/// Returns the pools that serve a family. One that awaits its first probe is only assumed to be healthy.
+fn serving_pools<'a>(decision: &Decision, family: Family, pools: &'a [Pool], health: &OwnHealth) -> Vec<&'a Pool> {
+    let decided = decision.families.iter().filter(|one| one.family == family).flat_map(FamilyDecision::pools);
+    let serving = decided.filter(|(_, pool)| pool.is_serving() && !pool.addresses.is_subset(&health.unprobed));
+    serving.map(|(index, _)| &pools[index]).collect()
+}

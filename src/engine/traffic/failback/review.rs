@@ -1,0 +1,210 @@
+//! Advances the pins of the workloads whose records, policies or reports have changed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
+    traffic::{
+        Failback, Policy,
+        failback::{FailbackReport, Failover, Pin, PinEffect, PinId, PinInputs, PinRole, PinState, PinStatus},
+    },
+};
+
+use super::{FailbackRole, RecordFailback, WorkloadFailback, record::tier_of_pin};
+use crate::{facts::Facts, store::Touched, traffic::Traffic};
+
+/// The records of one workload in all layers, each with the name of its view and its host.
+struct Records<'a>(Vec<(&'a str, Arc<str>, &'a RecordFailback)>);
+
+impl Traffic {
+    /// Reviews the queued workloads. Returns the records to evaluate again, or `None` if none was queued.
+    pub(crate) fn review_pins(&mut self, facts: &Facts) -> Option<BTreeSet<Touched>> {
+        let workloads = std::mem::take(&mut self.failbacks.unreviewed);
+        if workloads.is_empty() || self.is_simulated {
+            return None;
+        }
+        let mut touched = BTreeSet::new();
+        for workload in workloads {
+            let state = self.review_workload(facts, &workload);
+            if self.replace_workload(&workload, state) {
+                touched.extend(facts.model().records_of(&workload).into_iter().map(Touched::Record));
+            }
+        }
+        (!touched.is_empty()).then_some(touched)
+    }
+
+    /// Returns the next state of a workload; `None` if there is nothing to remember.
+    fn review_workload(&self, facts: &Facts, workload: &RecordId) -> Option<WorkloadFailback> {
+        let failbacks = &self.failbacks;
+        let name = self.governing_policy(workload);
+        let governing = name.and_then(|name| facts.policy_with_object(name));
+        let policy = governing.map(|(_, policy)| &**policy);
+        let is_file = governing.is_some_and(|(object, _)| object.origin.is_some());
+        let records = self.records_of(facts, workload);
+
+        let own_report = if is_file { None } else { failbacks.own_report(workload) };
+        let current_report = own_report.filter(|_| failbacks.sites.is_running);
+        let in_status = name.and_then(|name| pin_in_status(facts, name, workload));
+        let stored = in_status.max(own_report.and_then(|report| report.pin.as_ref()));
+        let foreign = failbacks.foreign_reports(workload).filter_map(|(_, report)| report.pin.as_ref()).max();
+        let tiers = records.iter().flat_map(|record| record.tiers.clone()).collect();
+        let tier_of = |pin: &Pin| policy.map_or(0, |policy| tier_of_pin(facts, policy, pin, &tiers));
+        let failover = records.failover();
+        let inputs = PinInputs {
+            workload,
+            policy,
+            resumed: &governing.map(|(object, _)| resumed_pins(object)).unwrap_or_default(),
+            role: pin_role(failbacks.role, is_file),
+            stored: if is_file { None } else { stored },
+            foreign: if is_file { None } else { foreign },
+            served_by_site: current_report.and_then(|report| report.served),
+            serving_tier: failover.as_ref().map(|failover| failover.tier).or_else(|| records.first_serving_tier()),
+            failover: failover.as_ref(),
+            tier_of: &tier_of,
+            now: facts.now().unwrap_or(Timestamp(0)),
+        };
+        let before = failbacks.of(workload).map(|state| state.pins.clone()).unwrap_or_default();
+        let mut pins = inputs.advance(&before);
+        if facts.now().is_none() {
+            pins.deadline = None;
+        }
+        if records.0.is_empty() && pins.to_share().is_none() && pins.awaited.is_none() && stored.is_none() {
+            return None;
+        }
+        let report = match failbacks.role {
+            _ if is_file => None,
+            // What a starting replica would answer says nothing about its site.
+            FailbackRole::Starting => {
+                Some(FailbackReport { pin: pins.to_share().cloned(), ..current_report.cloned().unwrap_or_default() })
+            }
+            _ => Some(records.report(&pins)),
+        };
+        let report = report.filter(|report| *report != FailbackReport::default()).map(Arc::new);
+        let statuses = policy.map(|policy| records.statuses(workload, policy, &pins, &tier_of)).unwrap_or_default();
+        Some(WorkloadFailback { pins, statuses, report })
+    }
+
+    /// Stores the state of a workload, and notes what that changes. Returns whether another pin is in force.
+    fn replace_workload(&mut self, workload: &RecordId, state: Option<WorkloadFailback>) -> bool {
+        let before = self.failbacks.workloads.remove(workload).unwrap_or_default();
+        let empty = WorkloadFailback::default();
+        let after = state.as_ref().unwrap_or(&empty);
+        if let Some(at) = before.pins.deadline {
+            self.failbacks.deadlines.remove(&(at, workload.clone()));
+        }
+        self.failbacks.deadlines.extend(after.pins.deadline.map(|at| (at, workload.clone())));
+        self.changes.memory |= before.pins.taken != after.pins.taken;
+        if before.report != after.report {
+            self.changes.failbacks.insert(workload.clone());
+        }
+        if before.statuses != after.statuses {
+            self.changes.policies.extend(self.policies.of(workload).next().cloned());
+        }
+        let has_other_pin = before.pins.in_force() != after.pins.in_force();
+        self.failbacks.workloads.extend(state.map(|state| (workload.clone(), state)));
+        has_other_pin
+    }
+
+    fn records_of(&self, facts: &Facts, workload: &RecordId) -> Records<'_> {
+        let layers = self.views.iter().map(|(name, layer)| (&**name, layer)).chain([("", &self.union)]);
+        let keys = facts.model().records_of(workload);
+        let mut records = Vec::new();
+        for (view, layer) in layers {
+            for key in &keys {
+                if let Some(record) = layer.tracked.get(key).and_then(|tracked| tracked.failback.as_deref()) {
+                    records.push((view, key.host().cloned().unwrap_or_default(), record));
+                }
+            }
+        }
+        Records(records)
+    }
+}
+
+impl Records<'_> {
+    fn iter(&self) -> impl Iterator<Item = &RecordFailback> {
+        self.0.iter().map(|(.., record)| *record)
+    }
+
+    fn first_serving_tier(&self) -> Option<usize> {
+        self.iter().filter_map(|record| record.serving_tier).min()
+    }
+
+    /// Returns the latest tier that any record has failed over to. A host that exists only in a standby, as during a
+    /// rollout, does not count while another host is served by an earlier tier.
+    fn failover(&self) -> Option<Failover> {
+        let first = self.first_serving_tier();
+        let failovers = self.iter().filter_map(|record| {
+            let failover = record.failover.as_ref()?;
+            (record.has_pool_before(failover.tier) || first == Some(failover.tier)).then(|| failover.clone())
+        });
+        failovers.reduce(Failover::merge)
+    }
+
+    fn report(&self, pins: &PinState) -> FailbackReport {
+        let mut records = BTreeMap::<Arc<str>, BTreeMap<_, _>>::new();
+        for (view, host, record) in &self.0 {
+            records.entry((*view).into()).or_default().insert(host.clone(), record.report.clone());
+        }
+        let refused = pins.refused.as_ref().map(|pin| pin.id.clone());
+        FailbackReport { records, pin: pins.to_share().cloned(), refused, served: pins.served }
+    }
+
+    fn statuses(
+        &self,
+        workload: &RecordId,
+        policy: &Policy,
+        pins: &PinState,
+        tier_of: &dyn Fn(&Pin) -> usize,
+    ) -> Vec<PinStatus> {
+        let status = |pin: &Pin, effect| {
+            let waiting = self.iter().filter(|record| record.has_pool_before(tier_of(pin)));
+            let next_pools = waiting.flat_map(|record| record.next_pools.iter().cloned()).collect();
+            let next_pools = if effect == PinEffect::Ended { BTreeSet::new() } else { next_pools };
+            PinStatus { workload: workload.clone(), pin: pin.clone(), effect, next_pools }
+        };
+        let own = pins.to_share().map(|pin| {
+            if pin.is_ended {
+                status(pin, PinEffect::Ended)
+            } else if policy.failover.failback == Failback::Manual && tier_of(pin) > 0 {
+                status(pin, PinEffect::Active)
+            } else {
+                status(pin, PinEffect::Void)
+            }
+        });
+        let refused = pins.refused.as_ref().map(|pin| status(pin, PinEffect::Refused));
+        own.into_iter().chain(refused).collect()
+    }
+}
+
+fn pin_role(role: FailbackRole, is_file: bool) -> PinRole {
+    match role {
+        _ if is_file => PinRole::Alone,
+        FailbackRole::Starting => PinRole::Starting,
+        FailbackRole::Isolated | FailbackRole::Follower => PinRole::Follower,
+        FailbackRole::Leader => PinRole::Leader,
+    }
+}
+
+/// Returns the pin that the leader has written to a policy's status for a workload.
+fn pin_in_status<'a>(facts: &'a Facts, policy: &NamespacedName, workload: &RecordId) -> Option<&'a Pin> {
+    let Resource::PolicyStatus(status) = facts.host_resource(ResourceKind::PolicyStatus, policy)? else { return None };
+    let first = status.pins.partition_point(|entry| entry.workload < *workload);
+    let entry = status.pins.get(first).filter(|entry| entry.workload == *workload)?;
+    (entry.effect != PinEffect::Refused).then_some(&entry.pin)
+}
+
+/// Returns `resume` of the copy in force, and of the local copy if that is another.
+fn resumed_pins(object: &Object) -> BTreeSet<PinId> {
+    let local = object.sharing.as_ref().and_then(|sharing| sharing.displaced.as_ref());
+    let copies = local.map(|local| &*local.object).into_iter().chain([object]);
+    let mut resumed = BTreeSet::new();
+    for copy in copies {
+        if let Resource::TrafficPolicy(policy) = &copy.resource {
+            resumed.extend(policy.failover.resume.iter().cloned());
+        }
+    }
+    resumed
+}

@@ -1,0 +1,87 @@
+//! What a leader tells other servers about the delays and pins of a workload.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Pin, PinId, ServedSince};
+use crate::{ClusterName, RecordId, Timestamp};
+
+/// A linked site's statement about a workload whose policy delays failbacks. It names pools instead of tiers, because
+/// the sites may have different copies of the policy.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FailbackReport {
+    /// The workload's records by view and by host. The name is empty for all views together, and for no host.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub records: BTreeMap<Arc<str>, BTreeMap<Arc<str>, RecordReport>>,
+    /// The newest pin that the site has taken, which may have ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin: Option<Pin>,
+    /// Another site's pin that it does not take.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused: Option<PinId>,
+    /// The tier that the site serves, with `failback: Manual`. Only its own replicas use this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub served: Option<ServedSince>,
+}
+
+/// The pools of one record for IPv4 and for IPv6.
+pub type RecordReport = [FamilyReport; 2];
+
+/// The pools of one record in one address family.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FamilyReport {
+    /// The pools that are in the answer and healthy.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub serving: BTreeSet<ClusterName>,
+    /// The pools whose tier has a delay, with its end as in [`Delays`](super::Delays).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub delayed: BTreeMap<ClusterName, Option<Timestamp>>,
+}
+
+/// An entry of a policy's `status.pins`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PinStatus {
+    /// The workload or the record object.
+    pub workload: RecordId,
+    /// Its pin.
+    pub pin: Pin,
+    /// What the pin does at this site.
+    pub effect: PinEffect,
+    /// The healthy pools that would serve without the pin.
+    pub next_pools: BTreeSet<ClusterName>,
+}
+
+/// What a pin does at one site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PinEffect {
+    /// It removes the earlier tiers.
+    Active,
+    /// Its pools are in the first tier now, so it removes nothing.
+    Void,
+    /// It is another site's, and this site keeps serving an earlier tier.
+    Refused,
+    /// A person has ended it.
+    Ended,
+}
+
+impl PinEffect {
+    /// All effects.
+    pub const ALL: [Self; 4] = [Self::Active, Self::Void, Self::Refused, Self::Ended];
+
+    /// Returns the text in a status.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Active => "Active",
+            Self::Void => "Void",
+            Self::Refused => "Refused",
+            Self::Ended => "Ended",
+        }
+    }
+}

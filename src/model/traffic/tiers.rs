@@ -1,0 +1,92 @@
+//! The state of a record's tiers, and how it follows from their health.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Decider, Family, HealthView, Pool,
+    failback::{DelayInputs, Delays, SharedTiers},
+};
+use crate::Timestamp;
+
+/// The state of a record's tiers for one address family. `failed` and `recovering` are the stored form of [`Delays`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TierState {
+    /// Tiers that have a failback delay and are not healthy yet, by index.
+    pub failed: BTreeSet<usize>,
+    /// Tiers that are healthy again, with the end of their delay.
+    pub recovering: BTreeMap<usize, Timestamp>,
+    /// The first and the last active tier; `None` if no pool is left.
+    pub active: Option<(usize, usize)>,
+}
+
+impl TierState {
+    fn new(delays: &Delays, active: Option<(usize, usize)>) -> Self {
+        let failed = delays.iter().filter(|(_, end)| end.is_none()).map(|(tier, _)| *tier).collect();
+        let recovering = delays.iter().filter_map(|(tier, end)| Some((*tier, (*end)?))).collect();
+        Self { failed, recovering, active }
+    }
+
+    /// Returns the delays. Older releases also list failed tiers after the active one, which have none.
+    pub fn delays(&self) -> Delays {
+        let failed = self.failed.iter().filter(|tier| self.active.is_none_or(|(first, _)| **tier < first));
+        let recovering = self.recovering.iter().map(|(tier, end)| (*tier, Some(*end)));
+        failed.map(|tier| (*tier, None)).chain(recovering).collect()
+    }
+}
+
+impl HealthView {
+    /// Brings the tiers up to date with the verdicts. Returns when the next delay ends.
+    pub fn advance_tiers(
+        &mut self,
+        decider: Decider<'_>,
+        shared: impl Fn(Family) -> SharedTiers,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let failover = &decider.policy.failover;
+        let mut states = Vec::new();
+        let mut deadlines = Vec::new();
+        for mut decision in decider.classify(self) {
+            let before = self.tiers_of(decision.family);
+            let inputs = DelayInputs {
+                failover,
+                health: &decision.tier_health(),
+                active: before.active.map(|(first, _)| first),
+                pinned_tier: decider.pinned_tier,
+                shared: &shared(decision.family),
+                now,
+            };
+            let (delays, deadline) = inputs.advance(before.delays());
+            decision.fail_over(failover, &delays);
+            states.push(TierState::new(&delays, decision.active_tiers));
+            deadlines.extend(deadline);
+        }
+        let mut states = states.into_iter();
+        self.tiers = states.next().unwrap_or_default();
+        self.ipv6 = states.next().filter(|ipv6| *ipv6 != self.tiers).map(Box::new);
+        deadlines.into_iter().min()
+    }
+
+    /// Drops the delays if the pools that had the traffic are now in an earlier tier than the active one. The tiers
+    /// have been reordered then, and a delay would apply to the wrong pools.
+    pub fn drop_reordered_delays(&mut self, pools: &[Pool]) {
+        let active = pools.iter().filter(|pool| self.active_pools.contains(&pool.name));
+        let Some(last) = active.map(|pool| pool.tier).max() else { return };
+        for state in self.ipv6.as_deref_mut().into_iter().chain([&mut self.tiers]) {
+            if state.active.is_some_and(|(first, _)| last < first) {
+                state.failed.clear();
+                state.recovering.clear();
+            }
+        }
+    }
+
+    /// Whether a tier other than the first is active. A family that no earlier pool has is not failed over.
+    pub fn is_failed_over(&self, pools: &[Pool]) -> bool {
+        Family::ALL.into_iter().any(|family| {
+            let last = self.tiers_of(family).active.map_or(0, |(_, last)| last);
+            family.has_left_first_tier(last, pools)
+        })
+    }
+}

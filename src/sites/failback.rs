@@ -1,0 +1,66 @@
+//! Carries the statements about delays and pins between the engine and the reports. The engine has the rules.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::Arc,
+};
+
+use mcdns_engine::{Engine, SiteContacts};
+use mcdns_model::{RecordId, site::SiteName, traffic::failback::FailbackReport};
+
+use crate::{EngineChanges, Roster};
+
+/// This site's statements, and those of any site that the engine has not received yet.
+#[derive(Debug, Default)]
+pub struct SharedFailbacks {
+    own: BTreeMap<RecordId, Arc<FailbackReport>>,
+    changed: BTreeSet<RecordId>,
+    received: Vec<(SiteName, RecordId, Option<Arc<FailbackReport>>)>,
+}
+
+impl SharedFailbacks {
+    /// Copies the statements about these workloads from the engine.
+    pub fn review(&mut self, engine: &Engine, workloads: &BTreeSet<RecordId>) {
+        for workload in workloads {
+            self.own.remove(workload);
+            self.own
+                .extend(engine.traffic().failback_report(workload).map(|report| (workload.clone(), report.clone())));
+            self.changed.insert(workload.clone());
+        }
+    }
+
+    /// Records a changed statement in the report of a server, which may be this site.
+    pub(crate) fn receive(&mut self, site: &SiteName, workload: &RecordId, report: Option<&Arc<FailbackReport>>) {
+        self.received.push((site.clone(), workload.clone(), report.cloned()));
+    }
+
+    /// Adds the received statements to `changes`, and which reports are current.
+    pub(crate) fn resolve(&mut self, roster: &Roster, changes: &mut EngineChanges) {
+        changes.failbacks = take(&mut self.received);
+        let mut contacts =
+            SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };
+        for (site, peer) in roster.servers() {
+            let Some(header) = peer.header() else { continue };
+            // After a rollback, the shards that the older release has not rewritten still have these statements.
+            if header.policy_schema.is_none() {
+                contacts.outdated.insert(site.clone());
+            } else if peer.is_in_contact() && header.is_complete {
+                contacts.in_contact.insert(site.clone());
+            }
+        }
+        changes.contacts = Some(contacts);
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = RecordId> {
+        self.own.keys().cloned()
+    }
+
+    pub(crate) fn statement(&self, workload: &RecordId) -> Option<Arc<FailbackReport>> {
+        self.own.get(workload).cloned()
+    }
+
+    pub(crate) fn take_changed(&mut self) -> BTreeSet<RecordId> {
+        take(&mut self.changed)
+    }
+}
