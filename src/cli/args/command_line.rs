@@ -8,9 +8,9 @@ use clap::{
 };
 
 use super::{
-    Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Findings, Host, Join,
-    Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites, SkyDns, Status, Uncordon,
-    Undrain, Unjoin,
+    Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, Host,
+    Join, Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites, SkyDns, Status,
+    Uncordon, Undrain, Unjoin,
     examples::TOP_EXAMPLES,
     link::{Coordinator, Link, Unlink},
 };
@@ -50,7 +50,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Serve", &["demo", "run", "serve"]),
     ("Inspect", &["status", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"]),
     ("Members and sites", &["clusters", "join", "unjoin", "sites", "link", "unlink", "coordinator"]),
-    ("Operate", &["drain", "undrain", "cordon", "uncordon", "release", "dnssec"]),
+    ("Operate", &["drain", "undrain", "cordon", "uncordon", "failback", "release", "dnssec"]),
     ("Configure", &["check", "settings", "completions"]),
 ];
 
@@ -109,6 +109,7 @@ pub(crate) enum Command {
     Uncordon(Uncordon),
     Drain(Drain),
     Undrain(Undrain),
+    Failback(Failback),
     Release(Release),
     Dnssec(Dnssec),
     Settings(SettingsArguments),

@@ -26,6 +26,7 @@ mod console;
 mod dnssec;
 mod examples;
 mod explain;
+mod failback;
 pub(crate) mod link;
 mod members;
 mod release;
@@ -45,6 +46,7 @@ use examples::{
     SERVE_EXAMPLES, SETTINGS_EXAMPLES,
 };
 pub use explain::Explain;
+pub(crate) use failback::Failback;
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use release::Release;
 pub use skydns::SkyDns;

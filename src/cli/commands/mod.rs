@@ -17,6 +17,7 @@ mod dnssec;
 mod drain;
 mod explain;
 mod explain_object;
+mod failback;
 mod findings;
 mod host;
 mod kube_clients;
@@ -193,6 +194,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Uncordon(uncordon) => cordon::uncordon(uncordon, settings, output),
         Command::Drain(drain) => drain::drain(drain, settings, output),
         Command::Undrain(undrain) => drain::undrain(&undrain.target, settings, output),
+        Command::Failback(failback) => failback::failback(failback, settings, output),
         Command::Release(release) => release::release(release, settings, output),
         Command::Dnssec(dnssec) => dnssec::dnssec(dnssec, settings, output),
         Command::Settings(arguments) => print_settings::print(arguments, settings, output),
