@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "11"
+    mcdns.io/crd-version: "12"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -140,6 +140,14 @@ spec:
               failover:
                 description: The order in which pools take over.
                 properties:
+                  failback:
+                    description: >-
+                      With `Manual`, traffic returns to a preferred tier only after `mcdns failback`.
+                      The default is `Automatic`.
+                    enum:
+                    - Automatic
+                    - Manual
+                    type: string
                   failbackDelay:
                     description: >-
                       How long a preferred tier must be healthy before traffic returns to it. The
@@ -154,6 +162,13 @@ spec:
                     maximum: 100
                     minimum: 0
                     type: integer
+                  resume:
+                    description: >-
+                      The ID of the pin to end, from `status.pins`; several are separated by commas.
+                      `mcdns failback` writes it.
+                    maxLength: 16384
+                    pattern: ^([0-9a-f]{6}(, ?[0-9a-f]{6})*)?$
+                    type: string
                   tiers:
                     description: Sets of pools in order of preference. Pools in no tier form a last one.
                     items:
@@ -468,6 +483,45 @@ spec:
                 description: "`metadata.generation` of the spec in force."
                 format: int64
                 type: integer
+              pins:
+                description: "With `failback: Manual`, the last pin of each workload that has failed over."
+                items:
+                  description: Keeps the traffic of a workload on a later tier until a person ends it.
+                  properties:
+                    creationTime:
+                      description: When the pin was made.
+                      type: string
+                    failoverTime:
+                      description: When the workload failed over.
+                      type: string
+                    id:
+                      description: The value of `spec.failover.resume` that ends the pin.
+                      type: string
+                    kind:
+                      description: The kind of the workload or record object.
+                      type: string
+                    name:
+                      description: Its name.
+                      type: string
+                    nextPools:
+                      description: The healthy pools that would get the traffic without the pin.
+                      items:
+                        type: string
+                      type: array
+                    pools:
+                      description: The pools that took over. All tiers before theirs are removed.
+                      items:
+                        type: string
+                      type: array
+                    state:
+                      description: "`Active`; `Void` if the pools are in the first tier now; `Refused` if only other sites apply it; or `Ended`."
+                      type: string
+                    tier:
+                      description: The tier of the pools when the pin was made.
+                      format: int64
+                      type: integer
+                  type: object
+                type: array
               records:
                 description: >-
                   The leader's view of each record that the policy governs. Zone transfers and
@@ -851,6 +905,26 @@ spec:
             spec.failover.failbackDelay must be a duration of at most 365d, in whole
             numbers with units, such as 500ms, 30s, 5m or 1h30m
           rule: "self.spec == oldSelf.spec || !has(self.spec.failover) || !has(self.spec.failover.failbackDelay) || self.spec.failover.failbackDelay.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.failover.failbackDelay.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.failover.failbackDelay.matches('^[0-9]+d') ? int(self.spec.failover.failbackDelay.split('d')[0]) : 0) <= 365 * 86400"
+        - message: "spec.failover.failbackDelay cannot be combined with failback: Manual"
+          rule: >-
+            has(self.status) || !has(self.spec.failover) ||
+            !has(self.spec.failover.failbackDelay) || !has(self.spec.failover.failback) || self.spec.failover.failback !=
+            'Manual' || !self.spec.failover.failbackDelay.matches('[1-9]')
+        - message: "spec.failover.failbackDelay cannot be combined with failback: Manual"
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.failover) ||
+            !has(self.spec.failover.failbackDelay) || !has(self.spec.failover.failback) ||
+            self.spec.failover.failback != 'Manual' || !self.spec.failover.failbackDelay.matches('[1-9]')
+        - message: "spec.failover.minHealthyPercent cannot be combined with failback: Manual"
+          rule: >-
+            has(self.status) || !has(self.spec.failover) ||
+            !has(self.spec.failover.minHealthyPercent) || !has(self.spec.failover.failback) || self.spec.failover.failback
+            != 'Manual' || self.spec.failover.minHealthyPercent == 0
+        - message: "spec.failover.minHealthyPercent cannot be combined with failback: Manual"
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.failover) ||
+            !has(self.spec.failover.minHealthyPercent) || !has(self.spec.failover.failback) ||
+            self.spec.failover.failback != 'Manual' || self.spec.failover.minHealthyPercent == 0
         - message: >-
             spec.failover.tiers must have clusters, regions or a clusterSelector in each
             tier
