@@ -48,7 +48,7 @@ pub(super) fn failback(arguments: &Failback, settings: &Settings, output: Output
             return Ok(Outcome::Fine);
         }
         for pin in &pins {
-            output.say(&describe(pin));
+            output.print(&(describe(pin) + "\n"))?;
         }
         if !arguments.force && pins.iter().any(lacks_healthy_tier) {
             output.say(
