@@ -90,6 +90,11 @@ fn the_crds_refuse_invalid_specs_and_nothing_else() {
         (check(json!({"protocol": "HTTPS", "ca": "/etc/ca.pem"})), "ca must contain PEM certificates"),
         (json!({"failover": {"failbackDelay": "5min"}}), "failbackDelay must be a duration"),
         (json!({"failover": {"minHealthyPercent": 101}}), "spec.failover.minHealthyPercent"),
+        (json!({"failover": {"failback": "manual"}}), "spec.failover.failback"),
+        (json!({"failover": {"failback": "Manual", "failbackDelay": "5m"}}), "cannot be combined"),
+        (json!({"failover": {"failback": "Manual", "minHealthyPercent": 50}}), "cannot be combined"),
+        (json!({"failover": {"failback": "Manual", "resume": "yes"}}), "spec.failover.resume"),
+        (json!({"failover": {"failback": "Manual", "failbackDelay": "0s", "resume": "a1b2c3, d4e5f6"}}), ""),
         (tier(json!({"clusters": []})), "in each tier"),
         (tier(json!({"regions": ["us east"]})), "spec.failover.tiers[0].regions[0]"),
         (expression(json!({"key": "a", "operator": "In"})), "matchExpressions[0]"),
@@ -170,6 +175,7 @@ fn the_status_keeps_every_field_of_the_last_valid_spec() {
         "weights": {"clusters": {"a": 80, "*": 1}},
         "externalTargets": [{"name": "vm", "addresses": ["127.0.0.90"], "region": "b", "availabilityZone": "b1", "weight": 3}]});
     let mut grpc = json!({"weights": {"from": "ReadyEndpoints"}, "targetRefs": [{"kind": "GRPCRoute", "name": "a"}],
+        "failover": {"failback": "Manual", "resume": "a1b2c3", "failbackDelay": "0s", "minHealthyPercent": 0},
         "healthCheck": {"protocol": "GRPC", "port": 9, "service": "a.B", "tls": true, "ca": world.authority().pem()}});
     for (name, spec) in [("default/full", &mut full), ("default/grpc", &mut grpc)] {
         merge(&mut spec["healthCheck"], &timing);

@@ -68,6 +68,53 @@ fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
     }
 }
 
+#[test]
+fn a_manual_failback_survives_an_older_site_and_a_rollback() {
+    let (old, new) = (programs::other_version(), programs::mcdns());
+    let values = |join| json!({"site": {"join": join}});
+    let mut sites = Sites::install_program(&new, &[("ohio", values(false)), ("tokyo", values(true))]);
+    sites.link();
+    let replace = |site: &mut Site, program| {
+        site.mcdns.stop();
+        site.mcdns.replace(program);
+        site.mcdns.until_ready();
+    };
+    replace(&mut sites["ohio"], &old);
+    let name = format!("db.shop.galactic.svc.{APEX}");
+    let [primary, standby] = ["ohio", "tokyo"].map(|site| sites[site].address(1));
+    let apply = |sites: &Sites, site: &str, ttl: u32| {
+        let failover = json!({"tiers": [{"clusters": ["ohio"]}, {"clusters": ["tokyo"]}], "failback": "Manual"});
+        let spec = json!({"targetRefs": [{"kind": "Service", "name": "db"}], "ttl": ttl, "failover": failover});
+        sites[site].api().apply(kinds::TRAFFIC_POLICY, &traffic_policy("shop/db", &spec));
+        for site in sites.servers() {
+            until_equal("the TTL is served", &Ok(Some(ttl)), || site.mcdns.ask(&name).map(|answer| answer.ttl));
+        }
+    };
+    let status =
+        |sites: &Sites| sites["tokyo"].api().read(kinds::TRAFFIC_POLICY, "shop/db").expect("a policy")["status"].take();
+    sites["ohio"].deploy("shop/db", &primary);
+    sites["tokyo"].deploy("shop/db", &standby);
+    apply(&sites, "tokyo", 5);
+    // The newest copy now comes from the site that does not know the field.
+    apply(&sites, "ohio", 6);
+    until_equal("the policy is degraded", &true, || status(&sites)["conditions"].to_string().contains("SiteOutdated"));
+
+    sites["ohio"].api().delete(kinds::SERVICE, "shop/db");
+    until_equal("the pin", &json!("Active"), || status(&sites)["pins"][0]["state"].clone());
+    sites["ohio"].deploy("shop/db", &primary);
+    sites["ohio"].mcdns.until_data(&name, &[&primary]);
+    until_equal("the primary is back", &json!(["ohio"]), || status(&sites)["pins"][0]["nextPools"].clone());
+    assert_eq!(sites["tokyo"].mcdns.ask(&name).map(|answer| answer.data), Ok(vec![standby]));
+
+    // The older release opens a state directory, a status and a report that have a pin.
+    sites["tokyo"].mcdns.until_persisted();
+    replace(&mut sites["tokyo"], &old);
+    sites["tokyo"].mcdns.until_data(&name, &[&primary]);
+    let (_, findings) = sites["tokyo"].mcdns.page("/api/v1/findings").expect("findings");
+    assert!(!findings.contains("state-directory"), "{findings}");
+    apply(&sites, "tokyo", 7);
+}
+
 /// The name of the Service that runs only at this site.
 fn service_name(site: &Site) -> String {
     format!("{}.shop.galactic.svc.{APEX}", site.name)
