@@ -53,8 +53,8 @@ pub enum Gap {
     WriteGate,
     /// The first health checks are running, so the known results may be from before startup.
     Probes,
-    /// A policy has `failback: Manual`, and another server may have made a pin while this site was down.
-    Pins,
+    /// Another server may have made a cordon, a failback delay or a pin while this site was down.
+    CurrentReports,
     /// The server is still in its first wait for the sources and the health checks.
     Startup,
     /// No name has an address yet. Such a replica must not replace one that answers.
@@ -127,7 +127,7 @@ impl Permissions {
                 Gap::Resync => &[Deny],
                 Gap::WriteGate => &[AssignSerials, Publish],
                 Gap::Probes => &[Publish],
-                Gap::Pins => &[Transfer, AssignSerials, Publish, AddTargets],
+                Gap::CurrentReports => &[Transfer, AssignSerials, Publish, AddTargets],
                 Gap::Addresses => &[AssignSerials],
                 Gap::Keys | Gap::Lease { .. } | Gap::Signing { .. } | Gap::Startup | Gap::SavedState => &[],
             };
@@ -162,8 +162,8 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
         "linked sites have a publishing lease, but this site is not linked; run `mcdns link CONTEXT...`"
     } else if gaps.iter().any(|gap| matches!(gap, Gap::Signing { is_omitted: true, .. })) {
         "the settings omit dnssec for a zone that this site has signed; restore it, or set dnssec.enabled to false"
-    } else if has(Gap::Pins) {
-        "a policy has `failback: Manual`, and the current report of another server site has not arrived yet"
+    } else if has(Gap::CurrentReports) {
+        "the current report of another server site has not arrived yet"
     } else if has(Gap::Startup) && has(Gap::Probes) {
         "the first health checks have not ended"
     } else if has(Gap::Startup) {

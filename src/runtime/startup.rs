@@ -16,7 +16,10 @@ const SOURCES_LIMIT: i64 = 5000;
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
-/// Milliseconds that readiness and publishers wait for reports that may have pins, once the host has been read.
+/// Milliseconds that readiness and publishers wait for the current reports of other servers, once the host has been
+/// read. They may have cordons, drains and failback delays. A server that is reachable needs far less.
+const REPORTS_LIMIT: i64 = 5000;
+/// The same limit if the reports may have pins, which nothing could restore later.
 const PINS_LIMIT: i64 = 30_000;
 
 /// The conditions that a starting server waits for. The default waits for nothing.
@@ -25,16 +28,17 @@ const PINS_LIMIT: i64 = 30_000;
 pub(crate) struct Startup {
     /// The time of the last update.
     now: Option<Timestamp>,
-    /// The deadlines for the sources, the probes and the pins; `None` once the wait is over.
+    /// The deadlines for the sources, the probes, the reports and the pins; `None` once the wait is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
+    reports: Option<Timestamp>,
     pins: Option<Timestamp>,
     /// The sources have not been read, and may have names that were created while the server was down.
     awaits_names: bool,
     /// The sources have not reported their zones yet. When they do, the wait for probes restarts.
     awaits_zones: bool,
     awaits_probes: bool,
-    awaits_pins: bool,
+    awaits_reports: bool,
     /// The links come from the state directory, and have not been read from the host yet.
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
@@ -42,8 +46,10 @@ pub(crate) struct Startup {
     /// The links have been read, but another server has a newer report of this site than the saved state or the host
     /// cluster has.
     pub(crate) lags: bool,
-    /// A policy has `failback: Manual`, and the report of another server is not known to be current.
-    pub(crate) may_lack_pins: bool,
+    /// The report of another server is not known to be current.
+    pub(crate) may_have_old_reports: bool,
+    /// A policy has `failback: Manual`.
+    pub(crate) may_need_pins: bool,
     pub(crate) is_starting: bool,
 }
 
@@ -78,10 +84,11 @@ impl Startup {
     ) {
         // A backward step of the clock must not extend the deadlines.
         let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
-        for end in [&mut self.sources, &mut self.probes, &mut self.pins] {
+        for end in [&mut self.sources, &mut self.probes, &mut self.reports, &mut self.pins] {
             *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
         }
         if self.awaits_links || self.awaits_zones {
+            self.reports = Some(Timestamp(now.0 + REPORTS_LIMIT));
             self.pins = Some(Timestamp(now.0 + PINS_LIMIT));
         }
         if sync.zones && std::mem::take(&mut self.awaits_zones) {
@@ -93,14 +100,19 @@ impl Startup {
             self.probes.take_if(|_| !self.awaits_probes);
         }
         let awaits_host = self.lags || self.has_other_servers && (self.awaits_links || self.awaits_zones);
-        self.awaits_pins = self.is_starting && !self.awaits_zones && self.pins.is_some() && self.may_lack_pins;
+        let may_wait = self.is_starting && !self.awaits_zones && self.reports_deadline().is_some();
+        self.awaits_reports = may_wait && self.may_have_old_reports;
         let awaits_sources = self.sources.is_some() || !(has_zones || sync.zones);
-        self.is_starting &= awaits_host || awaits_sources || self.awaits_probes || self.awaits_pins;
+        self.is_starting &= awaits_host || awaits_sources || self.awaits_probes || self.awaits_reports;
+    }
+
+    fn reports_deadline(&self) -> Option<Timestamp> {
+        if self.may_need_pins { self.pins } else { self.reports }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        let pins = if self.awaits_pins { self.pins } else { None };
-        [self.sources, self.probes, pins].into_iter().flatten().min()
+        let reports = if self.awaits_reports { self.reports_deadline() } else { None };
+        [self.sources, self.probes, reports].into_iter().flatten().min()
     }
 
     /// The data that is still missing, as gaps that restrict the server. [`Gap::Startup`] never returns once it has
@@ -109,7 +121,7 @@ impl Startup {
         let gaps = [
             self.awaits_names.then_some(&Gap::Resync),
             self.awaits_probes.then_some(&Gap::Probes),
-            self.awaits_pins.then_some(&Gap::Pins),
+            self.awaits_reports.then_some(&Gap::CurrentReports),
             self.is_starting.then_some(&Gap::Startup),
         ];
         gaps.into_iter().flatten()
@@ -166,12 +178,14 @@ mod tests {
     }
 
     #[test]
-    fn a_site_that_may_lack_pins_waits_for_the_reports_but_only_for_a_limited_time() {
-        for (report_at, ready_at) in [(110, 110), (200, 130)] {
-            let mut startup = Startup { has_other_servers: true, ..Startup::new(Timestamp(0)) };
+    fn a_site_waits_for_current_reports_but_only_for_a_limited_time() {
+        for (may_need_pins, report_at, ready_at) in
+            [(false, 102, 102), (false, 200, 105), (true, 110, 110), (true, 200, 130)]
+        {
+            let mut startup = Startup { has_other_servers: true, may_need_pins, ..Startup::new(Timestamp(0)) };
             at(&mut startup, 0, UNREAD, false);
             for seconds in 100..140 {
-                startup.may_lack_pins = seconds < report_at;
+                startup.may_have_old_reports = seconds < report_at;
                 let is_over = seconds >= ready_at;
                 assert_eq!(at(&mut startup, seconds, READ, false), [is_over, is_over, true], "{seconds}");
             }

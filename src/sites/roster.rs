@@ -173,9 +173,9 @@ impl Roster {
         })
     }
 
-    /// Whether another server may have made a pin while this whole site was down. A replica that starts beside a
-    /// running one learns of pins from its own site.
-    pub fn may_lack_pins(&self) -> bool {
+    /// Whether another server may have changed its report while this whole site was down. A replica that starts beside
+    /// a running one learns what matters from its own site.
+    pub fn may_have_old_reports(&self) -> bool {
         let has_ready_leader = self.is_running && self.own_header().is_some_and(|header| !header.is_starting);
         !has_ready_leader && self.servers().any(|(_, peer)| !peer.is_accounted_for)
     }

@@ -173,9 +173,10 @@ impl State {
         // is to keep answering while the host is down.
         self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
         self.startup.lags = self.has_read_links() && self.has_gap(&Gap::Sites);
-        self.startup.may_lack_pins = self.startup.is_starting
-            && self.sites.roster.may_lack_pins()
-            && self.engine.traffic().manual_policies().next().is_some();
+        if self.startup.is_starting {
+            self.startup.may_have_old_reports = self.sites.roster.may_have_old_reports();
+            self.startup.may_need_pins = self.engine.traffic().manual_policies().next().is_some();
+        }
         self.change_gaps(|Self { startup, engine, .. }| {
             startup.update(
                 sync,

@@ -48,6 +48,17 @@ fn a_delay_survives_new_pods_and_a_site_that_returns() {
 }
 
 #[test]
+fn a_returning_site_takes_a_delay_from_a_report_that_arrives_late() {
+    let mut network = Network::new(2, Failback::Automatic, false, 1);
+    run(&mut network, &[Step::Lose(PRIMARY), Step::Wait(50), Step::CutOff(PRIMARY)]);
+    network.start_site(PRIMARY, true);
+    stay_on_standby(&mut network, 2);
+    network.world.partitions.clear();
+    stay_on_standby(&mut network, 20);
+    assert_eq!(network.answers().len(), 4);
+}
+
+#[test]
 fn a_lost_primary_that_returns_gets_no_traffic_until_a_person_acts() {
     for (has_state, is_reachable_at_once) in [(true, true), (true, false), (false, false)] {
         let mut network = Network::new(2, Failback::Manual, false, 2);
