@@ -16,7 +16,7 @@ Examples:
 ///
 /// Ends the pins in the policy's status by writing their IDs to spec.failover.resume, and waits until the status shows
 /// that. It needs only the rights to get and patch that policy. The exit code is 1 if it refuses, or if the pins do not
-/// end in time.
+/// end in time. If the policy is a file, write `resume` there instead; `mcdns findings` shows the ID.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Failback {

@@ -325,7 +325,8 @@ impl EvaluationAtName<'_> {
         };
         let own = self.evaluation.own();
         let open = if own.failed_open() {
-            format!("; no {} passes, so the check is ignored", Family::address_noun(own.only_failed_family()))
+            let scope = if self.evaluation.pinned_tier > 0 { " that the pin allows" } else { "" };
+            format!("; no {}{scope} passes, so the check is ignored", Family::address_noun(own.only_failed_family()))
         } else {
             String::new()
         };

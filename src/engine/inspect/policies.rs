@@ -98,7 +98,10 @@ impl Inspector<'_> {
                 RecordHealthState::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
                 RecordHealthState::FailedOpen => {
                     let address = Family::address_noun(tracked.failed_family);
-                    ("FailedOpen", format!("no {address} passes, so the check is ignored"))
+                    let state = self.traffic.failbacks().of(&key.without_host());
+                    let is_pinned = state.is_some_and(|state| state.pins.in_force().is_some());
+                    let scope = if is_pinned { " that the pin allows" } else { "" };
+                    ("FailedOpen", format!("no {address}{scope} passes, so the check is ignored"))
                 }
                 RecordHealthState::FailedOver => {
                     let pools: Vec<&str> = health.active_pools.iter().map(|pool| &**pool).collect();

@@ -72,7 +72,10 @@ impl Inspector<'_> {
         let unmatched = *added.first()?;
         let loss = edit.lost_target().or_else(|| edit.lost_pool(&added))?;
         let message = format!("{}, and the edit {loss}", unmatched.describe_unknown());
-        let help = format!("{}; if it is right, add it in a separate edit", known.suggest(unmatched.referent));
+        let help = format!(
+            "correct the reference, or add it in a separate edit if it is intended; {}",
+            known.suggest(unmatched.referent)
+        );
         Some(Diagnostic::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
     }
 }

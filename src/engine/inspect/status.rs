@@ -14,7 +14,7 @@ use super::Inspector;
 use crate::{
     adapters::Workload,
     condition::{RecordCondition, condition},
-    layer::{ComputedRecord, Refusal, WantedContent, no_names, why_no_targets},
+    layer::{ComputedRecord, PoolFault, Refusal, WantedContent, no_names, why_no_targets},
     options::StatusEntries,
     traffic::ClusterResult,
 };
@@ -155,7 +155,9 @@ impl Inspector<'_> {
     fn unavailable_pools(&self, workload: Workload<'_>) -> Option<String> {
         let (key, state) = self.layer.records().get_key_value(&workload.record_id()?)?;
         self.redundancy_finding(key, state).map(|one| one.finding.message).or_else(|| {
-            let pool = state.usage.pools.iter().find(|pool| pool.is_down && !pool.can_answer)?;
+            let mut pools = state.usage.pools.iter();
+            let pool =
+                pools.find(|pool| pool.is_down && !pool.can_answer || pool.fault == Some(PoolFault::AwaitsFailback))?;
             Some(format!("{} {}", pool.name, pool.fault?.describe()))
         })
     }

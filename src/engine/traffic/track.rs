@@ -313,8 +313,15 @@ impl Evaluator<'_> {
         }
         if evaluation.own().failed_open() {
             let address = Family::address_noun(evaluation.own().only_failed_family());
-            let message = format!("no {address} passes its health check, so the check is ignored");
-            let help = failing_check_help(check);
+            let (scope, help) = if evaluation.pinned_tier > 0 {
+                (
+                    " that the pin allows",
+                    "repair the backends, or end the pin if an earlier tier has the current data".into(),
+                )
+            } else {
+                ("", failing_check_help(check))
+            };
+            let message = format!("no {address}{scope} passes its health check, so the check is ignored");
             findings.push(Diagnostic::new(Reason::AllChecksFailing, message).help(help));
         }
         findings

@@ -492,7 +492,7 @@ impl Removal {
             Self::Weightless { .. } => "its weight is 0",
             Self::Standby => "a preferred tier is active",
             Self::Recovering => "it is healthy again, but failover.failbackDelay has not passed",
-            Self::Pinned => "it is healthy again, but the failback is manual",
+            Self::Pinned => "it waits for a manual failback",
         };
         text.to_owned()
     }

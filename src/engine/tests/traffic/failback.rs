@@ -58,6 +58,7 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
     assert_eq!((federation.answers(""), federation.content("")), ("b=2".into(), "A 2".into()));
     assert_eq!(federation.content("us"), "A 1 2", "regional names ignore it");
     assert!(federation.endpoints(RecordKind::Service).iter().any(|line| line.ends_with(" 10.0.0.2")));
+    assert_eq!(federation.message(RecordKind::Service, "Degraded"), "a waits for a manual failback");
 
     let id = federation.pins()[0].pin.id.clone();
     let text = format!("failed over at 1970-01-01T00:00:00Z, and pin {id} keeps it on b");
@@ -86,6 +87,9 @@ fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
     assert_eq!(federation.content(""), "A 3");
     federation.fail(&["10.0.0.2", "10.0.0.3"]);
     assert_eq!(federation.content(""), "A 2");
+    let problems = federation.engine.inspect().problems();
+    let outage = problems.iter().find(|one| one.reason == Reason::AllChecksFailing).expect("an outage");
+    assert!(outage.message.contains("no address that the pin allows passes"), "{outage:?}");
     federation.load(vec![slice("b", "nginx-1", &[false]), slice("c", "nginx-1", &[false])]);
     assert_eq!(federation.content(""), "", "a ServiceDNSRecord denies a name without ready endpoints");
     federation.load(["b", "c"].map(|cluster| gone(service_alone(cluster, &[]).key)).into());

@@ -145,7 +145,7 @@ fn resume(text: &str) -> Result<BTreeSet<PinId>, FieldError> {
             return Ok(id.into());
         }
         let error = FieldError::invalid("spec.failover.resume", format!("`{}` is not the ID of a pin", shorten(id)));
-        Err(error.help("run `mcdns failback POLICY`, or copy the six characters from `mcdns status`, such as f3a9c7"))
+        Err(error.help("copy the six characters of the ID from `mcdns findings`, such as f3a9c7"))
     })
     .collect()
 }
