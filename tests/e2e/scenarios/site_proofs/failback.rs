@@ -175,7 +175,7 @@ impl Pair {
         Self { sites, bind, policy: policy_of_guide(), primary, standby }
     }
 
-    /// Applies the policy at both sites, as GitOps does, and waits until its TTL is served and published.
+    /// Applies the policy at both sites, as a sync from Git does, and waits until its TTL is served and published.
     fn sync_policy_with_ttl(&mut self, ttl: u32) {
         merge(&mut self.policy, &json!({"spec": {"ttl": ttl}}));
         for site in self.sites.all() {
