@@ -22,11 +22,13 @@ pub mod proxy;
 pub mod redact;
 pub mod report;
 mod resource;
+pub mod shared;
 pub mod site;
 pub mod steering;
 pub mod stored;
 pub mod text;
 pub mod traffic;
+pub mod turns;
 pub mod units;
 pub mod view;
 

@@ -7,7 +7,7 @@ use super::{
     EventRule::{self, AtEverySite, Named, Never, UnlessRecord, Unlisted},
     FindingCode,
     OutageRank::{self, Impaired, Lost},
-    Topic::{self, Domains, Holds, Links, Members, NameServers, Permissions, Publishing, Signing},
+    Topic::{self, Domains, Holds, Links, Members, NameServers, Names, Permissions, Publishing, Signing},
     columns::Columns,
 };
 
@@ -81,6 +81,8 @@ reasons! {
         PeerCredentialsUnreadable = "peer-credentials-unreadable",
         /// The address in `probes.listen` cannot be bound, so peers do not get this server's probe results.
         PeerListenerFailed = "peer-listener-failed",
+        /// Probes wait for a connection, because those of some namespaces hang.
+        ProbesQueued = "probes-queued",
         /// A file in the state directory is damaged, missing or of a newer format.
         StateDamaged = "state-damaged",
         /// A file or folder in the federation directory cannot be read.
@@ -179,6 +181,8 @@ reasons! {
         ProbeForbidden = "probe-forbidden",
         /// A name with a health check has a TTL above 60 seconds, so clients keep a failed address for that long.
         TtlDefeatsCheck = "ttl-defeats-check",
+        /// A drain waits until cached answers with the long TTL of a name have expired.
+        TtlDelaysDrain = "ttl-delays-drain",
         /// An HTTP health check passes with a redirect to HTTPS, which a proxy sends even if the application is down.
         RedirectDefeatsCheck = "redirect-defeats-check",
         /// A policy has `failback: Manual` but no health check, so an unreachable cluster can pin a healthy workload.
@@ -252,6 +256,9 @@ reasons! {
     Held [topic: Holds] {
         /// Deleted objects stay in effect until they return or the hold is released.
         DeletionHeld = "deletion-held",
+        // The object is deleted, so it gets no Event.
+        /// Deleted objects or names of a namespace stay in effect, because they are part of a hold.
+        StillInEffect = "still-in-effect" [topic: Names, event: Never],
         /// Many entries vanished from the report of a site, and stay in effect until they return or are released.
         ReportLossHeld = "report-loss-held",
         /// The host is being restored from a backup.
@@ -297,6 +304,8 @@ reasons! {
         NameReserved = "name-reserved",
         /// A Domain has the zone of the cluster set.
         ZoneTaken = "zone-taken",
+        /// A namespace keeps so many contested names that not all of them are saved and shared.
+        HoldersOmitted = "holders-omitted" [event: Never],
         /// An older TrafficPolicy governs the record.
         PolicyConflict = "policy-conflict",
         /// A TrafficPolicy has no effect, because another object has the name of its target.
@@ -311,6 +320,10 @@ reasons! {
         NameNotAllowed = "name-not-allowed",
         /// An RRset does not fit into a DNS message.
         RrsetTooLarge = "rrset-too-large",
+        /// A headless Service has too many hosts and Pods to give each Pod a name below each host.
+        PodNamesOmitted = "pod-names-omitted",
+        /// An object does not fit into its site's report, so other sites lack it or use its last version that did.
+        NotReported = "not-reported" [topic: Links, event: Never],
         /// A host of a route matches no listener of its parents.
         HostWithoutListener = "host-without-listener",
         /// A rule of an IngressRoute matches hosts by a regular expression.
@@ -524,6 +537,8 @@ reasons! {
         DryRun = "dry-run",
         /// A hosted zone needs 80% or more of its quota of record sets.
         RecordSetQuota = "record-set-quota",
+        /// A name is not published, because its hosted zone has reached the quota of record sets.
+        NameOverQuota = "name-over-quota",
         /// Another writer, such as external-dns, has the name at the provider.
         NameOwnedElsewhere = "name-owned-elsewhere",
         // Every new leader goes through this state, so it gets no Event.
