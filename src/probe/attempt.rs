@@ -17,12 +17,12 @@ use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _},
-    sync::Semaphore,
     task::spawn_blocking,
 };
 
 use crate::{
     connection::{self, Failure, Outcome, Pass},
+    connections::Connections,
     grpc,
     http_status::{self, Head},
     lock, time_limit,
@@ -33,12 +33,12 @@ const USER_AGENT: &str = concat!("mcdns/", env!("CARGO_PKG_VERSION"));
 
 /// What all probes share.
 pub(crate) struct Client {
-    limits: ProbeLimits,
+    pub(crate) limits: ProbeLimits,
     user_agent: HeaderValue,
     /// TLS configurations by what they trust and their ALPN protocol, for as long as a probe uses them.
     configs: Mutex<HashMap<(Trust, &'static str), Weak<ClientConfig>>>,
     /// Hanging targets must leave descriptors for DNS and the state directory. Lazy, because the server raises the limit.
-    pub(crate) connections: LazyLock<Semaphore>,
+    pub(crate) connections: LazyLock<Connections>,
     /// Where to connect instead of a probed address.
     pub(crate) redirects: HashMap<SocketAddr, SocketAddr>,
 }
@@ -55,7 +55,7 @@ impl Client {
         let named = vantage_point.and_then(|name| format!("{USER_AGENT} ({name})").try_into().ok());
         let connections = || {
             let files = getrlimit(Resource::Nofile).current.and_then(|files| usize::try_from(files).ok());
-            Semaphore::new((files.unwrap_or(usize::MAX) / 2).min(Semaphore::MAX_PERMITS))
+            Connections::new(files.unwrap_or(usize::MAX) / 2)
         };
         Self {
             limits,

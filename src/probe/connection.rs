@@ -48,7 +48,8 @@ pub(crate) enum Failure {
 
 impl Failure {
     pub(crate) const NO_DESCRIPTOR: Self = Self::Local("too many open files");
-    pub(crate) const QUEUED: Self = Self::Local("probes use half of the limit on open files");
+    pub(crate) const QUEUED: Self =
+        Self::Local("hanging probes of this namespace use its share of the limit on open files");
     pub(crate) const TIMEOUT: Self = Self::Remote("timed out");
     pub(crate) const LARGE_HEADER: Self = Self::Remote("the response header exceeds 64 KiB or 1,024 fields");
     pub(crate) const NOT_HTTP: Self = Self::Remote("the response is not valid HTTP/1.1");

@@ -11,6 +11,7 @@
 
 mod attempt;
 mod connection;
+mod connections;
 mod grpc;
 mod http_status;
 mod peers;
@@ -36,7 +37,11 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::{check::Diagnostic, traffic::Probe};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    traffic::Probe,
+    turns::Lane,
+};
 use mcdns_runtime::{
     SourceId, State,
     internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
@@ -45,7 +50,7 @@ use tokio::{
     runtime::{Builder, Runtime},
     sync::Notify,
     task::{AbortHandle, JoinSet},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 use attempt::{Client, Target};
@@ -54,6 +59,9 @@ use peers::Exchange;
 use schedule::Attempts;
 pub use statistics::{DURATION_BOUNDS, ProtocolStatistics, Statistics};
 use table::{ProbeId, Table};
+
+/// How often the prober checks whether probes wait for connections.
+const QUEUE_CHECK: Duration = Duration::from_secs(2);
 
 /// Why the prober cannot start, or cannot reread its files.
 #[derive(Debug, thiserror::Error)]
@@ -85,10 +93,17 @@ pub struct Prober {
     client: Arc<Client>,
     /// `None` only while it is dropped.
     thread: Option<Runtime>,
-    tasks: HashMap<ProbeId, AbortHandle>,
+    tasks: HashMap<ProbeId, Running>,
     /// Until the first commit, so that the first report of a peer finds the probes that it is about.
     exchange: Option<Exchange>,
     exchange_tasks: JoinSet<()>,
+}
+
+/// The handle of a probe's task.
+struct Running {
+    task: AbortHandle,
+    /// Whose share of the connections the probe uses.
+    lane: Arc<Mutex<Lane>>,
 }
 
 /// The results of a [`Prober`], and its findings.
@@ -101,6 +116,8 @@ struct Shared {
     findings: Mutex<Findings>,
     /// There may be new results or findings.
     changed: Notify,
+    /// A probe has waited for a connection for a whole interval.
+    queued: Notify,
     /// SIGHUP has arrived.
     reload: Notify,
 }
@@ -130,14 +147,18 @@ impl Prober {
             table: Mutex::new(Table::new(name)),
             findings: Mutex::default(),
             changed: Notify::new(),
+            queued: Notify::new(),
             reload: Notify::new(),
         });
         let exchange = Exchange::open(settings, &shared)?;
         let thread = Builder::new_multi_thread().worker_threads(1).thread_name("probes").enable_all().build();
+        let thread = thread.map_err(Error::Thread)?;
+        let client = Arc::new(client);
+        thread.spawn(report_queue(client.clone(), shared.clone()));
         let prober = Self {
             shared: shared.clone(),
-            client: Arc::new(client),
-            thread: Some(thread.map_err(Error::Thread)?),
+            client,
+            thread: Some(thread),
             tasks: HashMap::new(),
             exchange,
             exchange_tasks: JoinSet::new(),
@@ -152,8 +173,13 @@ impl Prober {
     }
 
     /// Starts (true) and stops (false) probes. Those that start together are spread over at most one interval.
-    fn apply(&mut self, probes: &BTreeMap<Probe, bool>) {
+    fn apply(&mut self, probes: &BTreeMap<Probe, bool>, lanes: &BTreeMap<Probe, Lane>) {
         let Some(thread) = &self.thread else { return };
+        for (probe, lane) in lanes {
+            if let Some(running) = self.tasks.get(&ProbeId::of(probe)) {
+                lock(&running.lane).clone_from(lane);
+            }
+        }
         let added: Vec<&Probe> = probes.iter().filter_map(|(probe, starts)| starts.then_some(probe)).collect();
         let ids: Vec<_> = added.iter().copied().map(ProbeId::of).collect();
         // Before any is removed, because a probe continues from the one that it replaces.
@@ -163,16 +189,18 @@ impl Prober {
         let now = Instant::now();
         for ((id, delay), probe) in ids.into_iter().zip(schedule::start_delays(&added)).zip(added) {
             let (probe, client, shared) = (probe.clone(), self.client.clone(), self.shared.clone());
+            let lane = Arc::new(Mutex::new(lanes.get(&probe).cloned().unwrap_or_default()));
+            let task_lane = lane.clone();
             let run = async move {
                 let target = Box::pin(client.prepare(&probe)).await;
-                let task = Task { id, target, interval: probe.check.interval, client, shared };
+                let task = Task { id, target, interval: probe.check.interval, lane: task_lane, client, shared };
                 schedule::repeat(&probe, (now + delay).into(), &task).await;
             };
-            self.tasks.entry(id).or_insert_with(|| thread.spawn(run).abort_handle());
+            self.tasks.entry(id).or_insert_with(|| Running { task: thread.spawn(run).abort_handle(), lane });
         }
         for id in probes.iter().filter(|(_, starts)| !**starts).map(|(probe, _)| ProbeId::of(probe)) {
-            if let Some(task) = self.tasks.remove(&id) {
-                task.abort();
+            if let Some(running) = self.tasks.remove(&id) {
+                running.task.abort();
                 self.shared.update(|table| table.remove(id));
             }
         }
@@ -187,6 +215,7 @@ struct Task {
     id: ProbeId,
     target: Result<Target, Failure>,
     interval: Duration,
+    lane: Arc<Mutex<Lane>>,
     client: Arc<Client>,
     shared: Arc<Shared>,
 }
@@ -195,12 +224,14 @@ impl Task {
     /// Queues for a connection, so that hanging targets cannot keep others from being probed. Each interval in the
     /// queue is recorded as a local error.
     async fn probe_in_turn(&self, target: &Target) -> (Outcome, Duration) {
-        let mut turn = pin!(self.client.connections.acquire());
+        let lane = lock(&self.lane).clone();
+        let mut turn = pin!(self.client.connections.acquire(lane));
         let _permit = loop {
-            match timeout(self.interval, &mut turn).await {
-                Ok(permit) => break permit,
-                Err(_) => self.record(Err(Failure::QUEUED), Duration::ZERO),
+            if let Ok(permit) = timeout(self.interval, &mut turn).await {
+                break permit;
             }
+            self.record(Err(Failure::QUEUED), Duration::ZERO);
+            self.shared.queued.notify_one();
         };
         let started = Instant::now();
         (self.client.probe(target).await, started.elapsed())
@@ -225,13 +256,28 @@ impl Attempts for Task {
     }
 
     fn has_free_connection(&self) -> bool {
-        self.client.connections.available_permits() > 0
+        self.client.connections.has_room(&lock(&self.lane))
+    }
+}
+
+/// Tells the operators which namespace uses up its connections, for as long as probes wait.
+async fn report_queue(client: Arc<Client>, shared: Arc<Shared>) {
+    loop {
+        shared.queued.notified().await;
+        while let Some(lane) = client.connections.busiest_lane() {
+            let message = format!("probes wait for connections, and those of namespace {lane} use the most");
+            let help = "repair or remove the targets that do not answer, or raise the limit on open files";
+            let finding = Diagnostic::new(Reason::ProbesQueued, message).with_severity(Severity::Warning).help(help);
+            shared.set_finding("connections", Some(finding));
+            sleep(QUEUE_CHECK).await;
+        }
+        shared.set_finding("connections", None);
     }
 }
 
 impl Subscriber for Prober {
     fn commit(&mut self, commit: &Commit, _: &State) {
-        self.apply(&commit.traffic.probes);
+        self.apply(&commit.traffic.probes, &commit.traffic.probe_lanes);
     }
 }
 

@@ -22,7 +22,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
-use crate::connection::Pass;
+use crate::{connection::Pass, connections::Connections};
 
 const PATIENCE: Duration = Duration::from_mins(1);
 const TOKEN: &str = "0123456789abcdef";
@@ -317,7 +317,7 @@ impl Server {
     }
 
     fn start<'a>(mut self, keys: impl IntoIterator<Item = &'a Probe>) -> Self {
-        self.prober.apply(&keys.into_iter().map(|key| (key.clone(), true)).collect());
+        self.prober.apply(&keys.into_iter().map(|key| (key.clone(), true)).collect(), &BTreeMap::new());
         self
     }
 
@@ -353,8 +353,8 @@ async fn results_follow_the_target_until_the_probe_is_stopped() {
     server.until_result(&key, AddressVerdict::Passing, 0).await;
     let totals = server.source.statistics().protocols[&Protocol::Tcp];
     assert!(totals.failed >= 3 && totals.passed >= 2, "{totals:?}");
-    let task = server.prober.tasks.values().next().unwrap().clone();
-    server.prober.apply(&[(key, false)].into());
+    let task = server.prober.tasks.values().next().unwrap().task.clone();
+    server.prober.apply(&[(key, false)].into(), &BTreeMap::new());
     server.until(|server| task.is_finished() && server.source.statistics().targets.is_empty()).await;
 }
 
@@ -397,14 +397,39 @@ async fn a_dead_target_is_found_and_stays_failing_while_hanging_ones_use_all_con
     let hanging = check(Protocol::Http, silent.local_addr().unwrap().port());
     let hanging = key(CheckPolicy { timeout: hanging.interval, ..hanging });
     let dead = key(CheckPolicy { interval: Duration::from_millis(20), ..check(Protocol::Tcp, port(&closed)) });
-    let server = Server::open(&[]).unwrap();
+    let server = Server::with_connections(|| Connections::new(1));
     let client = server.prober.client.clone();
-    client.connections.forget_permits(client.connections.available_permits() - 1);
     let mut server = server.start([&hanging]).start([&dead]);
     server.until_result(&dead, AddressVerdict::Failing, 0).await;
-    let _last = client.connections.acquire().await;
+    let _last = client.connections.acquire(Lane::default()).await;
     server.until(|server| server.results[&dead].reason.contains("open files")).await;
     assert_eq!(server.results[&dead].verdict, AddressVerdict::Failing);
+}
+
+#[tokio::test]
+async fn hanging_probes_of_one_namespace_leave_connections_for_another() {
+    let (silent, closed) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), reserve());
+    let hanging = CheckPolicy { timeout: 10 * PATIENCE, ..check(Protocol::Http, silent.local_addr().unwrap().port()) };
+    let hanging = (0..20).map(|n| (key(CheckPolicy { path: format!("/{n}"), ..hanging.clone() }), Lane::from("ci")));
+    let dead = key(check(Protocol::Tcp, port(&closed)));
+    let mut server = Server::with_connections(|| Connections::new(8));
+    let lanes: BTreeMap<Probe, Lane> = hanging.collect();
+    server.prober.apply(&lanes.keys().map(|probe| (probe.clone(), true)).collect(), &lanes);
+    server.until(|server| server.findings.contains("namespace ci")).await;
+    server.prober.apply(&[(dead.clone(), true)].into(), &[(dead.clone(), "shop".into())].into());
+    server.until_result(&dead, AddressVerdict::Failing, 0).await;
+}
+
+impl Server {
+    fn with_connections(connections: fn() -> Connections) -> Self {
+        let mut server = Self::open(&[]).unwrap();
+        let mut client = Client::new(server.prober.client.limits.clone(), None);
+        client.connections = std::sync::LazyLock::new(connections);
+        server.prober.client = Arc::new(client);
+        let report = report_queue(server.prober.client.clone(), server.prober.shared.clone());
+        server.prober.thread.as_ref().unwrap().spawn(report);
+        server
+    }
 }
 
 /// The files that peers share.

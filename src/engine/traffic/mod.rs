@@ -83,6 +83,8 @@ pub struct TrafficOptions {
 pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
     pub probes: BTreeMap<Probe, bool>,
+    /// The lane of each probe that starts, or that other namespaces use now.
+    pub probe_lanes: BTreeMap<Probe, mcdns_model::turns::Lane>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// Drains whose [`crate::Inspector::report_drain`] may differ.

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
+    turns::{Lane, Users},
 };
 
-use super::{Evaluator, LayeredRecord, Traffic, evaluation::Evaluation};
+use super::{Evaluator, LayeredRecord, Traffic, TrafficChanges, evaluation::Evaluation};
 use crate::store::Touched;
 
 /// The probes of all records.
@@ -21,10 +22,12 @@ pub(crate) struct Probes {
 #[derive(Debug, Default)]
 struct ProbeState {
     users: BTreeSet<LayeredRecord>,
+    namespaces: Users,
     result: Option<ProbeResult>,
     is_held_down: bool,
     is_redirected: bool,
-    is_announced: bool,
+    /// The lane that the prober was last given; `None` until the probe has started.
+    lane: Option<Lane>,
 }
 
 impl Probes {
@@ -41,28 +44,38 @@ impl Probes {
     }
 
     pub(super) fn add(&mut self, key: &Probe, user: &LayeredRecord) {
-        self.probes.entry(key.clone()).or_default().users.insert(user.clone());
+        let probe = self.probes.entry(key.clone()).or_default();
+        if probe.users.insert(user.clone()) {
+            probe.namespaces.add(&user.0.name.namespace);
+        }
         self.unsettled.insert(key.clone());
     }
 
     /// The probe keeps its result until [`Probes::settle`], because the user may return.
     pub(super) fn remove(&mut self, key: &Probe, user: &LayeredRecord) {
-        if let Some(probe) = self.probes.get_mut(key) {
-            probe.users.remove(user);
+        if let Some(probe) = self.probes.get_mut(key)
+            && probe.users.remove(user)
+        {
+            probe.namespaces.remove(&user.0.name.namespace);
             self.unsettled.insert(key.clone());
         }
     }
 
     /// Forgets the probes without users, and notes which probes start and stop.
-    fn settle(&mut self, changes: &mut BTreeMap<Probe, bool>) {
+    fn settle(&mut self, changes: &mut TrafficChanges) {
         for key in std::mem::take(&mut self.unsettled) {
             let Some(probe) = self.probes.get_mut(&key) else { continue };
             let is_wanted = !probe.users.is_empty();
-            if std::mem::replace(&mut probe.is_announced, is_wanted) != is_wanted {
-                changes.insert(key.clone(), is_wanted);
+            if probe.lane.is_some() != is_wanted {
+                changes.probes.insert(key.clone(), is_wanted);
             }
             if !is_wanted {
                 self.probes.remove(&key);
+                continue;
+            }
+            let lane = probe.namespaces.lane();
+            if probe.lane.replace(lane.clone()).as_ref() != Some(&lane) {
+                changes.probe_lanes.insert(key, lane);
             }
         }
     }
@@ -114,7 +127,7 @@ impl Traffic {
 
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.
     pub(crate) fn settle_probes(&mut self) {
-        self.probes.settle(&mut self.changes.probes);
+        self.probes.settle(&mut self.changes);
     }
 }
 
