@@ -53,6 +53,8 @@ pub enum Gap {
     WriteGate,
     /// The first health checks are running, so the known results may be from before startup.
     Probes,
+    /// The first look-ups of host names are running, so names that lead to them have no addresses yet.
+    Lookups,
     /// Another server may have made a cordon, a failback delay or a pin while this site was down.
     CurrentReports,
     /// The server is still in its first wait for the sources and the health checks.
@@ -129,7 +131,9 @@ impl Permissions {
                 Gap::Probes => &[Publish],
                 Gap::CurrentReports => &[Transfer, AssignSerials, Publish, AddTargets],
                 Gap::Addresses => &[AssignSerials],
-                Gap::Keys | Gap::Lease { .. } | Gap::Signing { .. } | Gap::Startup | Gap::SavedState => &[],
+                Gap::Keys | Gap::Lease { .. } | Gap::Signing { .. } | Gap::Lookups | Gap::Startup | Gap::SavedState => {
+                    &[]
+                }
             };
             forbidden = actions.iter().fold(forbidden, |bits, action| bits | action.bit());
         }
@@ -166,6 +170,8 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
         "the current report of another server site has not arrived yet"
     } else if has(Gap::Startup) && has(Gap::Probes) {
         "the first health checks have not ended"
+    } else if has(Gap::Lookups) {
+        "the first look-ups of host names have not ended"
     } else if has(Gap::Startup) {
         "the saved state has not been compared with the sources yet"
     } else if has(Gap::Lease { is_found: false }) {

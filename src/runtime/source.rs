@@ -101,6 +101,9 @@ pub enum Change {
     Report(mcdns_report::Version),
     /// An input about sites. It takes effect together with the objects that follow it.
     Site(mcdns_sites::SiteEvent),
+    /// Host names whose first look-up has failed. Once a source has sent this, even without names, a starting server
+    /// waits for the first look-up of all other host names.
+    Unanswered(Vec<String>),
 }
 
 /// The health of a source.

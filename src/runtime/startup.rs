@@ -6,6 +6,8 @@
 //! or a target may never respond. A server that is linked with other servers waits for its host indefinitely, because
 //! they have newer answers.
 
+use std::collections::BTreeSet;
+
 use mcdns_model::Timestamp;
 
 use crate::{InitialSync, gaps::Gap};
@@ -16,6 +18,8 @@ const SOURCES_LIMIT: i64 = 5000;
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
+/// Milliseconds that readiness waits for the first look-ups of host names, once the sources have their zones.
+const LOOKUPS_LIMIT: i64 = 10_000;
 /// Milliseconds that readiness and publishers wait for the current reports of other servers, once the host has been
 /// read. They may have cordons, drains and failback delays. A server that is reachable needs far less.
 const REPORTS_LIMIT: i64 = 5000;
@@ -28,9 +32,10 @@ const PINS_LIMIT: i64 = 30_000;
 pub(crate) struct Startup {
     /// The time of the last update.
     now: Option<Timestamp>,
-    /// The deadlines for the sources, the probes, the reports and the pins; `None` once the wait is over.
+    /// The deadlines for the sources, the probes, the look-ups, the reports and the pins; `None` once the wait is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
+    lookups: Option<Timestamp>,
     reports: Option<Timestamp>,
     pins: Option<Timestamp>,
     /// The sources have not been read, and may have names that were created while the server was down.
@@ -39,6 +44,10 @@ pub(crate) struct Startup {
     awaits_zones: bool,
     awaits_probes: bool,
     awaits_reports: bool,
+    /// The host names whose first look-up has failed; `None` without a resolver, and after startup.
+    unanswered: Option<BTreeSet<String>>,
+    /// The first look-up of a host name without saved addresses has not ended.
+    awaits_lookups: bool,
     /// The links come from the state directory, and have not been read from the host yet.
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
@@ -74,6 +83,18 @@ impl Startup {
         self.awaits_links = true;
     }
 
+    /// Notes host names that are no longer worth waiting for.
+    pub(crate) fn note_unanswered(&mut self, names: Vec<String>) {
+        if self.is_starting {
+            self.unanswered.get_or_insert_default().extend(names);
+        }
+    }
+
+    /// Checks whether any of the host names without addresses still awaits its first look-up.
+    pub(crate) fn check_lookups<'a>(&mut self, mut unread: impl Iterator<Item = &'a str>) {
+        self.awaits_lookups = self.unanswered.as_ref().is_some_and(|failed| unread.any(|name| !failed.contains(name)));
+    }
+
     /// Ends the waits that are over. `has_zones` says whether there is anything to answer from.
     pub(crate) fn update(
         &mut self,
@@ -84,7 +105,7 @@ impl Startup {
     ) {
         // A backward step of the clock must not extend the deadlines.
         let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
-        for end in [&mut self.sources, &mut self.probes, &mut self.reports, &mut self.pins] {
+        for end in [&mut self.sources, &mut self.probes, &mut self.lookups, &mut self.reports, &mut self.pins] {
             *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
         }
         if self.awaits_links || self.awaits_zones {
@@ -93,7 +114,9 @@ impl Startup {
         }
         if sync.zones && std::mem::take(&mut self.awaits_zones) {
             (self.sources, self.probes) = (None, Some(Timestamp(now.0 + PROBES_LIMIT)));
+            self.lookups = Some(Timestamp(now.0 + LOOKUPS_LIMIT));
         }
+        self.awaits_lookups &= self.lookups.is_some();
         self.awaits_probes = self.probes.is_some() && has_pending_probes();
         if sync.names {
             self.awaits_names = false;
@@ -103,7 +126,13 @@ impl Startup {
         let may_wait = self.is_starting && !self.awaits_zones && self.reports_deadline().is_some();
         self.awaits_reports = may_wait && self.may_have_old_reports;
         let awaits_sources = self.sources.is_some() || !(has_zones || sync.zones);
-        self.is_starting &= awaits_host || awaits_sources || self.awaits_probes || self.awaits_reports;
+        let awaits_targets = self.awaits_probes || self.awaits_lookups;
+        self.is_starting &= awaits_host || awaits_sources || awaits_targets || self.awaits_reports;
+        if !self.is_starting {
+            self.unanswered = None;
+            self.lookups = None;
+            self.awaits_lookups = false;
+        }
     }
 
     fn reports_deadline(&self) -> Option<Timestamp> {
@@ -112,7 +141,7 @@ impl Startup {
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         let reports = if self.awaits_reports { self.reports_deadline() } else { None };
-        [self.sources, self.probes, reports].into_iter().flatten().min()
+        [self.sources, self.probes, self.lookups, reports].into_iter().flatten().min()
     }
 
     /// The data that is still missing, as gaps that restrict the server. [`Gap::Startup`] never returns once it has
@@ -122,6 +151,7 @@ impl Startup {
             self.awaits_names.then_some(&Gap::Resync),
             self.awaits_probes.then_some(&Gap::Probes),
             self.awaits_reports.then_some(&Gap::CurrentReports),
+            self.awaits_lookups.then_some(&Gap::Lookups),
             self.is_starting.then_some(&Gap::Startup),
         ];
         gaps.into_iter().flatten()
@@ -154,6 +184,21 @@ mod tests {
         assert_eq!(at(&mut startup, 1, READ, true), [false, false, true]);
         assert_eq!(at(&mut startup, 2, READ, false), [true; 3]);
         assert_eq!((at(&mut startup, 3, READ, true), startup.next_deadline()), ([true; 3], None));
+    }
+
+    #[test]
+    fn a_start_waits_for_first_look_ups_but_only_for_a_limited_time() {
+        for (fails_at, ready_at) in [(4, 4), (60, 10)] {
+            let mut startup = Startup::new(Timestamp(0));
+            startup.note_unanswered(Vec::new());
+            for seconds in 0..20 {
+                if seconds == fails_at {
+                    startup.note_unanswered(vec!["lb.example".to_owned()]);
+                }
+                startup.check_lookups(["lb.example"].into_iter());
+                assert_eq!(at(&mut startup, seconds, READ, false), [seconds >= ready_at, true, true], "{seconds}");
+            }
+        }
     }
 
     #[test]

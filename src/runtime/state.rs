@@ -347,6 +347,7 @@ impl State {
                     self.schedule_review(now);
                 }
             }
+            Change::Unanswered(names) => self.startup.note_unanswered(names),
             Change::Lists(lists) => self.reports.set_lists(source, lists),
             Change::Site(event) => self.handle_site_event(event, now, commit),
             Change::Report(version) => {

@@ -170,6 +170,11 @@ impl Resolution {
         host.reported = Some(fact.clone());
         Some(fact)
     }
+
+    /// Whether the name was looked up once, and nothing is known about it.
+    pub(crate) fn has_failed_first_look_up(&self, name: &str) -> bool {
+        self.hosts.get(name).is_some_and(|host| host.reported.is_none() && host.attempts == 1)
+    }
 }
 
 impl Host {

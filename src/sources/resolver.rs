@@ -4,7 +4,7 @@
 //!   wanted names ──► Resolution (what is due, what an answer changes) ──► Observation
 //!                        │ ▲
 //!                  start ▼ │ finish
-//!                  A and AAAA, at most 32 names at a time, 5 s each
+//!                  A and AAAA, at most 32 names at a time, 5 s each, namespaces in turn
 //! ```
 //!
 //! All decisions are made in [`crate::resolution`]; this module does the input and output. Names are looked up exactly
@@ -12,7 +12,7 @@
 //! down a second time.
 
 use std::{
-    collections::{BTreeSet, HashMap, hash_map::RandomState},
+    collections::{BTreeMap, BTreeSet, HashMap, hash_map::RandomState},
     hash::BuildHasher,
     net::{IpAddr, SocketAddr},
     sync::Arc,
@@ -25,7 +25,10 @@ use hickory_resolver::{
     config::{NameServerConfig, ResolverConfig, ResolverOpts},
     net::{NetError, runtime::TokioRuntimeProvider},
 };
-use mcdns_model::{HostAddressesFact, Object, ObjectKey, Observation, Resource, ResourceKind};
+use mcdns_model::{
+    HostAddressesFact, Object, ObjectKey, Observation, Resource, ResourceKind,
+    turns::{Lane, Slots, Turns},
+};
 use thiserror::Error;
 use tokio::{
     sync::{mpsc, watch},
@@ -42,6 +45,35 @@ pub const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The host names to keep resolved, in lower case and without a trailing dot.
 pub type Wanted = Arc<BTreeSet<String>>;
+
+/// The host names to keep resolved, each with the lane of the namespaces that use it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct WantedLanes(pub(crate) Arc<BTreeMap<String, Lane>>);
+
+impl From<Wanted> for WantedLanes {
+    fn from(names: Wanted) -> Self {
+        Self(Arc::new(names.iter().map(|name| (name.clone(), Lane::default())).collect()))
+    }
+}
+
+/// What the look-ups have found since the last batch.
+#[derive(Debug, Default)]
+pub(crate) struct Results {
+    pub(crate) observations: Vec<Observation>,
+    /// The names whose first look-up has ended without an answer.
+    pub(crate) unanswered: Vec<String>,
+}
+
+impl Results {
+    fn is_empty(&self) -> bool {
+        self.observations.is_empty() && self.unanswered.is_empty()
+    }
+
+    /// The observations, unless there are none.
+    pub(crate) fn into_observations(self) -> Option<Vec<Observation>> {
+        (!self.observations.is_empty()).then_some(self.observations)
+    }
+}
 
 /// Why there is no resolver. Retrying helps once the system's settings are fixed.
 #[derive(Debug, Error)]
@@ -98,7 +130,7 @@ impl Resolver {
     /// deleted. If the channel's initial value is an empty set, that value is ignored. Must be called inside a tokio
     /// runtime.
     pub fn start(self, wanted: watch::Receiver<Wanted>, sender: mpsc::Sender<Vec<Observation>>) -> JoinHandle<()> {
-        tokio::spawn(self.run(wanted, sender, std::convert::identity))
+        tokio::spawn(self.run(wanted, sender, Results::into_observations))
     }
 
     /// Looks each name up once and returns the results. Names whose look-up fails are omitted.
@@ -125,42 +157,45 @@ impl Resolver {
         }
     }
 
-    pub(crate) async fn run<T>(
+    /// Keeps the wanted names resolved. `message` converts each batch, or drops it.
+    pub(crate) async fn run<W: Clone + Default + PartialEq + Into<WantedLanes>, T>(
         self,
-        mut wanted: watch::Receiver<Wanted>,
+        mut wanted: watch::Receiver<W>,
         sender: mpsc::Sender<T>,
-        message: fn(Vec<Observation>) -> T,
+        message: fn(Results) -> Option<T>,
     ) {
         let Self { resolver, mut resolution } = self;
         let jitter = RandomState::new();
         let beginning = Instant::now();
         let mut look_ups: JoinSet<Answers> = JoinSet::new();
-        let mut names: HashMap<task::Id, String> = HashMap::new();
+        let mut running: HashMap<task::Id, (Lane, String)> = HashMap::new();
+        let mut queue = DueNames::new();
         // While the receiver is busy, results accumulate into one batch.
-        let mut pending: Vec<Observation> = Vec::new();
+        let mut pending = Results::default();
         // The initial empty set is only a default, and must not remove recovered addresses.
-        if !wanted.borrow().is_empty() {
+        if *wanted.borrow() != W::default() {
             wanted.mark_changed();
         }
         loop {
-            while look_ups.len() < CONCURRENCY
-                && let Some(name) = resolution.start(beginning.elapsed())
-            {
+            while let Some(name) = resolution.start(beginning.elapsed()) {
+                queue.push(name);
+            }
+            while let Some((lane, name)) = queue.start() {
                 let (resolver, host) = (resolver.clone(), name.clone());
                 let task = look_ups.spawn(async move { look_up(&resolver, &host).await });
-                names.insert(task.id(), name);
+                running.insert(task.id(), (lane, name));
             }
-            // At the limit, a look-up must end before the next can start.
-            let due = resolution.next_due().filter(|_| look_ups.len() < CONCURRENCY);
-            let due = beginning + due.unwrap_or(Duration::from_hours(1).max(beginning.elapsed() * 2));
+            let due = beginning + resolution.next_due().unwrap_or(Duration::from_hours(1).max(beginning.elapsed() * 2));
             tokio::select! {
                 changed = wanted.changed() => {
                     if changed.is_err() {
                         return;
                     }
-                    let set = wanted.borrow_and_update().clone();
-                    let gone = resolution.want(&set, beginning.elapsed());
-                    pending.extend(gone.iter().map(|name| Observation { key: ObjectKey::host_addresses(name), object: None }));
+                    let lanes: WantedLanes = wanted.borrow_and_update().clone().into();
+                    let gone = resolution.want(&lanes.0.keys().cloned().collect(), beginning.elapsed());
+                    let deleted = |name: &String| Observation { key: ObjectKey::host_addresses(name), object: None };
+                    pending.observations.extend(gone.iter().map(deleted));
+                    queue.set_lanes(lanes);
                 }
                 Some(done) = look_ups.join_next_with_id() => {
                     let (id, answers) = match done {
@@ -168,19 +203,61 @@ impl Resolver {
                         // A panicked look-up counts as a failure, so that the name is retried.
                         Err(error) => (error.id(), Answers { ipv4: Answer::Failed, ipv6: Answer::Failed }),
                     };
-                    let Some(name) = names.remove(&id) else { continue };
+                    let Some((lane, name)) = running.remove(&id) else { continue };
+                    queue.slots.release(&lane);
                     let now = beginning.elapsed();
                     let jitter = fraction(jitter.hash_one((&name, now)));
-                    let fact = resolution.finish(&name, &answers, now, jitter);
-                    pending.extend(fact.map(|fact| observation(&name, fact)));
+                    match resolution.finish(&name, &answers, now, jitter) {
+                        Some(fact) => pending.observations.push(observation(&name, fact)),
+                        None if resolution.has_failed_first_look_up(&name) => pending.unanswered.push(name),
+                        None => {}
+                    }
                 }
                 Ok(permit) = sender.reserve(), if !pending.is_empty() => {
-                    permit.send(message(std::mem::take(&mut pending)));
+                    if let Some(message) = message(std::mem::take(&mut pending)) {
+                        permit.send(message);
+                    }
                 }
                 () = tokio::time::sleep_until(due) => {}
                 () = sender.closed() => return,
             }
         }
+    }
+}
+
+/// The names that are due for a look-up, and the look-ups in progress.
+struct DueNames {
+    lanes: WantedLanes,
+    waiting: Turns<String>,
+    slots: Slots,
+}
+
+impl DueNames {
+    fn new() -> Self {
+        Self { lanes: WantedLanes::default(), waiting: Turns::default(), slots: Slots::new(CONCURRENCY) }
+    }
+
+    /// Queues a name, unless it is no longer wanted.
+    fn push(&mut self, name: String) {
+        if let Some(lane) = self.lanes.0.get(&name) {
+            self.waiting.push(lane, name);
+        }
+    }
+
+    /// Moves the waiting names to their new lanes.
+    fn set_lanes(&mut self, lanes: WantedLanes) {
+        self.lanes = lanes;
+        let mut waiting = std::mem::take(&mut self.waiting);
+        while let Some(name) = waiting.pop() {
+            self.push(name);
+        }
+    }
+
+    /// Takes the next name whose lane may start a look-up.
+    fn start(&mut self) -> Option<(Lane, String)> {
+        let (lane, name) = self.waiting.pop_where(|lane| self.slots.has_room(lane))?;
+        self.slots.take(&lane);
+        Some((lane, name))
     }
 }
 
@@ -434,6 +511,30 @@ mod tests {
         assert_eq!(running.reported(1).await, ["other.example [192.0.2.1] Some(60)"]);
         running.want(&[]);
         assert_eq!(running.reported(2).await, ["known.example gone", "other.example gone"]);
+    }
+
+    #[test]
+    fn silent_names_of_one_namespace_delay_no_look_up_of_another() {
+        let silent = (0..1000).map(|n| (format!("n{n}.example"), Lane::from("ci")));
+        let lanes: BTreeMap<_, _> = silent.chain([("shop.example".to_owned(), Lane::from("shop"))]).collect();
+        let mut queue = DueNames::new();
+        queue.set_lanes(WantedLanes(Arc::new(lanes)));
+        (0..1000).for_each(|n| queue.push(format!("n{n}.example")));
+        assert_eq!(std::iter::from_fn(|| queue.start()).count(), CONCURRENCY * 3 / 4);
+        queue.push("shop.example".to_owned());
+        assert_eq!(queue.start(), Some(("shop".into(), "shop.example".to_owned())));
+    }
+
+    #[tokio::test]
+    async fn a_failed_first_look_up_is_reported() {
+        let script = script(&[("broken.example", ResponseCode::ServFail, &[])]);
+        let resolver = Resolver::with_servers(&[responder(script).await]).expect("a resolver");
+        let (_names, wanted) = watch::channel(Wanted::new(["broken.example".to_owned()].into()));
+        let (sender, mut batches) = mpsc::channel(1);
+        tokio::spawn(resolver.run(wanted, sender, Some));
+        let batch = batches.recv().await.expect("a batch");
+        assert_eq!(batch.unanswered, ["broken.example"]);
+        assert!(batch.observations.is_empty());
     }
 
     #[tokio::test]

@@ -150,7 +150,8 @@ async fn add_sources(
         components.add_source(HostsSource::launch(&file, addresses)?);
     } else {
         let (resolver, host_names) = ResolverSource::launch(addresses);
-        components.sources.push(Box::new(resolver));
+        let first = resolver.first_event();
+        components.add_source((resolver, first));
         components.subscribers.push(Box::new(host_names));
     }
     let (leadership, storage) =

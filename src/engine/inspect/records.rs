@@ -9,6 +9,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, RecordId,
     traffic::{Backends, ReportedPool},
+    turns::{Lane, Users},
 };
 
 use super::Inspector;
@@ -142,9 +143,23 @@ impl<'a> Inspector<'a> {
         self.layers.host_names()
     }
 
+    /// Returns [`Inspector::host_names`], each with the lane of the namespaces that use it.
+    pub fn host_name_lanes(&self) -> impl Iterator<Item = (&'a Arc<str>, Lane)> + use<'a> {
+        let layers = self.layers;
+        self.host_names().map(move |host| {
+            let users: Users = layers.users_of_host_name(host).map(|record| &record.name.namespace).collect();
+            (host, users.lane())
+        })
+    }
+
+    /// Returns those of [`Inspector::host_names`] for which no resolver has answered.
+    pub fn unread_host_names(&self) -> impl Iterator<Item = &'a Arc<str>> {
+        self.host_names().filter(|name| self.layer.model().addresses_of(name) == Lookup::Unread)
+    }
+
     /// True if a resolver has answered for each of [`Inspector::host_names`], even if the answer was that there are no
     /// addresses.
     pub fn knows_host_names(&self) -> bool {
-        self.host_names().all(|name| self.layer.model().addresses_of(name) != Lookup::Unread)
+        self.unread_host_names().next().is_none()
     }
 }

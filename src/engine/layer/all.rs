@@ -104,6 +104,11 @@ impl Layers {
         self.union.host_users.names().chain(more)
     }
 
+    /// Returns the records that use a host name, once for each layer.
+    pub(crate) fn users_of_host_name<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a RecordId> {
+        self.all().flat_map(move |layer| layer.host_users.of(host))
+    }
+
     /// Returns the records that were computed as held, and whose objects have now returned.
     pub(crate) fn returned_records(&self, accepted: &[Observation], guard: GuardReader<'_>) -> Vec<RecordId> {
         let present = accepted.iter().filter(|one| one.object.is_some() && one.key.scope == Scope::Host);

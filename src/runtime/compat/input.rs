@@ -244,6 +244,7 @@ convert_events!(
     released: internal => super::input,
     probes |(probe, result)| ((&probe).into(), result),
     without internal::Change::Lists(_) | internal::Change::Report(_) | internal::Change::Site(_)
+        | internal::Change::Unanswered(_)
 );
 
 impl From<SourceStatus> for internal::SourceStatus {

@@ -178,6 +178,9 @@ impl State {
             self.startup.may_need_pins = self.engine.traffic().manual_policies().next().is_some();
         }
         self.change_gaps(|Self { startup, engine, .. }| {
+            if startup.is_starting {
+                startup.check_lookups(engine.inspect().unread_host_names().map(|name| &**name));
+            }
             startup.update(
                 sync,
                 has_zones,

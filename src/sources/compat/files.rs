@@ -123,7 +123,7 @@ impl Resolver {
 
     /// Like [`Resolver::start`].
     pub fn spawn(self, wanted: watch::Receiver<Wanted>, sender: Sender<Vec<Observation>>) -> JoinHandle<()> {
-        tokio::spawn(self.run(wanted, sender, |observations| convert(&observations)))
+        tokio::spawn(self.run(wanted, sender, |results| Some(convert(&results.into_observations()?))))
     }
 
     /// Like [`Resolver::resolve`].

@@ -1,14 +1,13 @@
 //! Addresses of load balancer host names, from a hosts file or from the system's resolvers.
 
 use std::{
-    collections::BTreeSet,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::{Observation, check::Diagnostic};
+use mcdns_model::check::Diagnostic;
 use mcdns_runtime::{
     SourceId, State, error_chain,
     internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
@@ -21,7 +20,7 @@ use crate::{
     directory::{FileBatch, Follower},
     hosts::HostsFile,
     internal::RecoveredObjects,
-    resolver::{Resolver, Wanted},
+    resolver::{Resolver, Results, WantedLanes},
 };
 
 /// The hosts file that replaces the resolver: the configured one, or else the file `hosts` in the federation directory.
@@ -73,45 +72,65 @@ fn event(batch: FileBatch) -> SourceEvent {
 }
 
 /// Resolves host names for as long as they are in use.
-pub struct ResolverSource(mpsc::Receiver<Vec<Observation>>);
+pub struct ResolverSource {
+    batches: mpsc::Receiver<Results>,
+    has_resolver: bool,
+}
 
 /// Passes the host names that are in use to a [`ResolverSource`].
-pub struct HostNames(watch::Sender<Wanted>);
+pub struct HostNames(watch::Sender<WantedLanes>);
 
 impl ResolverSource {
     /// Starts to resolve. If the system has no resolver, host names get no addresses.
     pub fn launch(recovered: RecoveredObjects) -> (Self, HostNames) {
         // While the channel is full, the resolver merges its results into one batch.
-        let ((sender, batches), (names, wanted)) = (mpsc::channel(1), watch::channel(Wanted::default()));
-        match Resolver::system() {
+        let (sender, batches) = mpsc::channel(1);
+        let (names, wanted) = watch::channel(WantedLanes::default());
+        let resolver = Resolver::system();
+        let has_resolver = resolver.is_ok();
+        match resolver {
             Ok(mut resolver) => {
                 resolver.recover(recovered);
                 // The task stops when its channels close, so its handle is not needed.
-                drop(resolver.start(wanted, sender));
+                drop(tokio::spawn(resolver.run(wanted, sender, Some)));
             }
             Err(error) => tracing::warn!(
                 error = error_chain(&error),
                 "no resolver available; load balancer host names cannot be resolved"
             ),
         }
-        (Self(batches), HostNames(names))
+        (Self { batches, has_resolver }, HostNames(names))
+    }
+
+    /// The event that makes a starting server wait for the first look-ups.
+    #[doc(hidden)]
+    pub fn first_event(&self) -> SourceEvent {
+        let changes = self.has_resolver.then(|| Change::Unanswered(Vec::new()));
+        SourceEvent::new(RESOLVER, Vec::from_iter(changes), None)
     }
 }
+
+const RESOLVER: SourceId = SourceId("resolver");
 
 impl Source for ResolverSource {
     fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
         Box::pin(async {
-            SourceEvent::new(SourceId("resolver"), vec![Change::Objects(receive(&mut self.0).await, None)], None)
+            let Results { observations, unanswered } = receive(&mut self.batches).await;
+            let objects = (!observations.is_empty()).then(|| Change::Objects(observations, None));
+            let unanswered = (!unanswered.is_empty()).then(|| Change::Unanswered(unanswered));
+            SourceEvent::new(RESOLVER, objects.into_iter().chain(unanswered).collect(), None)
         })
     }
 }
 
 impl Subscriber for HostNames {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        if commit.initial || commit.updates.iter().any(|update| update.host_names_changed) {
-            let names: BTreeSet<String> = state.engine().inspect().host_names().map(ToString::to_string).collect();
-            if **self.0.borrow() != names {
-                self.0.send_replace(Arc::new(names));
+        // A further namespace may begin to use a known name, which only a review notices.
+        if commit.initial || commit.review || commit.updates.iter().any(|update| update.host_names_changed) {
+            let lanes = state.engine().inspect().host_name_lanes().map(|(name, lane)| (name.to_string(), lane));
+            let lanes = WantedLanes(Arc::new(lanes.collect()));
+            if *self.0.borrow() != lanes {
+                self.0.send_replace(lanes);
             }
         }
     }
