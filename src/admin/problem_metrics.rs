@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     ObjectRef,
     check::{Cause, Severity},
+    turns::in_turns,
 };
 use mcdns_runtime::internal::{Audience, Problem, ProblemList, Topic};
 
@@ -42,17 +43,17 @@ pub(crate) fn collect(list: &ProblemList, families: &mut Families) {
         }
     }
     let mut family = families.gauge("mcdns_problem", "Problems of the installation; at most 100, errors first");
-    for ((severity, reason), check, subject) in installation.iter().take(MAX_INSTALLATION_SERIES) {
+    let selected = select(&installation, |((severity, reason), ..)| (*reason, *severity), MAX_INSTALLATION_SERIES);
+    for ((severity, reason), check, subject) in selected {
         family.value(
             &[("check", check), ("reason", reason), ("subject", subject), ("severity", &severity.to_string())],
             1,
         );
     }
-    let mut workloads: Vec<_> = workloads.into_iter().collect();
-    workloads.sort_by_key(|(_, (severity, _))| *severity);
+    let selected = select(&workloads, |([namespace, ..], (severity, _))| (*namespace, *severity), MAX_WORKLOAD_SERIES);
     let mut family =
         families.gauge("mcdns_workload_problem", "The worst problem of each workload; at most 500, errors first");
-    for &([namespace, kind, name], (severity, reason)) in workloads.iter().take(MAX_WORKLOAD_SERIES) {
+    for (&[namespace, kind, name], &(severity, reason)) in selected {
         let severity = severity.to_string();
         let labels = [
             ("workload_namespace", namespace),
@@ -67,6 +68,27 @@ pub(crate) fn collect(list: &ProblemList, families: &mut Families) {
         .gauge("mcdns_problems_omitted", "Problems beyond the limits on series")
         .value(&[("scope", "installation")], installation.len().saturating_sub(MAX_INSTALLATION_SERIES) as u64)
         .value(&[("scope", "namespaces")], workloads.len().saturating_sub(MAX_WORKLOAD_SERIES) as u64);
+}
+
+/// Selects up to `limit` problems. `describe` returns the group of a problem, such as its namespace, and its severity.
+///
+/// The worst problem of each group comes first, so that no group silences another. Further errors follow, and then
+/// further warnings, with the groups taking turns.
+fn select<'a, T>(
+    problems: impl IntoIterator<Item = T>,
+    describe: impl Fn(&T) -> (&'a str, Severity),
+    limit: usize,
+) -> Vec<T> {
+    let mut problems: Vec<T> = problems.into_iter().collect();
+    problems.sort_by_key(|problem| describe(problem).1);
+    if problems.len() <= limit {
+        return problems;
+    }
+    let mut seen = BTreeSet::new();
+    let (worst, rest): (Vec<T>, Vec<T>) = problems.into_iter().partition(|one| seen.insert(describe(one).0));
+    let mut rest: Vec<T> = in_turns(rest, |problem| describe(problem).0.into()).collect();
+    rest.sort_by_key(|problem| describe(problem).1);
+    worst.into_iter().chain(rest).take(limit).collect()
 }
 
 /// The namespace, kind and name of the object, for a problem of a namespace.
@@ -87,5 +109,19 @@ fn subject(problem: &Problem) -> String {
         (_, _, Some(object), _) => object.clone(),
         (.., Some(Cause::Site(site))) => format!("Site {site}"),
         (check, ..) => problem.place.as_ref().map_or_else(|| check.name(), |place| place.file.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_errors_of_one_namespace_leave_a_series_for_every_other() {
+        let previews = std::iter::repeat_n(("ci", Severity::Error), 600);
+        let others = [("shop", Severity::Warning), ("shop", Severity::Warning), ("web", Severity::Error)];
+        let selected = select(previews.chain(others).chain([others[2]]), |problem| *problem, 500);
+        let count = |namespace| selected.iter().filter(|(other, _)| *other == namespace).count();
+        assert_eq!(["ci", "shop", "web"].map(count), [497, 1, 2]);
     }
 }

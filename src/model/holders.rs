@@ -1,9 +1,14 @@
 //! Which namespace keeps each contested name, in the form that servers store and exchange.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
 use serde::{Deserialize, Serialize};
+
+use crate::turns::in_turns;
 
 /// Limits the names and namespaces, in bytes, so that no tenant can make a report or a `ConfigMap` too large to write.
 const MAX_BYTES: usize = 400 << 10;
@@ -16,15 +21,19 @@ pub type ViewHolders = BTreeMap<OwnerName, Arc<str>>;
 pub struct NameHolders(Arc<BTreeMap<Arc<str>, ViewHolders>>);
 
 impl NameHolders {
-    /// Collects views, names and namespaces up to the size limit. The first namespace for a name counts.
+    /// Collects views, names and namespaces up to the size limit, which the namespaces fill in turn. The first
+    /// namespace for a name counts.
     pub fn new<'a>(entries: impl IntoIterator<Item = (&'a str, &'a OwnerName, &'a Arc<str>)>) -> Self {
-        let (mut views, mut bytes) = (BTreeMap::<Arc<str>, ViewHolders>::new(), 0);
-        for (view, name, namespace) in entries {
+        let mut seen = BTreeSet::new();
+        let distinct = entries.into_iter().filter(|(view, name, _)| seen.insert((*view, *name)));
+        let mut views = BTreeMap::<Arc<str>, ViewHolders>::new();
+        let mut bytes = 0;
+        for (view, name, namespace) in in_turns(distinct, |(.., namespace)| Arc::clone(namespace)) {
             bytes += name.as_wire().len() + namespace.len();
             if bytes > MAX_BYTES {
                 break;
             }
-            views.entry(view.into()).or_default().entry(name.clone()).or_insert_with(|| namespace.clone());
+            views.entry(view.into()).or_default().insert(name.clone(), namespace.clone());
         }
         Self(views.into())
     }

@@ -10,6 +10,7 @@ use mcdns_model::{
     ObjectKey,
     check::causes,
     site::config::{STAMP_ANNOTATION, Stamp},
+    turns::in_turns,
 };
 use mcdns_publish::Leadership;
 use mcdns_runtime::{RuntimeHandle, SourceId};
@@ -66,6 +67,7 @@ impl Writer {
             self.leadership.until(true).await;
             let due = self.runtime.view(|state| state.sites().config.due_stamps().map(|due| due.0.clone()).collect());
             let Some(due): Option<Vec<ObjectKey>> = due.await else { return };
+            let due: Vec<ObjectKey> = in_turns(due, |key| key.namespace.clone()).collect();
             let refusal = self.write_all(&due).await;
             problem.set(&self.runtime, refusal.clone());
             if due.is_empty() {

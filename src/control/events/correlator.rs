@@ -1,23 +1,20 @@
 //! Decides which Events to write, like the `EventCorrelator` of client-go: repeated ones are counted instead of
-//! written, and the rest wait in a queue.
+//! written, and the rest wait in a queue, in which namespaces take turns.
 //!
 //! A `Notice` is a request for an Event. Notices with the same `Topic` (object, reason and detail) are repeats.
 
-use std::{
-    borrow::Cow,
-    collections::{HashMap, VecDeque},
-    time::Duration,
-};
+use std::{borrow::Cow, collections::HashMap, time::Duration};
 
+use mcdns_model::turns::{Lane, Slots, Turns, has_share};
 use tokio::time::Instant;
 
 use super::{EventCounts, Notice, Regarding};
 
-/// Maximum number of remembered (object, reason) pairs: a few for each of a thousand failing objects. Further pairs are
-/// dropped until old pairs expire.
-const KNOWN_LIMIT: usize = 4096;
-/// Number of Events that may wait to be written: five per second for a minute.
-const PENDING_LIMIT: usize = 300;
+/// Maximum number of remembered (object, reason) pairs. One namespace may have 4,096: a few for each of a thousand
+/// failing objects. Further pairs are dropped until old pairs expire.
+const KNOWN_LIMIT: usize = 5461;
+/// Number of Events that may wait to be written. One namespace may have 300: five per second for a minute.
+const PENDING_LIMIT: usize = 400;
 
 /// Minimum interval between sweeps for expired pairs.
 const SWEEP: Duration = Duration::from_secs(10);
@@ -27,7 +24,9 @@ type Topic = (Regarding, String, Cow<'static, str>);
 pub(super) struct EventCorrelator {
     window: Duration,
     known: HashMap<Topic, Series>,
-    pending: VecDeque<Topic>,
+    /// Counts `known` by namespace.
+    known_slots: Slots,
+    pending: Turns<Topic>,
     /// The earliest time of the next sweep.
     sweep: Instant,
     pub(super) counts: EventCounts,
@@ -55,42 +54,42 @@ pub(super) struct PendingEvent {
 
 impl EventCorrelator {
     pub(super) fn new(window: Duration) -> Self {
-        let sweep = Instant::now();
-        Self { window, known: HashMap::new(), pending: VecDeque::new(), sweep, counts: EventCounts::default() }
+        Self {
+            window,
+            known: HashMap::new(),
+            known_slots: Slots::new(KNOWN_LIMIT),
+            pending: Turns::default(),
+            sweep: Instant::now(),
+            counts: EventCounts::default(),
+        }
     }
 
     /// Records a notice. Returns true if there is now an Event to write.
     pub(super) fn record(&mut self, notice: Notice, now: Instant) -> bool {
         let topic = topic(&notice);
-        // A sweep visits all pairs, so it does not run for every notice.
-        if self.known.len() >= KNOWN_LIMIT && now >= self.sweep && !self.known.contains_key(&topic) {
-            let window = self.window;
-            self.sweep = now + SWEEP;
-            self.known.retain(|_, known| known.is_pending || now.duration_since(known.seen) < window);
-        }
-        let is_full = self.known.len() >= KNOWN_LIMIT;
-        let known = match self.known.get_mut(&topic) {
-            Some(known) => known,
-            None if is_full => {
+        let lane: Lane = notice.regarding.namespace.as_str().into();
+        if !self.known.contains_key(&topic) {
+            if !self.has_room(&lane, now) {
                 self.counts.dropped += 1;
                 return false;
             }
-            None => self.known.entry(topic.clone()).or_insert(Series {
-                notice: notice.clone(),
-                event: None,
-                count: 0,
-                quiet_until: None,
-                seen: now,
-                is_pending: false,
-            }),
-        };
+            self.known_slots.take(&lane);
+        }
+        let known = self.known.entry(topic.clone()).or_insert_with(|| Series {
+            notice: notice.clone(),
+            event: None,
+            count: 0,
+            quiet_until: None,
+            seen: now,
+            is_pending: false,
+        });
         known.count += 1;
         known.seen = now;
         if known.is_pending || known.quiet_until.is_some_and(|until| now < until) {
             self.counts.repeated += 1;
             return false;
         }
-        if self.pending.len() >= PENDING_LIMIT {
+        if !has_share(self.pending.len_of(&lane), self.pending.len(), PENDING_LIMIT) {
             self.counts.dropped += 1;
             return false;
         }
@@ -99,13 +98,28 @@ impl EventCorrelator {
             (known.event, known.count) = (None, 1);
         }
         (known.notice, known.is_pending) = (notice, true);
-        self.pending.push_back(topic);
+        self.pending.push(&lane, topic);
         true
+    }
+
+    /// Whether a namespace may have another pair, if necessary after forgetting the expired ones.
+    fn has_room(&mut self, lane: &str, now: Instant) -> bool {
+        // A sweep visits all pairs, so it does not run for every notice.
+        if !self.known_slots.has_room(lane) && now >= self.sweep {
+            self.sweep = now + SWEEP;
+            let window = self.window;
+            let is_expired =
+                |_: &Topic, known: &mut Series| !known.is_pending && now.duration_since(known.seen) >= window;
+            for ((regarding, ..), _) in self.known.extract_if(is_expired) {
+                self.known_slots.release(&regarding.namespace);
+            }
+        }
+        self.known_slots.has_room(lane)
     }
 
     pub(super) fn next(&mut self) -> Option<PendingEvent> {
         loop {
-            let topic = self.pending.pop_front()?;
+            let topic = self.pending.pop()?;
             let Some(known) = self.known.get_mut(&topic) else { continue };
             known.is_pending = false;
             return Some(PendingEvent { notice: known.notice.clone(), event: known.event.clone(), count: known.count });
@@ -130,6 +144,7 @@ impl EventCorrelator {
         // If the notice was repeated meanwhile, it is queued again and needs its entry.
         if self.known.get(&topic).is_some_and(|known| !known.is_pending) {
             self.known.remove(&topic);
+            self.known_slots.release(&topic.0.namespace);
         }
     }
 }
@@ -230,7 +245,12 @@ mod tests {
             correlator.record(notice(&format!("web{number}"), "x"), now);
         }
         assert!(correlator.pending.len() <= PENDING_LIMIT && correlator.known.len() <= KNOWN_LIMIT);
-        assert_eq!(correlator.counts.dropped, 10_000 - PENDING_LIMIT as u64);
+        assert_eq!(correlator.counts.dropped, 10_000 - 300);
+        let mut other = notice("web", "x");
+        other.regarding.namespace = "other".to_owned();
+        assert!(correlator.record(other, now));
+        let namespaces = [(); 2].map(|()| correlator.next().unwrap().notice.regarding.namespace);
+        assert_eq!(namespaces[1], "other");
         while correlator.next().is_some() {}
         assert!(correlator.record(notice("later", "x"), now + WINDOW), "the old ones are forgotten");
     }

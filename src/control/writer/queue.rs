@@ -9,8 +9,8 @@
 //!                    └───────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Failed keys alternate with other keys, and only a few are in flight at a time. Otherwise a webhook that hangs for
-//! one namespace would occupy every worker.
+//! Within one priority, namespaces take turns, and none gets all workers. Failed keys alternate with other keys, and
+//! only a few are in flight at a time. Otherwise a webhook that hangs for one namespace would occupy every worker.
 //!
 //! A key identifies an object to check, not a value to write. If it is added while in flight, it is processed again
 //! with the newest state. So the queue is bounded by the number of keys, and ten changes during a cooldown cause one
@@ -23,6 +23,7 @@ use std::{
 };
 
 use mcdns_backoff::Backoff;
+use mcdns_model::turns::{Lane, Slots, Turns};
 use tokio::time::Instant;
 
 /// Delays between retries of one key, before jitter.
@@ -74,6 +75,7 @@ impl Priority {
 #[derive(Debug)]
 struct Item {
     priority: Priority,
+    lane: Lane,
     /// Orders items of a priority that are due at the same time.
     number: u64,
     /// When the key was queued.
@@ -100,6 +102,9 @@ enum State {
 pub(super) struct Queue<K> {
     items: HashMap<K, Item>,
     ready: Ready<K>,
+    lane_of: fn(&K) -> Lane,
+    /// Counts the keys in flight.
+    workers: Slots,
     later: BTreeSet<(Instant, u64, K)>,
     numbers: u64,
     /// The priority of the key that was taken last. Keys above `Answers` alternate with the rest, so as not to starve
@@ -119,23 +124,37 @@ pub(super) struct Queue<K> {
 /// The keys that are due, in their order.
 #[derive(Debug)]
 struct Ready<K> {
-    new: BTreeMap<(Priority, u64), K>,
+    new: ByPriority<K>,
     /// Those whose last attempt failed.
-    failed: BTreeMap<(Priority, u64), K>,
+    failed: ByPriority<K>,
 }
 
-impl<K: Ord> Ready<K> {
-    fn of(&mut self, item: &Item) -> &mut BTreeMap<(Priority, u64), K> {
-        if item.failures == 0 { &mut self.new } else { &mut self.failed }
+type ByPriority<K> = BTreeMap<Priority, Turns<K>>;
+
+impl<K> Ready<K> {
+    fn of(&mut self, item: &Item) -> &mut Turns<K> {
+        let keys = if item.failures == 0 { &mut self.new } else { &mut self.failed };
+        keys.entry(item.priority).or_default()
+    }
+
+    fn insert(&mut self, item: &Item, key: K) {
+        self.of(item).insert(&item.lane, item.number, key);
     }
 }
 
+/// The highest priority with a key whose namespace may have another worker, beginning at `from`, and that key.
+fn first_from<'a, K>(ready: &'a ByPriority<K>, from: Priority, workers: &Slots) -> Option<(Priority, &'a K)> {
+    ready.range(from..).find_map(|(priority, keys)| Some((*priority, keys.first_where(|lane| workers.has_room(lane))?)))
+}
+
 impl<K: Clone + Ord + Hash> Queue<K> {
-    /// Creates a queue that allows `max_retries` failed keys in flight.
-    pub(super) fn new(max_retries: usize, writes_per_second: u32) -> Self {
+    /// Creates a queue that allows `workers` keys in flight, and `max_retries` failed ones.
+    pub(super) fn new(workers: usize, max_retries: usize, writes_per_second: u32, lane_of: fn(&K) -> Lane) -> Self {
         Self {
             items: HashMap::new(),
             ready: Ready { new: BTreeMap::new(), failed: BTreeMap::new() },
+            lane_of,
+            workers: Slots::new(workers),
             later: BTreeSet::new(),
             numbers: 0,
             last: Priority::RecordStatus,
@@ -152,16 +171,17 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     pub(super) fn add(&mut self, key: K, priority: Priority, now: Instant) {
         let Some(item) = self.items.get_mut(&key) else {
             self.numbers += 1;
-            let item = Item { priority, number: self.numbers, since: now, state: State::Ready, failures: 0 };
-            self.ready.new.insert((priority, item.number), key.clone());
+            let lane = (self.lane_of)(&key);
+            let item = Item { priority, lane, number: self.numbers, since: now, state: State::Ready, failures: 0 };
+            self.ready.insert(&item, key.clone());
             self.items.insert(key, item);
             return;
         };
         match item.state {
             State::Ready if priority < item.priority => {
-                self.ready.of(item).remove(&(item.priority, item.number));
+                self.ready.of(item).remove(&item.lane, item.number);
                 item.priority = priority;
-                self.ready.of(item).insert((priority, item.number), key);
+                self.ready.insert(item, key);
             }
             State::Ready => {}
             State::Later(_) => item.priority = item.priority.min(priority),
@@ -185,11 +205,11 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         self.items.shrink_to(self.items.len().max(16) * 4);
         let is_status_turn =
             matches!(self.last, Priority::Answers | Priority::Status) && self.next_status <= now + STATUS_TOLERANCE;
-        let first = |ready: &BTreeMap<(Priority, u64), K>| {
-            let from = |priority| ready.range((priority, 0)..).next().map(|(position, _)| *position);
+        let first = |ready: &ByPriority<K>| {
+            let from = |priority| first_from(ready, priority, &self.workers).map(|(priority, _)| priority);
             let preferred = if is_status_turn {
                 from(Priority::AnswerStatus)
-                    .filter(|(priority, _)| *priority == Priority::AnswerStatus)
+                    .filter(|priority| *priority == Priority::AnswerStatus)
                     .or(from(Priority::RecordStatus))
             } else {
                 from(Priority::Answers).filter(|_| self.last < Priority::Answers)
@@ -201,10 +221,11 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         let is_retry = failed.is_some();
         let next = failed.or(new)?;
         let ready = if is_retry { &mut self.ready.failed } else { &mut self.ready.new };
-        let key = ready.remove(&next)?;
+        let (lane, key) = ready.get_mut(&next)?.pop_where(|lane| self.workers.has_room(lane))?;
+        self.workers.take(&lane);
         self.retries += usize::from(is_retry);
-        self.is_retry_turn = !is_retry && !self.ready.failed.is_empty();
-        self.last = next.0;
+        self.is_retry_turn = !is_retry && first_from(&self.ready.failed, Priority::Shared, &self.workers).is_some();
+        self.last = next;
         if is_status_turn && matches!(self.last, Priority::AnswerStatus | Priority::RecordStatus) {
             self.next_status = self.next_status.max(now) + self.status_interval;
         }
@@ -222,6 +243,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Marks a key as done; it is not due again for `cooldown`.
     pub(super) fn done(&mut self, key: &K, cooldown: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
+        self.workers.release(&item.lane);
         self.retries -= usize::from(item.failures > 0);
         item.failures = 0;
         let until = now + cooldown;
@@ -241,6 +263,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Marks a key as failed; it is due again after a pause that grows each time and is never shorter than `at_least`.
     pub(super) fn retry(&mut self, key: &K, at_least: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
+        self.workers.release(&item.lane);
         self.retries -= usize::from(item.failures > 0);
         let doubled = BACKOFF.delay(item.failures);
         // Between half of the pause and all of it, so that keys that failed together are not retried together.
@@ -261,6 +284,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Postpones a key without counting a failure. It is due after `pause`, or after `cooldown` if it is added again.
     pub(super) fn postpone(&mut self, key: &K, cooldown: Duration, pause: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
+        self.workers.release(&item.lane);
         self.retries -= usize::from(item.failures > 0);
         item.failures = 0;
         let (from, until) = (now + cooldown.max(COOLDOWN), now + pause);
@@ -287,9 +311,9 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 
     /// When the next key is due, which may be in the past; `None` if the queue is empty.
     pub(super) fn due(&self) -> Option<Instant> {
-        let failed = self.ready.failed.first_key_value().filter(|_| self.retries < self.max_retries);
-        if let Some(((priority, number), key)) = self.ready.new.first_key_value().or(failed) {
-            debug_assert!(self.items.get(key).is_some_and(|item| (item.priority, item.number) == (*priority, *number)));
+        let may_retry = self.retries < self.max_retries;
+        let failed = if may_retry { first_from(&self.ready.failed, Priority::Shared, &self.workers) } else { None };
+        if let Some((_, key)) = first_from(&self.ready.new, Priority::Shared, &self.workers).or(failed) {
             return self.items.get(key).map(|item| item.since);
         }
         self.later.first().map(|(at, _, _)| *at)
@@ -311,6 +335,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         self.ready.new.clear();
         self.ready.failed.clear();
         self.later.clear();
+        self.workers.clear();
         self.retries = 0;
     }
 
@@ -323,7 +348,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
             match item.state {
                 State::Later(_) | State::Idle(..) => {
                     item.state = State::Ready;
-                    self.ready.of(item).insert((item.priority, item.number), key);
+                    self.ready.insert(item, key);
                 }
                 State::Cooling(_) => {
                     self.items.remove(&key);
@@ -345,7 +370,7 @@ mod tests {
     use super::*;
 
     fn queue(keys: &[(&'static str, Priority)], now: Instant) -> Queue<&'static str> {
-        let mut queue = Queue::new(1, 50);
+        let mut queue = Queue::new(usize::MAX, 1, 50, |_| Lane::default());
         for (key, priority) in keys {
             queue.add(*key, *priority, now);
         }
@@ -379,7 +404,7 @@ mod tests {
     #[test]
     fn statuses_get_25_turns_a_second_and_at_most_every_other() {
         for (millis_per_write, expected) in [(5, 125..=131), (20, 500..=500), (200, 500..=500)] {
-            let (mut queue, start) = (Queue::new(1, 50), Instant::now());
+            let (mut queue, start) = (Queue::new(usize::MAX, 1, 50, |_| Lane::default()), Instant::now());
             for key in 0..2000 {
                 queue.add(key, if key < 1000 { Priority::AnswerStatus } else { Priority::Answers }, start);
             }
@@ -505,5 +530,19 @@ mod tests {
         assert_eq!(queue.waiting(Priority::Answers), 2);
         queue.clear();
         assert_eq!((queue.oldest(), queue.due()), (None, None));
+    }
+
+    #[test]
+    fn namespaces_take_turns_within_a_priority_and_none_gets_all_workers() {
+        let now = Instant::now();
+        let mut queue = Queue::new(8, 1, 50, |key: &&str| key[..1].into());
+        for key in ["a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8", "b1"] {
+            queue.add(key, Priority::Answers, now);
+        }
+        let started: Vec<_> = std::iter::from_fn(|| queue.pop(now)).collect();
+        assert_eq!(started, ["a1", "b1", "a2", "a3", "a4", "a5", "a6"]);
+        assert_eq!(queue.due(), None);
+        queue.add("c1", Priority::Answers, now);
+        assert_eq!(queue.pop(now), Some("c1"));
     }
 }

@@ -14,7 +14,7 @@ use futures::{
 use kube::Client;
 use mcdns_api::{StandingChange, StandingKey, StandingKind};
 use mcdns_backoff::Backoff;
-use mcdns_model::{ClusterName, NamespacedName, RecordId};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, WorkloadRef, turns::Lane};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
 
@@ -69,6 +69,18 @@ impl Task {
         match key.workload() {
             Some(workload) => Self::Discovered(workload.endpoint_name()),
             None => Self::Record(key),
+        }
+    }
+
+    /// The namespace whose turn the task uses.
+    fn lane(&self) -> Lane {
+        match self {
+            Self::Record(record) | Self::Status(record) => record.name.namespace.clone(),
+            Self::Traffic(TrafficObject::Policy(policy)) => policy.namespace.clone(),
+            Self::Discovered(name) => WorkloadRef::of_endpoint(name).map(|one| one.name.namespace).unwrap_or_default(),
+            Self::Cluster(_) | Self::Domain(_) | Self::Traffic(_) | Self::UnusedGroup(_) | Self::Crds => {
+                Lane::default()
+            }
         }
     }
 
@@ -135,7 +147,8 @@ impl WriterLoop {
         recorder: Recorder,
     ) -> Self {
         let rate_limiter = RateLimiter::new(options.writes_per_second);
-        let queue = Queue::new((options.in_flight / 2).max(1), options.writes_per_second);
+        let queue =
+            Queue::new(options.in_flight.max(1), (options.in_flight / 2).max(1), options.writes_per_second, Task::lane);
         let (host, state) = (Host::new(client), State::default().into());
         let shared = Arc::new(Shared { host, options, desired, leadership, recorder, rate_limiter, state });
         let now = Instant::now();

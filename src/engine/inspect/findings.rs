@@ -39,6 +39,7 @@ impl Inspector<'_> {
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());
         findings.extend(self.guard.findings());
+        findings.extend(self.layers.holder_findings());
         if self.layer.model().clusters.is_empty()
             && self.layer.records().is_empty()
             && self.layer.zones().list.is_empty()

@@ -301,7 +301,9 @@ fn a_host_that_is_shared_behind_one_load_balancer_has_no_loser() {
 fn the_stored_form_has_a_size_limit() {
     let name = |number| OwnerName::parse(&format!("*.{number:060}.example.com")).expect("a name");
     let (names, namespace): (Vec<_>, _) = ((0..10_000).map(name).collect(), "shop".into());
-    let holders = NameHolders::new(names.iter().map(|name| ("", name, &namespace)));
+    let (last, small) = (name(10_000), "web".into());
+    let holders = NameHolders::new(names.iter().map(|name| ("", name, &namespace)).chain([("", &last, &small)]));
+    assert_eq!(holders.get("", &last), Some(&small));
     let text = serde_json::json!(holders).to_string();
     assert!((400_000..500_000).contains(&text.len()));
     assert_eq!(serde_json::from_str::<NameHolders>(&text).ok(), Some(holders));

@@ -1,17 +1,49 @@
 //! Exchanges the holders of all layers with the state directory, replicas and linked sites.
 
-use std::mem::{replace, take};
+use std::{
+    collections::BTreeSet,
+    mem::{replace, take},
+};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::holders::NameHolders;
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    holders::NameHolders,
+};
 
 use super::Layers;
-use crate::{guard::GuardReader, layer::HolderRole};
+use crate::{
+    guard::GuardReader,
+    layer::{HolderRole, claims::Claimant},
+};
 
 impl Layers {
     /// Returns the recorded holders as of the last step.
     pub(crate) fn holders(&self) -> &NameHolders {
         &self.exported_holders
+    }
+
+    /// Warns each namespace whose holders do not all fit into the exported form.
+    pub(crate) fn holder_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        let mut warned = BTreeSet::new();
+        for layer in self.all() {
+            for (name, namespace) in &layer.holders.recorded {
+                if self.exported_holders.get(layer.view_name(), name).is_some() || warned.contains(namespace) {
+                    continue;
+                }
+                let mut claimants = layer.claims.all(name, &[]).into_iter().map(Claimant::key);
+                let Some(record) = claimants.find(|record| record.name.namespace == *namespace) else { continue };
+                let message = format!(
+                    "this namespace keeps too many names that others claim too, so it may lose {name} and further \
+                     names at a restart"
+                );
+                let finding = Diagnostic::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
+                findings.push(finding.with_subject(&record).help("remove the duplicate claims"));
+                warned.insert(namespace);
+            }
+        }
+        findings
     }
 
     /// Whether every name is with the namespace that had it when the data was last complete.
