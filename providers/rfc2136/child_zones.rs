@@ -1,7 +1,7 @@
 //! Finds names that the server answers from another zone. A server can load a child zone without NS records in the
 //! parent, and then accepts updates of the parent that no client will see.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{CurrentZone, WantedName};
@@ -26,6 +26,9 @@ pub(crate) struct ChildZones {
     transfers: u64,
     /// The value of `transfers` when each name was last checked.
     checked: HashMap<OwnerName, u64>,
+    /// Names that no child zone hides, but that the last transfer lacked, usually because the server refuses them. They
+    /// are not checked again until they are written, because every failover would wait for those queries.
+    unwritten: HashSet<OwnerName>,
 }
 
 impl ChildZones {
@@ -34,7 +37,8 @@ impl ChildZones {
         let cuts =
             zone.names.iter().filter(|(_, one)| one.all_sets().any(|(set, _)| set.record_type == RecordType::NS));
         self.cuts = cuts.map(|(name, _)| name.clone()).collect();
-        self.checked.retain(|name, _| zone.names.contains_key(name));
+        let absent: Vec<_> = self.checked.extract_if(|name, _| !zone.names.contains_key(name)).collect();
+        self.unwritten = absent.into_iter().map(|(name, _)| name).filter(|name| self.above(name).is_none()).collect();
         self.transfers += 1;
     }
 
@@ -46,6 +50,11 @@ impl ChildZones {
     /// Returns the names to check now, which are those that have waited longest.
     fn take_due(&mut self, wanted: &[WantedName]) -> Vec<OwnerName> {
         self.cuts.extend(wanted.iter().filter(|one| one.rrset(RecordType::NS).is_some()).map(|one| one.owner.clone()));
+        for one in wanted {
+            if let Some(name) = self.unwritten.take(&one.owner) {
+                self.checked.insert(name, self.transfers);
+            }
+        }
         let last_checks = wanted.iter().map(|one| (self.checked.get(&one.owner).copied(), &one.owner));
         let mut due: Vec<_> = last_checks.filter(|(last, _)| *last != Some(self.transfers)).collect();
         due.sort_by_key(|(last, _)| *last);

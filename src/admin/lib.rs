@@ -181,8 +181,14 @@ impl Admin {
                 .value(&[], faults::all().count);
             problem_metrics::collect(&runtime.problems(), families);
             if let Some(publishing) = runtime.publishing() {
-                publish_metrics::collect_publishers(&publishing.reports(), families);
+                let reports = publishing.reports();
+                publish_metrics::collect_publishers(&reports, families);
                 publish_metrics::collect_backlogs(publishing.backlogs(), families);
+                let is_of_team = |report: &mcdns_publish::ZoneReport, checksum: &str| {
+                    let handle = publishing.handle(&report.publisher, &report.zone);
+                    handle.is_some_and(|handle| handle.held_teams(checksum).only.is_some())
+                };
+                publish_metrics::collect_team_holds(&reports, is_of_team, families);
             }
         });
         let traffic = Arc::<Mutex<TrafficMetrics>>::default();

@@ -40,6 +40,22 @@ pub fn collect_backlogs<'a>(
     }
 }
 
+/// Appends how many of the held changes are in holds that one namespace has caused.
+#[doc(hidden)]
+pub fn collect_team_holds(
+    reports: &[ZoneReport],
+    is_of_team: impl Fn(&ZoneReport, &str) -> bool,
+    families: &mut Families,
+) {
+    for report in reports {
+        let of_teams = report.held.iter().filter(|held| is_of_team(report, &held.checksum));
+        let labels = [("publisher", report.publisher.as_str()), ("zone", &report.zone.to_string())];
+        families
+            .gauge("mcdns_publish_held_by_namespace", "Held changes in holds that a single namespace has caused")
+            .value(&labels, count(of_teams.map(|held| held.changes.len()).sum()));
+    }
+}
+
 fn count(number: usize) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }

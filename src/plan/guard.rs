@@ -101,6 +101,14 @@ impl Guard {
         self.used.insert(checksum);
     }
 
+    /// Stops counting the earlier losses of a released hold's cause. The operator has seen them as part of that hold.
+    #[doc(hidden)]
+    pub fn forget_losses(&mut self, released: &HeldWhy) {
+        if let HeldWhy::Loss { cause, .. } = released {
+            self.lost.retain(|loss| loss.cause != *cause);
+        }
+    }
+
     /// Moves unsafe changes to [`Plan::held`]. The remaining changes count as applied.
     pub fn check(&mut self, plan: Plan, context: World<'_>, now: Timestamp) -> Plan {
         self.check_new(plan, context, now, &|_| false, BTreeMap::new())
@@ -184,6 +192,7 @@ impl Guard {
             if self.released.remove(&part.checksum) {
                 self.used.insert(part.checksum.clone());
                 self.just_used.push(part.checksum);
+                self.forget_losses(reason);
             } else {
                 held.push((reason.clone(), part.changes));
             }

@@ -567,6 +567,7 @@ impl Driver {
     /// Updates the report and the backlog.
     fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
         *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
+        *self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.held_teams();
         let queue = self.zone.scheduler().queue();
         let refused = self.zone.state().quarantine.changes().filter(|change| !queue.is_queued(change.owner()));
         *self.inbox.usage.lock().unwrap_or_else(PoisonError::into_inner) =

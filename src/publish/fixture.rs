@@ -106,7 +106,7 @@ impl Parts {
         let (zone, plan, quarantine) = (config(), plan(changes), Quarantine::default());
         let (mut cache, mut scheduler) = (ProviderCache::default(), Scheduler::new());
         cache.replace(CurrentZone::new(plan.changes.iter().filter_map(Change::before).cloned()));
-        scheduler.enqueue(&zone, &quarantine, &plan, &Scope::Zone);
+        scheduler.enqueue(&zone, &quarantine, &plan, &Scope::Zone, |_| "".into());
         (Self { zone, cache, quarantine, plan }, scheduler)
     }
 

@@ -1,12 +1,16 @@
 //! Holds back mass deletions until an operator releases them. [`Guard`] has the threshold.
 //!
 //! A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by its checksum.
-//! Deletions are counted per cause, such as the loss of one cluster.
+//! Deletions are counted per cause, such as the loss of one cluster. Once a hold of one namespace's names is older than
+//! the guard's window, that namespace counts as a cause of its own, so that the hold takes in no other's deletions.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{ObjectKey, Timestamp};
 use mcdns_plan::{Change, CurrentZone, Guard, GuardOptions, HeldChanges, HeldWhy, Plan, World};
 
 use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
@@ -17,6 +21,20 @@ pub(crate) struct DeletionGuard {
     causes: BTreeMap<OwnerName, Cause>,
     /// The last accepted plan, with the held and skipped names of the entire zone.
     last_plan: Plan,
+    /// The guard's window, in seconds.
+    window: i64,
+    /// The namespaces that have a hold to themselves, and since when.
+    team_holds: BTreeMap<Arc<str>, Timestamp>,
+}
+
+/// The application namespaces whose own objects have caused the deletions of a hold.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct HeldTeams {
+    /// The first held name of each namespace, and the object that caused its deletion.
+    pub first_names: BTreeMap<Arc<str>, (OwnerName, ObjectKey)>,
+    /// The namespace that has caused all deletions, if there is one.
+    pub only: Option<Arc<str>>,
 }
 
 /// A plan that the guard has checked. Its deletions count towards the threshold only after `DeletionGuard::accept`.
@@ -24,12 +42,13 @@ pub(crate) struct Verdict {
     pub(crate) plan: Plan,
     rule: Guard,
     held_causes: Vec<(OwnerName, Cause)>,
+    checked_at: Timestamp,
 }
 
 /// The part of a verdict that an operator has approved.
 pub(crate) struct Approval {
     pub(crate) plan: Plan,
-    released: Vec<String>,
+    released: Vec<(String, HeldWhy)>,
     held: Vec<HeldChanges>,
     held_causes: Vec<(OwnerName, Cause)>,
 }
@@ -37,7 +56,13 @@ pub(crate) struct Approval {
 impl DeletionGuard {
     pub(crate) fn new(zone: &ZoneConfig, options: GuardOptions) -> Self {
         let last_plan = Plan::new(zone.publisher.name(), zone.apex.clone(), Vec::new(), Vec::new());
-        Self { rule: Guard::new(options), causes: BTreeMap::new(), last_plan }
+        Self {
+            rule: Guard::new(options),
+            causes: BTreeMap::new(),
+            last_plan,
+            window: options.window,
+            team_holds: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn last_plan(&self) -> &Plan {
@@ -46,6 +71,35 @@ impl DeletionGuard {
 
     pub(crate) fn cause(&self, owner: &OwnerName) -> &Cause {
         self.causes.get(owner).unwrap_or(&Cause::Comparison)
+    }
+
+    pub(crate) fn teams_of(&self, hold: &HeldChanges) -> HeldTeams {
+        let mut teams = HeldTeams::default();
+        let mut has_other_cause = !matches!(hold.why, HeldWhy::Loss { .. });
+        for owner in hold.changes.iter().map(Change::owner) {
+            match self.cause(owner).object() {
+                Some(object) => {
+                    teams
+                        .first_names
+                        .entry(object.namespace.clone())
+                        .or_insert_with(|| (owner.clone(), object.clone()));
+                }
+                None => has_other_cause = true,
+            }
+        }
+        if teams.first_names.len() == 1 && !has_other_cause {
+            teams.only = teams.first_names.keys().next().cloned();
+        }
+        teams
+    }
+
+    /// The text under which the guard counts the deletions with this cause.
+    fn counted_as(&self, cause: &Cause, now: Timestamp) -> String {
+        let team_hold = cause.object().and_then(|object| self.team_holds.get_key_value(&object.namespace));
+        match team_hold {
+            Some((namespace, since)) if since.plus_seconds(self.window) <= now => format!("namespace {namespace}"),
+            _ => cause.to_string(),
+        }
     }
 
     pub(crate) fn release(&mut self, checksum: &str) {
@@ -101,7 +155,8 @@ impl DeletionGuard {
             let cause = if held.contains(owner) { recorded.or(from_source) } else { from_source.or(recorded) };
             cause.unwrap_or(&Cause::Comparison)
         };
-        let world = World { current, cause: &|owner| cause(owner).to_string(), zone_known: desired.zone_known };
+        let world =
+            World { current, cause: &|owner| self.counted_as(cause(owner), now), zone_known: desired.zone_known };
         let mut rule = self.rule.clone();
         let mut check = |plan| rule.check_new(plan, world, now, is_queued, desired.held.clone());
         let is_requested = |owner: &OwnerName| {
@@ -128,7 +183,7 @@ impl DeletionGuard {
                 held_causes.push((owner.clone(), cause));
             }
         }
-        Verdict { plan, rule, held_causes }
+        Verdict { plan, rule, held_causes, checked_at: now }
     }
 
     /// Counts the deletions of a plan that has been queued, and records its holds.
@@ -136,6 +191,9 @@ impl DeletionGuard {
         self.rule = verdict.rule;
         self.causes.extend(verdict.held_causes);
         self.record(verdict.plan, scope);
+        let namespaces = self.last_plan.held.iter().filter_map(|hold| self.teams_of(hold).only);
+        let since = |namespace: &str| self.team_holds.get(namespace).copied().unwrap_or(verdict.checked_at);
+        self.team_holds = namespaces.map(|namespace| (namespace.clone(), since(&namespace))).collect();
     }
 
     /// Like [`Self::accept`], but approved changes are neither counted nor held again.
@@ -143,8 +201,9 @@ impl DeletionGuard {
         if released.is_empty() {
             self.causes.extend(held_causes);
         }
-        for checksum in released {
+        for (checksum, why) in released {
             self.rule.use_up(checksum);
+            self.rule.forget_losses(&why);
         }
         let skipped = plan.skipped.clone();
         self.record(plan, scope);
@@ -185,14 +244,14 @@ impl Verdict {
             let all = plan.changes.iter().chain(plan.held.iter().flat_map(|held| &held.changes)).cloned().collect();
             let full_plan = Plan::new(&plan.publisher, plan.zone.clone(), all, plan.skipped.clone());
             if full_plan.checksum == checksum {
-                released.extend(plan.held.iter().map(|held| held.checksum.clone()));
+                released.extend(plan.held.iter().map(|held| (held.checksum.clone(), held.why.clone())));
                 plan = full_plan;
             } else if let Some(part) = plan.held.iter().find(|held| held.checksum == checksum) {
-                released.push(part.checksum.clone());
+                released.push((part.checksum.clone(), part.why.clone()));
                 plan = Plan::new(&plan.publisher, plan.zone.clone(), part.changes.clone(), plan.skipped.clone());
             }
         }
-        held.retain(|part| !released.contains(&part.checksum));
+        held.retain(|part| released.iter().all(|(checksum, _)| *checksum != part.checksum));
         (plan.checksum == checksum).then_some(Approval { plan, released, held, held_causes })
     }
 }
@@ -234,6 +293,28 @@ mod tests {
         let update = Cause::DynamicUpdate(config().apex);
         let causes = [Cause::Event(update.to_string().into()), Cause::DynamicUpdate(name("other")), update];
         assert_eq!(causes.map(|cause| delete_all(&mut guard(), |_| cause.clone()).plan.changes.len()), [0, 0, 10]);
+    }
+
+    #[test]
+    fn the_hold_of_one_namespace_takes_in_no_deletion_of_another_after_the_window() {
+        let cause = |namespace| {
+            let object = ObjectKey::member(&"ohio".into(), mcdns_model::ResourceKind::Service, namespace, "web");
+            Cause::Team("cluster ohio".into(), object.into())
+        };
+        for (seconds, held, only) in [(599, 6, None), (600, 5, Some("preview"))] {
+            let mut guard = guard();
+            guard.record_causes(NAMES.map(|label| (name(label), cause(if label == "f" { "shop" } else { "preview" }))));
+            let mut desired = DesiredRecords::default();
+            desired.zone_known = true;
+            for (count, now) in [(5, 0), (6, seconds)] {
+                let deletions = plan(NAMES[..count].iter().copied().map(delete));
+                let now = Timestamp(now * 1000);
+                let verdict = guard.check(&config(), deletions, &listing(&NAMES), &desired, &|_| false, now);
+                guard.accept(verdict, &Scope::Names(NAMES[..count].iter().copied().map(name).collect()));
+            }
+            let [hold] = &guard.last_plan().held[..] else { panic!("one hold is expected") };
+            assert_eq!((hold.changes.len(), guard.teams_of(hold).only.as_deref()), (held, only));
+        }
     }
 
     #[test]

@@ -18,6 +18,7 @@ use tokio::{
 use crate::{
     Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
+    guard::HeldTeams,
     lease::{LeaseStatus, ZoneLease},
     notices::Notices,
     report::Unsent,
@@ -64,6 +65,8 @@ pub(crate) struct Inbox {
     pub(crate) backlog: AtomicU64,
     /// The size of the zone with the queued and refused changes, as of the last step.
     pub(crate) usage: Mutex<Option<ZoneUsage>>,
+    /// The namespaces that each hold concerns, by its checksum.
+    pub(crate) held_teams: Mutex<BTreeMap<String, HeldTeams>>,
     /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
     pub(crate) unsent: Mutex<Unsent>,
 }
@@ -93,14 +96,14 @@ pub(crate) struct Pending {
 impl ZoneHandle {
     /// Reports names whose desired records may have changed.
     pub fn changed(&self, changed: &ChangedNames) {
-        self.queue_changes(changed, Cause::from_released);
+        self.queue_changes(changed, |_, label| Cause::from_released(label));
     }
 
-    /// Like [`ZoneHandle::changed`]. `cause` gives the cause for the label of each name.
-    pub(crate) fn queue_changes(&self, changed: &ChangedNames, cause: impl Fn(Arc<str>) -> Cause) {
+    /// Like [`ZoneHandle::changed`]. `cause` gives the cause for each name and its label.
+    pub(crate) fn queue_changes(&self, changed: &ChangedNames, cause: impl Fn(&OwnerName, Arc<str>) -> Cause) {
         self.inbox.fill(|pending| {
             pending.zone |= changed.whole_zone;
-            pending.names.extend(changed.names.iter().map(|(name, label)| (name.clone(), cause(label.clone()))));
+            pending.names.extend(changed.names.iter().map(|(name, label)| (name.clone(), cause(name, label.clone()))));
         });
     }
 
@@ -184,6 +187,13 @@ impl ZoneHandle {
         })
     }
 
+    /// The namespaces that the hold with this checksum concerns.
+    #[doc(hidden)]
+    pub fn held_teams(&self, checksum: &str) -> HeldTeams {
+        let holds = self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner);
+        holds.get(checksum).cloned().unwrap_or_default()
+    }
+
     /// The report of the zone, to be watched.
     pub fn report(&self) -> watch::Receiver<ZoneReport> {
         self.report.clone()
@@ -236,6 +246,10 @@ impl WantedSource for SourceWithCauses {
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         self.source.allowing_no_endpoints(owners)
+    }
+
+    fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
+        self.source.namespaces(owners)
     }
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

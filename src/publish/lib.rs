@@ -70,6 +70,8 @@ pub use conflicts::conflicts;
 pub use destination::{Destination, Neighbour};
 pub use driver::start;
 pub use error::{PublishError, Retry};
+#[doc(hidden)]
+pub use guard::HeldTeams;
 pub use inbox::{Reviewed, ZoneHandle};
 #[doc(inline)]
 pub use lease::Leadership;

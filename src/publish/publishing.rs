@@ -283,9 +283,14 @@ impl Publishing {
         if self.zones.is_empty() {
             return;
         }
-        let cause = |label| update.causes.updated_zone().cloned().map_or(Cause::Event(label), Cause::DynamicUpdate);
         for view in engine.served() {
             let changed = view.names_changed_by(update);
+            let by_teams = view.losses_by_teams(update, &engine.facts().options().system_namespace);
+            let cause = |name: &OwnerName, label| match (update.causes.updated_zone(), by_teams.get(name)) {
+                (Some(zone), _) => Cause::DynamicUpdate(zone.clone()),
+                (None, Some(object)) => Cause::Team(label, object.clone()),
+                (None, None) => Cause::Event(label),
+            };
             for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&view, publisher)) {
                 let zones =
                     (!handle.cuts.delegations_only).then_some(apex).into_iter().chain(handle.cuts.maybe_published());

@@ -7,16 +7,19 @@ use std::{
 
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    turns::{Lane, Slots},
+};
 use mcdns_plan::{Change, Plan, SkipReason, Skipped, Urgency, urgencies};
 
 use crate::{Applied, Scope, records::has_same_result};
 
 /// Delays between retries of a quarantined name.
 const QUARANTINE_BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
-/// The most retries that are scheduled in one minute, because each can take many requests. Urgent and routine changes
-/// count separately.
-const RETRIES_PER_MINUTE: usize = 10;
+/// The most retries that are scheduled in one minute, because each can take many requests. One namespace gets ten of them.
+/// Urgent and routine changes count separately.
+const RETRIES_PER_MINUTE: usize = 13;
 /// How often a change may have no effect, without an error, before it counts as refused. Concurrent writes by others
 /// are unlikely to explain that many failures.
 const MAX_IGNORED_ATTEMPTS: u32 = 5;
@@ -35,6 +38,7 @@ pub struct Quarantined {
     /// The end of the backoff. `until` is later than this if the retry was delayed by `RETRIES_PER_MINUTE`.
     earliest: Timestamp,
     is_urgent: bool,
+    lane: Lane,
 }
 
 #[derive(Default)]
@@ -112,6 +116,7 @@ impl Quarantine {
         changes: &BTreeMap<OwnerName, &Change>,
         applied: &mut Applied,
         is_complete: bool,
+        lane_of: impl Fn(&OwnerName) -> Lane,
         now: Timestamp,
     ) {
         let recovered = applied.done.keys().filter_map(|owner| self.refused.remove(owner)).count();
@@ -125,22 +130,24 @@ impl Quarantine {
         if !applied.refused.is_empty() {
             let refused =
                 applied.refused.iter().filter_map(|(owner, words)| Some((*changes.get(owner)?, words.as_str())));
-            self.insert(apex, refused, now);
+            self.insert(apex, refused, lane_of, now);
         }
     }
 
-    /// Quarantines refused changes. Each retry is scheduled after its backoff, in the first minute with fewer than
-    /// `RETRIES_PER_MINUTE` retries.
+    /// Quarantines refused changes. Each retry is scheduled after its backoff, in the first minute in which its
+    /// namespace has not used its share of `RETRIES_PER_MINUTE`.
     fn insert<'a>(
         &mut self,
         apex: &OwnerName,
         refused: impl IntoIterator<Item = (&'a Change, &'a str)>,
+        lane_of: impl Fn(&OwnerName) -> Lane,
         now: Timestamp,
     ) {
         let slot = |is_urgent: bool, time: Timestamp| (is_urgent, time.0 / 60_000);
-        let mut retries: BTreeMap<_, usize> = BTreeMap::new();
+        let mut retries: BTreeMap<_, Slots> = BTreeMap::new();
+        let unused = || Slots::new(RETRIES_PER_MINUTE);
         for entry in self.refused.values() {
-            *retries.entry(slot(entry.is_urgent, entry.until)).or_default() += 1;
+            retries.entry(slot(entry.is_urgent, entry.until)).or_insert_with(unused).take(&entry.lane);
         }
         for (change, words) in refused {
             let before = self.refused.get(change.owner()).filter(|one| has_same_result(&one.change, change));
@@ -148,13 +155,21 @@ impl Quarantine {
             let earliest =
                 now.plus_seconds(i64::try_from(QUARANTINE_BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
             let is_urgent = urgencies(apex, std::slice::from_ref(change)) != [Urgency::Routine];
+            let lane = lane_of(change.owner());
             let mut until = earliest;
-            while retries.get(&slot(is_urgent, until)).is_some_and(|count| *count >= RETRIES_PER_MINUTE) {
+            while retries.get(&slot(is_urgent, until)).is_some_and(|slots| !slots.has_room(&lane)) {
                 until = until.plus_seconds(60);
             }
-            *retries.entry(slot(is_urgent, until)).or_default() += 1;
-            let entry =
-                Quarantined { words: words.to_owned(), attempts, until, change: change.clone(), earliest, is_urgent };
+            retries.entry(slot(is_urgent, until)).or_insert_with(unused).take(&lane);
+            let entry = Quarantined {
+                words: words.to_owned(),
+                attempts,
+                until,
+                change: change.clone(),
+                earliest,
+                is_urgent,
+                lane,
+            };
             self.refused.insert(change.owner().clone(), entry);
         }
     }
@@ -185,7 +200,7 @@ mod tests {
     fn a_refused_change_waits_longer_each_time_but_a_different_one_does_not() {
         let mut quarantine = Quarantine::default();
         for until in [60_000, 120_000] {
-            quarantine.insert(&config().apex, [(&create("a"), "no")], Timestamp(0));
+            quarantine.insert(&config().apex, [(&create("a"), "no")], |_| Lane::default(), Timestamp(0));
             assert_eq!(quarantine.next_retry(|_| false), Some(Timestamp(until)));
             let passes = |change, now| quarantine.filter(plan([change]), Timestamp(now)).skipped.is_empty();
             assert!(!passes(create("a"), until - 1) && passes(create("a"), until) && passes(delete("a"), 0));
@@ -199,7 +214,14 @@ mod tests {
         let (mut quarantine, change) = (Quarantine::default(), create("a"));
         for attempt in 1..=MAX_IGNORED_ATTEMPTS {
             let mut applied = Applied { unknown: [(name("a"), String::new())].into(), ..Applied::default() };
-            quarantine.record_results(&config().apex, &[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
+            quarantine.record_results(
+                &config().apex,
+                &[(name("a"), &change)].into(),
+                &mut applied,
+                true,
+                |_| Lane::default(),
+                Timestamp(0),
+            );
             assert_eq!(quarantine.contains(&change), attempt == MAX_IGNORED_ATTEMPTS);
         }
     }
@@ -208,7 +230,12 @@ mod tests {
     fn retries_are_spread_over_minutes_but_a_failover_waits_for_no_routine_retry() {
         let changes: Vec<_> = (0..25).map(|index| create(&format!("n{index}"))).chain([failover("www")]).collect();
         let mut quarantine = Quarantine::default();
-        quarantine.insert(&config().apex, changes.iter().map(|change| (change, "no")), Timestamp(0));
+        quarantine.insert(
+            &config().apex,
+            changes.iter().map(|change| (change, "no")),
+            |_| Lane::default(),
+            Timestamp(0),
+        );
         let due = [1, 2, 3].map(|minute| quarantine.due(Timestamp(minute * 60_000), |_| false));
         assert!(due[0].contains(&name("www")));
         assert_eq!(due.map(|names| names.len()), [11, 21, 26]);

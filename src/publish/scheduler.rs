@@ -15,6 +15,7 @@ use std::{
 
 use mcdns_backoff::Backoff;
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::turns::{Lane, Slots};
 use mcdns_plan::{Change, CurrentZone, Group, Plan, Urgency, type_family, urgencies};
 use tokio::time::Instant;
 
@@ -36,6 +37,17 @@ const MAX_ROUTINE_AHEAD: usize = 16;
 /// A failover may interrupt a routine batch. If that keeps happening before any change is applied, the next batch is
 /// protected from interruption for this increasing time.
 const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
+/// From this size, the failovers of one namespace neither share a batch with those of another, nor keep them waiting.
+const LARGE_BATCH: usize = 16;
+/// How long a large batch of failovers runs before the failover of another namespace may interrupt it.
+const FAILOVER_SLICE: Duration = Duration::from_millis(500);
+
+/// When a failover may interrupt a batch.
+pub(crate) struct TimeSlice {
+    pub(crate) length: Duration,
+    /// The namespace whose failovers fill the batch. Its further failovers do not interrupt it.
+    pub(crate) lane: Option<Lane>,
+}
 
 pub(crate) struct Scheduler {
     queue: Queue,
@@ -107,7 +119,14 @@ impl Scheduler {
     }
 
     /// Replaces the queued changes within the scope by those of a guarded plan.
-    pub(crate) fn enqueue(&mut self, zone: &ZoneConfig, quarantine: &Quarantine, plan: &Plan, scope: &Scope) {
+    pub(crate) fn enqueue(
+        &mut self,
+        zone: &ZoneConfig,
+        quarantine: &Quarantine,
+        plan: &Plan,
+        scope: &Scope,
+        lane_of: impl Fn(&OwnerName) -> Lane,
+    ) {
         let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
         let planned: Vec<OwnerName> = match scope {
             Scope::Zone => {
@@ -125,7 +144,8 @@ impl Scheduler {
             // A change that the provider has refused before gets the lowest urgency. It will probably be refused again,
             // and must not delay a new failover.
             let urgency = if quarantine.contains(change) { Urgency::Routine } else { urgency };
-            self.queue.push(change.clone(), urgency, zone.publisher.cost(&zone.apex, change).into());
+            let cost = zone.publisher.cost(&zone.apex, change).into();
+            self.queue.push(change.clone(), urgency, lane_of(change.owner()), cost);
         }
     }
 
@@ -201,9 +221,15 @@ impl Scheduler {
             grant.map_or_else(|| self.next_turn(max_changes), |grant| (vec![grant.urgency], max_changes));
         let held = state.last_plan.held_names().cloned().collect();
         let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
+        let mut lanes: HashSet<Lane> = HashSet::new();
         while let Some(entry) = order.iter().find_map(|urgency| self.queue.first(*urgency)) {
             let (change, urgency, cost) = (entry.change.clone(), entry.urgency, entry.cost);
-            if batch.len() == max_changes || cost > tokens {
+            let lane = entry.lane.clone();
+            // A provider may need long for a large batch, and the failovers of other namespaces must not wait for that.
+            let would_delay_others = urgency != Urgency::Routine
+                && self.queue.has_only(urgency, &lane, LARGE_BATCH)
+                && lanes.iter().any(|other| *other != lane);
+            if batch.len() == max_changes || cost > tokens || would_delay_others {
                 break;
             }
             let references = References { state, queue: &self.queue, current, held: &held };
@@ -221,6 +247,8 @@ impl Scheduler {
                 self.queue.set_state(change.owner(), ChangeState::Blocked(blocker));
             } else {
                 self.queue.set_state(change.owner(), ChangeState::Picked);
+                self.queue.end_turn(urgency, &lane);
+                lanes.insert(lane);
                 tokens -= cost;
                 batch.push(interim.map_or(change, Arc::new));
             }
@@ -256,11 +284,24 @@ impl Scheduler {
         });
     }
 
-    /// How long a batch runs before a failover may interrupt it; `None` if it has no routine changes.
-    pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<Duration> {
+    /// When a failover may interrupt a batch; `None` for a small batch of failovers.
+    pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<TimeSlice> {
         let length = if self.stalled_batches == 0 { Duration::ZERO } else { TIME_SLICE.delay(self.stalled_batches) };
-        let mut entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
-        entries.any(|one| one.urgency == Urgency::Routine).then_some(length)
+        if self.has_routine(batch) {
+            return Some(TimeSlice { length, lane: None });
+        }
+        if batch.len() < LARGE_BATCH {
+            return None;
+        }
+        let mut lanes = Slots::new(batch.len());
+        for change in batch {
+            lanes.take(&self.queue.lane(change.owner()));
+        }
+        Some(TimeSlice { length: length.max(FAILOVER_SLICE), lane: lanes.largest().cloned() })
+    }
+
+    fn has_routine(&self, batch: &[Arc<Change>]) -> bool {
+        batch.iter().filter_map(|change| self.queue.get(change.owner())).any(|one| one.urgency == Urgency::Routine)
     }
 
     /// Records how long a batch took, and whether it made progress.
@@ -271,8 +312,8 @@ impl Scheduler {
         is_preempted: bool,
         elapsed: Duration,
     ) {
-        let has_routine = self.time_slice(batch).is_some();
-        if has_routine {
+        let has_routine = self.has_routine(batch);
+        if self.time_slice(batch).is_some() {
             let is_stalled = is_preempted && applied.done.is_empty() && applied.refused.is_empty();
             self.stalled_batches = if is_stalled { self.stalled_batches.saturating_add(1) } else { 0 };
         }
@@ -346,12 +387,32 @@ mod tests {
         let (parts, mut scheduler) = Parts::with_queue((0..120).map(|index| create(&format!("n{index}"))));
         let scope = Scope::Names([name("www")].into());
         let sizes = [(); 10].map(|()| {
-            scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan([failover("www")]), &scope);
+            scheduler
+                .enqueue(&parts.zone, &Quarantine::default(), &plan([failover("www")]), &scope, |_| Lane::default());
             let batch = scheduler.pick_batch(parts.state(), None);
             scheduler.record_progress(&batch, &Applied::default(), false, Duration::ZERO);
             batch.len()
         });
         assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, MAX_ROUTINE_AHEAD, 1]);
+    }
+
+    #[test]
+    fn a_failover_neither_queues_behind_those_of_another_namespace_nor_shares_their_large_batch() {
+        let (parts, mut scheduler) = Parts::with_queue([]);
+        let mut enqueue = |lane: &str, changes: Vec<Change>| {
+            let scope = Scope::Names(changes.iter().map(|change| change.owner().clone()).collect());
+            scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan(changes), &scope, |_| lane.into());
+        };
+        enqueue("ci", (0..2500).map(|index| failover(&format!("n{index}"))).collect());
+        enqueue("shop", vec![failover("www")]);
+        let first = scheduler.pick_batch(parts.state(), None);
+        assert_eq!(
+            first.iter().map(|change| scheduler.queue.lane(change.owner())).collect::<Vec<_>>(),
+            ["ci".into(), "shop".into()]
+        );
+        assert!(scheduler.time_slice(&first).is_none());
+        let second = scheduler.pick_batch(parts.state(), None);
+        assert_eq!(scheduler.time_slice(&second).and_then(|slice| slice.lane), Some("ci".into()));
     }
 
     #[test]

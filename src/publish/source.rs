@@ -78,6 +78,13 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
+    /// The namespace of each of `owners` that belongs to one. Namespaces take turns in the queue.
+    #[doc(hidden)]
+    fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
+        let _ = owners;
+        BTreeMap::new()
+    }
+
     /// The subset of `policies` whose version, as shared among linked sites, is higher than `version`.
     #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

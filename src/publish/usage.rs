@@ -22,6 +22,9 @@ pub struct ZoneUsage {
     record_sets: Option<RecordSets>,
     #[serde(skip_serializing_if = "Option::is_none")]
     negative_ttl: Option<Ttl>,
+    /// The names whose change does not fit into the zone even by itself, in order.
+    #[serde(skip)]
+    over_quota: Vec<OwnerName>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -45,18 +48,33 @@ impl ZoneUsage {
         changes: impl Iterator<Item = &'a Change>,
     ) -> Option<Self> {
         let limits = publisher.limits(zone);
-        let record_sets = limits.record_sets.map(|(current, quota)| RecordSets {
-            current,
-            planned: current.saturating_add_signed(changes.map(growth).sum()),
-            quota,
+        let mut over_quota = Vec::new();
+        let record_sets = limits.record_sets.map(|(current, quota)| {
+            let mut planned = current.cast_signed();
+            for change in changes {
+                let growth = growth(change);
+                planned += growth;
+                // A zone above its configured quota has been granted a higher one.
+                if current <= quota && current.saturating_add_signed(growth) > quota {
+                    over_quota.push(change.owner().clone());
+                }
+            }
+            RecordSets { current, planned: usize::try_from(planned).unwrap_or(0), quota }
         });
+        over_quota.sort();
         let usage = Self {
             publisher: publisher.name().to_owned(),
             zone: zone.clone(),
             record_sets,
             negative_ttl: limits.negative_ttl,
+            over_quota,
         };
         (usage.record_sets.is_some() || usage.negative_ttl.is_some()).then_some(usage)
+    }
+
+    /// The names that are not published because the zone is full.
+    pub fn names_over_quota(&self) -> &[OwnerName] {
+        &self.over_quota
     }
 
     /// Describes the usage on one line.
@@ -109,7 +127,8 @@ mod tests {
         #[case] expected: Option<Severity>,
     ) {
         let (zone, record_sets) = (OwnerName::root(), Some(RecordSets { current, planned, quota: 10_000 }));
-        let usage = ZoneUsage { publisher: "aws".to_owned(), zone, record_sets, negative_ttl: None };
+        let usage =
+            ZoneUsage { publisher: "aws".to_owned(), zone, record_sets, negative_ttl: None, over_quota: Vec::new() };
         assert_eq!(usage.finding().map(|finding| finding.severity), expected);
     }
 }

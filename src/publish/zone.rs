@@ -233,6 +233,11 @@ impl PublishedZone {
         self.scheduler.queued(self.state())
     }
 
+    /// The namespaces that each hold concerns, by its checksum.
+    pub(crate) fn held_teams(&self) -> BTreeMap<String, crate::guard::HeldTeams> {
+        self.last_plan().held.iter().map(|hold| (hold.checksum.clone(), self.guard.teams_of(hold))).collect()
+    }
+
     /// Counts the changes of a dry run.
     pub(crate) fn unsent(&self) -> Unsent {
         Unsent::of(self.state(), &self.scheduler)

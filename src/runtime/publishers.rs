@@ -318,6 +318,13 @@ impl WantedSource for DesiredNames {
         self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
     }
 
+    fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
+        let read = move |view: &ServedView<'_>| {
+            owners.into_iter().filter_map(|name| view.namespace_of(&name).map(|namespace| (name, namespace))).collect()
+        };
+        self.read(read).unwrap_or_default()
+    }
+
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let owners = owners.cloned();
         self.read(move |view| view.known_targets(owners.as_ref())).unwrap_or_default()

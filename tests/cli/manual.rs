@@ -20,7 +20,7 @@ use mcdns_admin::{
     Admin,
     host_metrics::{collect_sources, collect_tokens, collect_writer},
     probe_metrics::collect_probes,
-    publish_metrics::{collect_backlogs, collect_publishers},
+    publish_metrics::{collect_backlogs, collect_publishers, collect_team_holds},
     webhook_metrics::collect_webhook,
 };
 use mcdns_control::{
@@ -227,6 +227,7 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     admin.metrics.add(move |families| collect_writer(&writer, families));
     // And others where something is published, or external-dns publishes here.
     admin.metrics.add(|families| collect_publishers(&[zone_report()], families));
+    admin.metrics.add(|families| collect_team_holds(&[zone_report()], |_, _| false, families));
     admin.metrics.add(|families| collect_backlogs([("aws", &zone_report().zone, 0)], families));
     admin.metrics.add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
     let publishes = vec![mcdns_admin::internal::SitePublisher::default()];

@@ -185,6 +185,14 @@ const CASES: &[Case] = &[
     ("McdnsWriterBehind", 2, &[("mcdns_leader{pod='a'}", "1", "0"), ("mcdns_leader{pod='b'}", "0", "0")]),
     ("McdnsWriterBehind", 5, &[("mcdns_writer_oldest_seconds", "120", "121")]),
     ("McdnsPublishHeld", 2, &[("mcdns_publish_held{publisher='aws',zone='example.com'}", "0", "0 0 1")]),
+    (
+        "McdnsPublishHeld",
+        2,
+        &[
+            ("mcdns_publish_held{publisher='aws',zone='example.com'}", "0", "0 0 1"),
+            ("mcdns_publish_held_by_namespace{publisher='aws',zone='example.com'}", "0", "0 0 1"),
+        ],
+    ),
     // promtool's clock starts at Unix time 0. A one-day token alerts in its last 12 hours, and a one-year token in its
     // last week.
     (

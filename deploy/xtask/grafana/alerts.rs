@@ -241,10 +241,17 @@ fn publishers() -> Vec<Alert> {
                     "0m",
                     PUBLISHER,
                     "publish-held",
-                    "max by ($site, publisher, zone) (mcdns_publish_held) > 0",
+                    "max by ($site, publisher, zone) (mcdns_publish_held unless mcdns_publish_held == \
+                     mcdns_publish_held_by_namespace) > 0",
                 )
                 .covers("reason='publish-held'")
                 .critical(),
+                Rule::metric(
+                    "0m",
+                    PUBLISHER,
+                    "namespace-held",
+                    "max by ($site, publisher, zone) (mcdns_publish_held_by_namespace) > 0",
+                ),
             ],
         },
         Alert {

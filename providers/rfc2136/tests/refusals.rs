@@ -70,4 +70,12 @@ async fn a_withdrawal_does_not_wait_for_refused_names(#[case] delay: usize, #[ca
     let exchanges = tokio::time::timeout(Duration::from_mins(1), scenario).await.unwrap();
     assert!(exchanges <= max_exchanges, "{exchanges}");
     assert_eq!(bind.data(APEX, "www.example.com", "A"), ["192.0.2.1"]);
+
+    // A cordon has the whole zone compared.
+    let (calls, changes) = (proxy.calls(), report.borrow().changes);
+    source.0.lock().unwrap().add(wish(&name(APEX), "www 60 A 192.0.2.3").unwrap());
+    handle.compare();
+    let changed = report.wait_for(|report| report.changes > changes);
+    tokio::time::timeout(Duration::from_mins(1), changed).await.unwrap().unwrap();
+    assert!(proxy.calls() - calls <= 10, "{}", proxy.calls() - calls);
 }

@@ -63,7 +63,7 @@ impl<'a> EventCollector<'a> {
             let cluster = facts.clusters().states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
             let is_reported = facts.discovery().is_substituted(&key) || facts.discovery().is_remote(&key);
             let is_gone = !facts.model().contains(&key) && !is_reported;
-            let event = Arc::new(Event::new(key, cluster.map(|cluster| &*cluster.object), is_gone));
+            let event = Arc::new(Event::new(key, cluster.map(|cluster| &*cluster.object), is_gone).for_record(&record));
             self.note_previous_names(&record, &event);
             self.events.records.insert(record, event);
         }

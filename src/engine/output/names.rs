@@ -11,7 +11,7 @@ use std::{
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
 use mcdns_model::{
-    RecordId,
+    ObjectKey, RecordId,
     steering::ClusterTarget,
     view::{View, is_private},
 };
@@ -144,6 +144,34 @@ impl ServedView<'_> {
             self.note_name(&mut changed, &name, update);
         }
         changed
+    }
+
+    /// The names that may have lost their answer in an update because of an object in their own application namespace,
+    /// each with that object.
+    #[doc(hidden)]
+    pub fn losses_by_teams(&self, update: &Update, system_namespace: &str) -> BTreeMap<OwnerName, Arc<ObjectKey>> {
+        let mut losses = BTreeMap::new();
+        for change in self.own_part(update).changes.iter().filter(|change| change.before.is_some()) {
+            let Some(event) = update.causes.names.get(&change.owner) else { continue };
+            let namespace = &*event.key.namespace;
+            if !event.is_in_record_namespace || namespace.is_empty() || namespace == system_namespace {
+                continue;
+            }
+            let object = Arc::new(event.key.clone());
+            let climb = |entry: &Option<mcdns_answer::Entry>| entry.as_ref().and_then(|entry| entry.climb);
+            if climb(&change.before) != climb(&change.after) {
+                let levels = self.authoritative(&change.apex).map(|zone| zone.levels_below(&change.owner));
+                losses.extend(levels.into_iter().flatten().map(|level| (level, object.clone())));
+            }
+            losses.insert(change.owner.clone(), object);
+        }
+        losses
+    }
+
+    /// The namespace of the record that has a name.
+    #[doc(hidden)]
+    pub fn namespace_of(&self, name: &OwnerName) -> Option<Arc<str>> {
+        Some(self.layer.owner_of(name)?.name.namespace)
     }
 
     fn note_name(&self, changed: &mut BTreeMap<OwnerName, ChangedNames>, name: &OwnerName, update: &Update) {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Scope};
+use mcdns_model::{ClusterName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope};
 
 /// Causes of the changes of an update.
 #[derive(Debug, Clone, Default)]
@@ -25,6 +25,8 @@ pub(crate) struct Event {
     /// The inventory object that lists the cluster, if `key` identifies a cluster without a KubeFedCluster.
     entry: Option<ObjectKey>,
     pub(crate) is_gone: bool,
+    /// Whether the object is in the namespace of the record that it has changed. A shared Gateway is not.
+    pub(crate) is_in_record_namespace: bool,
     cause: Arc<str>,
 }
 
@@ -81,8 +83,13 @@ impl Causes {
 }
 
 impl Event {
+    /// The same event, as the cause of a change of `record`.
+    pub(crate) fn for_record(self, record: &RecordId) -> Self {
+        Self { is_in_record_namespace: self.key.namespace == record.name.namespace, ..self }
+    }
+
     pub(crate) fn new(key: ObjectKey, object: Option<&Object>, is_gone: bool) -> Self {
-        Self { entry: entry(&key, object), is_gone, cause: cause(&key), key }
+        Self { entry: entry(&key, object), is_gone, is_in_record_namespace: true, cause: cause(&key), key }
     }
 
     pub(crate) fn of(observation: &Observation) -> Self {

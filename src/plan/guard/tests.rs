@@ -232,3 +232,14 @@ fn changes_of_the_apex_ns_or_soa_are_held(#[case] before: &str, #[case] after: &
     assert_eq!(plan.held.iter().any(|held| held.why == HeldWhy::ApexChange), is_held);
     assert_eq!(plan.changes.is_empty(), is_held);
 }
+
+#[test]
+fn losses_before_a_release_do_not_count_towards_the_next_hold() {
+    let lines = addresses(100);
+    let mut guarded = GuardedZone::new(&lines);
+    assert_eq!(guarded.held(&lines[30..]), 0);
+    let checksum = guarded.step(&lines[60..]).held[0].checksum.clone();
+    guarded.guard.release(&checksum);
+    assert_eq!(guarded.held(&lines[60..]), 0);
+    assert_eq!(guarded.held(&lines[61..]), 0);
+}

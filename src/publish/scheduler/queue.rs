@@ -10,17 +10,19 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
+use mcdns_model::turns::{Lane, Turns};
 use mcdns_plan::{Change, Urgency};
 use tokio::time::Instant;
 
 use crate::budget::Demand;
 
-/// Holds at most one change per name. Changes of the same urgency are sent first in, first out.
+/// Holds at most one change per name. Within one urgency, namespaces take turns, and the changes of each are
+/// sent first in, first out.
 #[derive(Default)]
 pub(crate) struct Queue {
     entries: HashMap<OwnerName, QueuedChange>,
-    /// The names that can be sent, indexed by urgency and ordered by position.
-    ready: [BTreeMap<u64, OwnerName>; 4],
+    /// The names that can be sent, indexed by urgency.
+    ready: [Turns<OwnerName>; 4],
     ready_cost: [u64; 4],
     total_cost: u64,
     /// The number of changes that are not routine, in any state.
@@ -37,6 +39,7 @@ pub(crate) struct Queue {
 pub(super) struct QueuedChange {
     pub(super) change: Arc<Change>,
     pub(super) urgency: Urgency,
+    pub(super) lane: Lane,
     pub(super) cost: u64,
     pub(super) state: ChangeState,
     /// The [`Queue::generation`] in which the change was planned.
@@ -79,13 +82,14 @@ impl Queue {
     }
 
     /// Adds a change. If it replaces one for the same name, it inherits that position, unless the old change is stale.
-    pub(super) fn push(&mut self, change: Change, urgency: Urgency, cost: u64) {
+    pub(super) fn push(&mut self, change: Change, urgency: Urgency, lane: Lane, cost: u64) {
         self.last_position += 1;
         let earlier = self.remove(change.owner()).filter(|entry| entry.state != ChangeState::Stale);
         let position = earlier.map_or(self.last_position, |entry| entry.position);
         self.insert(QueuedChange {
             change: Arc::new(change),
             urgency,
+            lane,
             cost,
             state: ChangeState::Ready,
             generation: self.generation,
@@ -97,7 +101,7 @@ impl Queue {
         let owner = entry.change.owner().clone();
         match &entry.state {
             ChangeState::Ready | ChangeState::Interim => {
-                self.ready[entry.urgency as usize].insert(entry.position, owner.clone());
+                self.ready[entry.urgency as usize].insert(&entry.lane, entry.position, owner.clone());
                 self.ready_cost[entry.urgency as usize] += entry.cost;
             }
             ChangeState::Postponed(until) => _ = self.postponed.insert((*until, owner.clone())),
@@ -115,7 +119,7 @@ impl Queue {
         self.urgent -= usize::from(entry.urgency != Urgency::Routine);
         match &entry.state {
             ChangeState::Ready | ChangeState::Interim => {
-                self.ready[entry.urgency as usize].remove(&entry.position);
+                self.ready[entry.urgency as usize].remove(&entry.lane, entry.position);
                 self.ready_cost[entry.urgency as usize] -= entry.cost;
             }
             ChangeState::Postponed(until) => _ = self.postponed.remove(&(*until, owner.clone())),
@@ -156,7 +160,23 @@ impl Queue {
     }
 
     pub(super) fn first(&self, urgency: Urgency) -> Option<&QueuedChange> {
-        self.get(self.ready[urgency as usize].values().next()?)
+        self.get(self.ready[urgency as usize].first()?)
+    }
+
+    /// Lets the other namespaces of this urgency go first.
+    pub(super) fn end_turn(&mut self, urgency: Urgency, lane: &str) {
+        self.ready[urgency as usize].end_turn(lane);
+    }
+
+    /// Whether the changes that can be sent with this urgency are at least `count`, and all in this lane.
+    pub(super) fn has_only(&self, urgency: Urgency, lane: &str, count: usize) -> bool {
+        let ready = &self.ready[urgency as usize];
+        ready.len() >= count && ready.len_of(lane) == ready.len()
+    }
+
+    /// The lane of a queued change.
+    pub(crate) fn lane(&self, owner: &OwnerName) -> Lane {
+        self.get(owner).map(|entry| entry.lane.clone()).unwrap_or_default()
     }
 
     pub(crate) fn demands(&self) -> [Option<Demand>; 4] {

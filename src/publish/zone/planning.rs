@@ -140,7 +140,7 @@ impl PublishedZone {
         match self.guarded_plan(source, &scope, now).await {
             Ok(Some((verdict, scope))) => {
                 let unchecked = self.config.names_missing_checks(&verdict.plan.changes);
-                self.enqueue(&verdict.plan, &scope);
+                self.enqueue(source, &verdict.plan, &scope);
                 self.guard.accept(verdict, &scope);
                 // A change that waits for new health checks may include a failover, so it gets the priority of its
                 // interim change.
@@ -222,8 +222,15 @@ impl PublishedZone {
         self.guard.check(&self.config, self.quarantine.filter(plan, now), current, desired, &is_queued, now)
     }
 
-    fn enqueue(&mut self, plan: &Plan, scope: &Scope) {
-        self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope);
+    fn enqueue(&mut self, source: &dyn WantedSource, plan: &Plan, scope: &Scope) {
+        let owners: Vec<OwnerName> = plan.changes.iter().map(|change| change.owner().clone()).collect();
+        let namespaces = if owners.is_empty() { BTreeMap::new() } else { source.namespaces(owners) };
+        // The source no longer knows a deleted name.
+        let lane_of = |owner: &OwnerName| {
+            let of_cause = || self.guard.cause(owner).object().map(|object| &object.namespace);
+            namespaces.get(owner).or_else(of_cause).cloned().unwrap_or_default()
+        };
+        self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope, lane_of);
         self.quarantine.record_plan(plan, scope);
     }
 
@@ -269,7 +276,7 @@ impl PublishedZone {
         self.trim();
         self.cache.index_referrers(&plan.changes);
         let scope = Scope::Names(plan.changes.iter().map(|change| change.owner().clone()).collect());
-        self.enqueue(plan, &scope);
+        self.enqueue(source, plan, &scope);
         self.guard.accept_approved(approval, &scope);
         // The first batch may be delayed, so its changes must be checked again before they are sent.
         self.scheduler.expire_plans();

@@ -4,8 +4,9 @@
 //! again, which keeps the total work linear. A change that now differs goes through the guard again instead of being
 //! sent.
 //!
-//! A *routine* batch has no failover, and may be interrupted for one. An *interim change* is a reduced change that
-//! removes failed targets from a name while its full change has to wait.
+//! A *routine* batch has no failover, and may be interrupted for one. So may a large batch of failovers, for those of
+//! another namespace. An *interim change* is a reduced change that removes
+//! failed targets from a name while its full change has to wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -14,7 +15,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, turns::Lane};
 use mcdns_plan::{Change, Ownership, Urgency, urgencies};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -25,7 +26,7 @@ use crate::{
     change_log::log_change,
     config::ZoneConfig,
     lease::Revocable,
-    scheduler::{Deferral, ZoneState},
+    scheduler::{Deferral, TimeSlice, ZoneState},
 };
 
 /// This many throttled batches in a row are reported as an error.
@@ -224,6 +225,7 @@ impl PublishedZone {
             &changes,
             &mut applied,
             is_complete,
+            |owner| self.scheduler.queue().lane(owner),
             current_time(now, started),
         );
         let state = ZoneState::new(&self.config, &self.cache, &self.quarantine, self.guard.last_plan());
@@ -251,10 +253,11 @@ impl PublishedZone {
         let revocable = Arc::new(Revocable::new(self.leadership.clone()));
         let leadership: Arc<dyn Leadership> = revocable.clone();
         let revoke = async {
-            sleep(time_slice.unwrap_or_default()).await;
+            let Some(TimeSlice { length, lane }) = &time_slice else { return std::future::pending().await };
+            sleep(*length).await;
             loop {
                 _ = timeout(FAILOVER_POLL_INTERVAL, revocable.progress()).await;
-                if self.has_unplanned_failover(source).await {
+                if self.has_unplanned_failover(source, lane.as_ref()).await {
                     break;
                 }
             }
@@ -273,11 +276,17 @@ impl PublishedZone {
         (applied, is_preempted)
     }
 
-    /// Whether a name that has changed since the last plan needs an urgent change.
-    async fn has_unplanned_failover(&self, source: &dyn WantedSource) -> bool {
+    /// Whether a name that has changed since the last plan needs an urgent change, outside the lane `except`.
+    async fn has_unplanned_failover(&self, source: &dyn WantedSource, except: Option<&Lane>) -> bool {
         let Some(current) = self.cache.current() else { return false };
         let mut names = source.pending_causes();
         names.retain(|name, _| current.names.get(name).is_some_and(|one| one.ownership == Ownership::Ours));
+        if let Some(except) = except
+            && !names.is_empty()
+        {
+            let namespaces = source.namespaces(names.keys().cloned().collect());
+            names.retain(|name, _| namespaces.get(name).is_some_and(|namespace| namespace != except));
+        }
         if names.is_empty() {
             return false;
         }

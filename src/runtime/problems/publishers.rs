@@ -1,10 +1,10 @@
 //! Derives problems from the zone reports of the publishers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity};
 use mcdns_plan::{Ownership, SkipReason};
-use mcdns_publish::{Publishing, ZoneReport, limits::zone_without_domain};
+use mcdns_publish::{Publishing, ZoneHandle, ZoneReport, limits::zone_without_domain, usage::ZoneUsage};
 
 use super::{
     Problem, ProblemList, Topic,
@@ -46,7 +46,8 @@ impl ProblemList {
                     "not checked, because only the leader publishes".to_owned()
                 }
                 None => {
-                    of_zone.extend(delays(report, backlog));
+                    of_zone.extend(delays(report, handle, backlog));
+                    of_names.extend(held_names(report, handle));
                     match report.last_error {
                         Some(_) => "not checked, because the provider fails".to_owned(),
                         None if !is_compared(report) => "not checked yet".to_owned(),
@@ -58,6 +59,7 @@ impl ProblemList {
             let usage = publishing.usage(name, apex);
             if let Some(usage) = &usage {
                 of_zone.extend(usage.finding());
+                of_names.extend(names_over_quota(usage, report, publishing, state));
             }
             if report.leading {
                 of_zone.extend(publishing.notices(name, apex));
@@ -77,7 +79,7 @@ fn is_compared(report: &ZoneReport) -> bool {
 }
 
 /// Returns why changes have not been written yet.
-fn delays(report: &ZoneReport, backlog: u64) -> Vec<Diagnostic> {
+fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Diagnostic> {
     let (to, mut findings) = (format!("{} at {}", report.zone, report.publisher), Vec::new());
     if report.last_error.is_none() && !is_compared(report) {
         findings.push(Diagnostic::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
@@ -88,13 +90,53 @@ fn delays(report: &ZoneReport, backlog: u64) -> Vec<Diagnostic> {
             "run `mcdns plan`; if that is intended, run `mcdns release {}`, or annotate the Domain with mcdns.io/release: {0}",
             held.checksum
         );
-        findings.push(Diagnostic::new(FindingCode::PublishHeld, message).help(help));
+        let finding = match handle.held_teams(&held.checksum).only {
+            Some(namespace) => {
+                let message = format!("{message}; all of them follow from changes in namespace {namespace}");
+                Diagnostic::new(FindingCode::PublishHeld, message).with_severity(Severity::Warning)
+            }
+            None => Diagnostic::new(FindingCode::PublishHeld, message),
+        };
+        findings.push(finding.help(help));
     }
     if backlog > LONG_BACKLOG && report.last_error.is_none() {
         let message = format!("{to}: the queued changes take more than {LONG_BACKLOG} s");
         findings.push(Diagnostic::new(Reason::PublishBacklog, message).help("`mcdns plan` lists them"));
     }
     findings
+}
+
+/// Tells each namespace whose deleted names are held.
+fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
+    let mut findings = Vec::new();
+    for held in &report.held {
+        for (name, object) in handle.held_teams(&held.checksum).first_names.into_values() {
+            let message = format!("{name} is still published at {}, because a mass deletion is held", report.publisher);
+            let help = format!("if the deletion is intended, have an operator run `mcdns release {}`", held.checksum);
+            let finding = Diagnostic::new(Reason::StillInEffect, message).with_severity(Severity::Warning);
+            findings.push(finding.with_subject(object).help(help));
+        }
+    }
+    findings
+}
+
+/// Returns a finding for each record with a name that the full zone has no room for, unless the provider's refusal of
+/// that name is reported.
+fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
+    let Some(view) = publishing.views().engine(state.engine(), &report.publisher) else { return Vec::new() };
+    let refused: BTreeSet<_> = report.quarantined.iter().map(|one| &one.owner).collect();
+    let mut records = BTreeMap::new();
+    for name in usage.names_over_quota().iter().filter(|name| !refused.contains(name)) {
+        if let Some(record) = view.owner_of(name) {
+            records.entry(record).or_insert(name);
+        }
+    }
+    let findings = records.into_iter().map(|(record, name)| {
+        let message = format!("{name} is not published at {}, because its hosted zone is full", report.publisher);
+        let help = "remove unused names, or ask an operator to have the quota of record sets raised";
+        Diagnostic::new(Reason::NameOverQuota, message).with_severity(Severity::Error).with_subject(&record).help(help)
+    });
+    findings.collect()
 }
 
 /// Returns findings for the names that were not published: one per blocked delegation, and one per record and reason.
