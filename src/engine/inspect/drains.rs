@@ -1,7 +1,8 @@
 //! The statuses and findings of drains.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
+use mcdns_dns::Ttl;
 use mcdns_model::{
     Object, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity},
@@ -13,6 +14,9 @@ use crate::{
     condition::{RecordCondition, condition, summarize},
     traffic::{DrainState, RemainingAddress},
 };
+
+/// A drain that waits for a longer TTL than this, in seconds, names the record and warns its namespace.
+const LONG_TTL: Ttl = 600;
 
 /// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,8 +107,41 @@ impl Inspector<'_> {
             let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);
             findings
                 .extend(own.into_iter().map(|finding: Diagnostic| finding.at_origin(origin).with_subject(&subject)));
+            findings.extend(long_ttl_findings(state));
         }
         findings
+    }
+}
+
+/// Warns each workload whose TTL keeps a drain from moving traffic.
+fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
+    let Some(status) = state.status.as_ref().filter(|status| status.phase == DrainPhase::LoweringTtl) else {
+        return Vec::new();
+    };
+    let mut warned = BTreeSet::new();
+    let records =
+        state.ttls().filter(|(record, ttl)| *ttl > LONG_TTL.max(state.spec.ttl) && warned.insert(&record.name));
+    let findings = records.map(|(record, ttl)| {
+        let message = format!(
+            "its TTL of {ttl} s delays drain {}, which moves no traffic until {}",
+            state.name,
+            status.move_start.to_utc()
+        );
+        let help = "lower the TTL; to move other names now, limit the drain to their `namespaces` or `records`";
+        Diagnostic::new(Reason::TtlDelaysDrain, message)
+            .with_severity(Severity::Warning)
+            .with_subject(record)
+            .help(help)
+    });
+    findings.collect()
+}
+
+/// Says what a drain waits for before it moves traffic.
+fn lowering_ttl(state: &DrainState, status: &DrainStatus) -> String {
+    let waiting = "waiting for answers with the previous TTL to expire";
+    match state.ttls().max_by_key(|(_, ttl)| *ttl).filter(|(_, ttl)| *ttl > LONG_TTL) {
+        Some((record, ttl)) => format!("{waiting}: {record} has {ttl} s, so until {}", status.move_start.to_utc()),
+        None => waiting.to_owned(),
     }
 }
 
@@ -118,7 +155,7 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
     let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
     let warning = RemainingAddress::warning(cluster, &state.remaining_addresses());
     let mut message = match status.phase {
-        DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
+        DrainPhase::LoweringTtl => lowering_ttl(state, status),
         DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
         DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
         DrainPhase::Blocked => format!("these names have no healthy pool to move to, and keep {cluster}: {blocked}"),

@@ -224,3 +224,23 @@ fn without_a_clock_a_drain_from_a_file_is_complete() {
     federation.load(vec![in_file(host_drain(drain("c")))]);
     assert_eq!((federation.content(""), federation.ttl()), ("A 1 2".into(), "180".into()));
 }
+
+#[test]
+fn a_drain_names_the_record_whose_ttl_it_waits_for_and_warns_its_namespace() {
+    let mut federation = with_policy(THREE, Policy { ttl: Some(86_400), ..super::policy() });
+    federation.start_drain(drain("c"));
+    let until = federation.drain_status("c").move_start.to_utc();
+    let report = federation.engine.inspect().report_drain("c", federation.now).expect("a drain");
+    let waiting = &report.conditions[1].message;
+    assert!(waiting.ends_with(&format!("test/nginx has 86400 s, so until {until}")), "{waiting}");
+    let warnings = |federation: &Federation| {
+        let findings = federation.engine.inspect().diagnose().into_iter();
+        findings
+            .filter(|one| one.reason.as_str() == "ttl-delays-drain")
+            .filter_map(|one| one.finding.object)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(warnings(&federation), ["ServiceDNSRecord test/nginx"]);
+    federation.wait_until(90_000);
+    assert!(warnings(&federation).is_empty());
+}

@@ -137,6 +137,11 @@ impl DrainState {
         }
     }
 
+    /// Returns the records that the drain covers, each with its TTL before the drain, once for each view.
+    pub(crate) fn ttls(&self) -> impl Iterator<Item = (&RecordId, Ttl)> {
+        self.effects.iter().map(|((record, _), one)| (record, one.ttl))
+    }
+
     /// Returns the addresses of the cluster that other pools serve in any view.
     pub(crate) fn remaining_addresses(&self) -> BTreeSet<&RemainingAddress> {
         self.effects.values().flat_map(|one| &one.remaining).collect()
