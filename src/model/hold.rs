@@ -7,9 +7,16 @@
 //! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason
 //! publishers and dynamic records keep their own algorithms.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use crate::{ObjectKey, Timestamp, stored};
+use crate::{
+    ObjectKey, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    stored,
+};
 
 /// How long the rest of a hold stays after an item has returned. Backups are restored one object at a time.
 pub const RETURN_SECONDS: i64 = 60;
@@ -46,6 +53,39 @@ impl Threshold {
 /// Returns when the rest of a hold is removed, if an item returns `now` and no other follows.
 pub fn return_deadline(now: Timestamp) -> Timestamp {
     now.plus_seconds(RETURN_SECONDS)
+}
+
+/// The application namespace that has all these objects, if there is one.
+pub fn only_namespace<'a>(keys: &'a BTreeSet<ObjectKey>, system_namespace: &str) -> Option<&'a Arc<str>> {
+    let namespace = &keys.first()?.namespace;
+    let is_only = keys.iter().all(|key| key.namespace == *namespace);
+    (is_only && is_of_team(namespace, system_namespace)).then_some(namespace)
+}
+
+fn is_of_team(namespace: &str, system_namespace: &str) -> bool {
+    !namespace.is_empty() && namespace != system_namespace
+}
+
+/// Turns the operators' finding about a hold into a warning that names the namespace, if the hold has only one.
+pub fn for_team(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> Diagnostic {
+    let Some(namespace) = namespace else { return finding };
+    finding.finding.message = format!("in namespace {namespace}, {}", finding.message);
+    finding.with_severity(Severity::Warning)
+}
+
+/// Tells each application namespace that its deleted objects are held.
+pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namespace: &str) -> Vec<Diagnostic> {
+    let mut by_namespace = BTreeMap::new();
+    for key in keys.iter().filter(|key| is_of_team(&key.namespace, system_namespace)) {
+        by_namespace.entry(&key.namespace).or_insert((key, 0_usize)).1 += 1;
+    }
+    let findings = by_namespace.into_values().map(|(first, count)| {
+        let more = if count > 1 { format!(", like {} more of this namespace", count - 1) } else { String::new() };
+        let message = format!("it is deleted but remains in effect{more}, because a mass deletion is held");
+        let help = format!("if the deletion is intended, have an operator run `mcdns release {checksum}`");
+        Diagnostic::new(Reason::StillInEffect, message).with_severity(Severity::Warning).with_subject(first).help(help)
+    });
+    findings.collect()
 }
 
 /// Returns the checksums for successive holds of these objects. A checksum works once, so a hold takes the first one

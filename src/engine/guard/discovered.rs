@@ -29,7 +29,8 @@ impl<'a> DraftModel<'a> {
         if !guard.is_many(affected) {
             return None;
         }
-        let all: Vec<ObjectKey> = Discovery::keys_of(deletion.group.1, &deletion.group.0, self.model).collect();
+        let all = Discovery::keys_of(deletion.group.1, &deletion.group.0, self.model);
+        let all: Vec<ObjectKey> = all.filter(|key| !deletion.apart.contains(key)).collect();
         let total = self.users(deletion.group, &all.iter().collect(), |_| true, true) + deletion.removed;
         let own = deleted.iter().filter(|key| self.discovery.gives_names(key)).count() + deletion.removed;
         guard.is_most(affected, total).then_some(if guard.is_many(own) { HoldReason::Many } else { HoldReason::Needed })

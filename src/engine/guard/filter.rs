@@ -51,7 +51,7 @@ impl Guard {
         // The host comes first, because the objects of a member follow its KubeFedCluster.
         let (of_host, of_members) = deletions.into_iter().partition(|((scope, _), _)| *scope == Scope::Host);
         holds.settle(of_host, &mut draft, now);
-        holds.hold_or_remove_in_members(of_members, &mut draft);
+        holds.hold_or_remove_in_members(of_members, &mut draft, now);
 
         let finished = holds.finished_groups(&draft, now);
         holds.end(&finished, &mut draft);
@@ -242,8 +242,15 @@ impl Holds {
         for (group, mut series) in std::mem::take(&mut self.transient.series) {
             let is_due = |due| now.is_none_or(|now| due <= now) || self.is_exhausted(&group, series.keys.len(), draft);
             if series.deadline().is_some_and(is_due) {
-                let keys = std::mem::take(&mut series.keys);
-                if let Some(reason) = self.hold_reason(&group, &keys, series.removed, draft) {
+                let mut keys = std::mem::take(&mut series.keys);
+                let at = now.map(|_| series.first);
+                let others = self.split_off_other_teams(&group, &mut keys, series.removed, at, draft);
+                let is_left = others.is_empty() || !keys.is_empty();
+                let reason = if is_left { self.hold_reason(&group, &keys, series.removed, draft) } else { None };
+                series.removed += others.len();
+                draft.remove(others);
+                if let Some(reason) = reason {
+                    self.extend_window(&group, at, now);
                     self.hold(&group, keys, reason).until = None;
                     continue;
                 }
@@ -261,14 +268,24 @@ impl Holds {
 
     /// Holds or removes deleted objects of members at once. They do not settle, because the load balancer of a deleted
     /// Service is already gone.
-    fn hold_or_remove_in_members(&mut self, deletions: Deletions, draft: &mut DraftModel<'_>) {
-        for (group, keys) in deletions {
+    fn hold_or_remove_in_members(&mut self, deletions: Deletions, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
+        for (group, mut keys) in deletions {
             let Scope::Member(cluster) = &group.0 else { continue };
             let cluster = cluster_key(cluster, draft.system_namespace);
+            if !self.contains(&cluster) {
+                let others = self.split_off_other_teams(&group, &mut keys, 0, now, draft);
+                draft.remove(others);
+            }
+            if keys.is_empty() {
+                continue;
+            }
             // Nobody could release a hold in a cluster that does not exist.
             let reason = self.hold_reason(&group, &keys, 0, draft).filter(|_| draft.exists(&cluster));
             match reason.or(self.contains(&cluster).then_some(HoldReason::Carried)) {
-                Some(reason) => self.hold(&group, keys, reason).until = None,
+                Some(reason) => {
+                    self.extend_window(&group, now, now);
+                    self.hold(&group, keys, reason).until = None;
+                }
                 None => draft.remove(keys),
             }
         }
@@ -286,11 +303,11 @@ impl Holds {
         }
         let none = BTreeSet::new();
         let held = self.held.get(group).map_or(&none, |hold| &hold.keys);
-        draft.hold_reason(&self.transient.thresholds, &Deletion { group, keys, held, removed })
+        draft.hold_reason(&self.transient.thresholds, &Deletion { group, keys, held, apart: &none, removed })
     }
 
     /// Whether the guard is on, and any of these objects vanished with its CRD.
-    fn has_lost_crd(&self, keys: &BTreeSet<ObjectKey>) -> bool {
+    pub(super) fn has_lost_crd(&self, keys: &BTreeSet<ObjectKey>) -> bool {
         self.transient.thresholds.threshold().is_enabled() && !self.transient.without_crd.is_disjoint(keys)
     }
 
@@ -322,6 +339,7 @@ impl Holds {
             let Some(Hold { keys, checksum, .. }) = self.held.remove(group) else { continue };
             self.transient.revision += 1;
             self.transient.ended.insert(checksum);
+            self.transient.open_until.remove(group);
             self.remove_with_statuses(group, Arc::unwrap_or_clone(keys), draft);
         }
     }

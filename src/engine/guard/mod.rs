@@ -16,6 +16,7 @@
 //! | `discovered.rs` | the same for objects that are read for discovery |
 //! | `edits.rs` | edits of Domains that would remove most of their names |
 //! | `series.rs` | which deletions in the host count as one |
+//! | `teams.rs` | keeps the hold of one namespace apart from the others |
 //! | `filter.rs` | applies those rules to a batch of observations |
 //! | `attached.rs` | policies and drains, which also stay with what they refer to |
 //! | `restore.rs` | waits while the host or a namespace is being restored |
@@ -37,6 +38,7 @@ mod rule;
 mod series;
 mod sites;
 mod stored;
+mod teams;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -229,6 +231,8 @@ pub struct Holds {
 struct TransientState {
     thresholds: DeletionGuard,
     series: BTreeMap<ObjectGroup, DeletionSeries>,
+    /// Until when the deletions of any namespace count together with each hold.
+    open_until: BTreeMap<ObjectGroup, Timestamp>,
     restored: RestoredObjects,
     /// Deletions that begin to settle once their namespace is restored, or another site has decided on them.
     postponed: BTreeSet<ObjectKey>,
@@ -319,7 +323,7 @@ impl Holds {
     fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
         let holds = holds.chain(self.transient.deferred.values_mut().flatten());
-        let holds = holds.chain(self.restores.times_mut());
+        let holds = holds.chain(self.restores.times_mut()).chain(self.transient.open_until.values_mut());
         holds.chain(self.transient.series.values_mut().flat_map(DeletionSeries::times_mut))
     }
 

@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
     check::{self, Diagnostic},
-    hold::RETURN_SECONDS,
+    hold::{RETURN_SECONDS, for_team, still_in_effect},
 };
 use serde::{Deserialize, Serialize};
 
@@ -158,6 +158,7 @@ impl<'a> GuardReader<'a> {
         let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
             let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
+            let finding = for_team(finding, self.holds.team_of(hold, system_namespace));
             let finding = finding.help(help(&hold.checksum, annotated.as_ref(), model));
             match annotated.filter(|_| group.0 != Scope::Host) {
                 Some(cluster) => finding.with_subject(model.cluster_subject(cluster)),
@@ -168,7 +169,12 @@ impl<'a> GuardReader<'a> {
             let finding = Diagnostic::new(check::Reason::DeletionHeld, held.message(system_namespace, model));
             finding.help(help(&held.checksum, Some(&held.key(system_namespace)), model))
         });
-        holds.chain(edits).chain(self.holds.restores.findings())
+        let of_teams = self.holds.releasable(system_namespace);
+        let of_teams = of_teams.flat_map(|(_, hold)| still_in_effect(&hold.keys, &hold.checksum, system_namespace));
+        let remote = model.reported.remote.holds.iter();
+        let of_teams =
+            of_teams.chain(remote.flat_map(|hold| still_in_effect(&hold.keys, &hold.checksum, system_namespace)));
+        holds.chain(edits).chain(self.holds.restores.findings()).chain(of_teams)
     }
 
     /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.

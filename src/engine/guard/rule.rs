@@ -71,6 +71,8 @@ pub(super) struct Deletion<'a> {
     pub(super) keys: &'a BTreeSet<ObjectKey>,
     /// The objects of the group that are held already.
     pub(super) held: &'a BTreeSet<ObjectKey>,
+    /// Held objects of another namespace, which count neither as deleted nor as existing.
+    pub(super) apart: &'a BTreeSet<ObjectKey>,
     /// How many objects were removed earlier in the same series.
     pub(super) removed: usize,
 }
@@ -180,7 +182,7 @@ impl<'a> DraftModel<'a> {
             return None;
         }
         let deleted = deletion.keys.len() + deletion.held.len() + deletion.removed;
-        let total = self.count(scope, *kind) + deletion.removed;
+        let total = self.count(scope, *kind).saturating_sub(deletion.apart.len()) + deletion.removed;
         if guard.is_many(deleted) {
             let (used, total_used) = self.without_ignored(deletion).unwrap_or((deleted, total));
             if deleted >= total || guard.is_many(used) && guard.is_most(used, total_used) {
@@ -248,7 +250,8 @@ impl<'a> DraftModel<'a> {
                 | ResourceKind::DnsEndpoint(_)
         )
         .then(|| {
-            self.in_use(kind).fold((deletion.removed, deletion.removed), |(deleted, total), (key, _)| {
+            let in_use = self.in_use(kind).filter(|(key, _)| !deletion.apart.contains(key));
+            in_use.fold((deletion.removed, deletion.removed), |(deleted, total), (key, _)| {
                 (deleted + usize::from(deletion.contains(&key)), total + 1)
             })
         })

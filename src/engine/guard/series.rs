@@ -22,7 +22,7 @@ pub(super) struct DeletionSeries {
     /// How many objects were created while others were settling.
     created: usize,
     /// When the oldest of `keys` was deleted.
-    first: Timestamp,
+    pub(super) first: Timestamp,
     /// When the guard decides whether to hold `keys`.
     due: Timestamp,
     /// When the series is over.

@@ -5,12 +5,13 @@ mod domains;
 mod replicas;
 mod restore;
 mod rule;
+mod teams;
 
 use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterFact, ClusterName, ConditionStatus, DomainFact, EndpointsFact, InventoryReport, ObjectKey, Observation,
-    Resource, ResourceKind, Timestamp, check::FindingCode,
+    Resource, ResourceKind, Timestamp, check::Reason,
 };
 
 use crate::federation::{
@@ -58,7 +59,7 @@ fn released_by_domain(checksum: &str) -> Observation {
 }
 
 fn checksum(federation: &Federation) -> String {
-    let finding = federation.engine.inspect().diagnose().into_iter().find(|finding| finding.code == FindingCode::Held);
+    let finding = federation.engine.inspect().diagnose().into_iter().find(|finding| finding.reason == Reason::DeletionHeld);
     let help = finding.and_then(|one| one.finding.help).expect("a held loss says how to release it");
     help.split("mcdns.io/release=").nth(1).and_then(|rest| rest.split(' ').next()).expect("a checksum").to_owned()
 }

@@ -78,7 +78,8 @@ fn only_objects_that_names_rely_on_count(#[case] deleted: Vec<Observation>, #[ca
     federation.load(all_gone(&deleted));
     assert_eq!(held(&federation), expected);
     assert_eq!(federation.rrsets_at(NAME), ["A 10.0.0.1"]);
-    assert_eq!(federation.findings().iter().filter(|code| *code == "held").count(), expected.len());
+    let findings = federation.engine.inspect().diagnose();
+    assert_eq!(findings.iter().filter(|finding| finding.reason.as_str() == "deletion-held").count(), expected.len());
 }
 
 #[test]

@@ -112,7 +112,7 @@ async fn comes_back_empty(clusters: Clusters) {
     }
     clusters.server().compact();
     clusters.server().clear_faults();
-    until_problem(&mut observer, "error[held]").await;
+    until_problem(&mut observer, "in namespace shop, 12 ").await;
     for name in &names {
         clusters.assert_stays(&observer, name);
     }

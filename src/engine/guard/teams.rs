@@ -1,0 +1,62 @@
+//! Holds on the objects of one application namespace.
+//!
+//! Such a hold is probably a team's own clean-up. So it only warns the operators, and once the guard's window has
+//! passed, the deletions of other namespaces are judged as if the held objects did not exist.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{ObjectKey, Timestamp, hold::only_namespace, traffic::after};
+
+use super::{
+    Hold, HoldReason, Holds, ObjectGroup,
+    rule::{Deletion, DraftModel},
+};
+
+impl Holds {
+    /// The application namespace that has all objects of a hold, unless others depend on them or their CRD is lost.
+    pub(super) fn team_of<'a>(&self, hold: &'a Hold, system_namespace: &str) -> Option<&'a Arc<str>> {
+        if hold.reason != HoldReason::Many || !self.transient.without_crd.is_disjoint(&hold.keys) {
+            return None;
+        }
+        only_namespace(&hold.keys, system_namespace)
+    }
+
+    /// Takes those `keys` out that must not join the hold of another namespace, and returns them. They were deleted
+    /// at the time `at`, after `removed` others of the same series.
+    pub(super) fn split_off_other_teams(
+        &self,
+        group: &ObjectGroup,
+        keys: &mut BTreeSet<ObjectKey>,
+        removed: usize,
+        at: Option<Timestamp>,
+        draft: &DraftModel<'_>,
+    ) -> BTreeSet<ObjectKey> {
+        let none = BTreeSet::new();
+        let Some(hold) = self.held.get(group) else { return none };
+        if self.is_open(group, at) || self.has_lost_crd(keys) || self.restores.covers_any(hold.keys.iter()) {
+            return none;
+        }
+        let Some(team) = self.team_of(hold, draft.system_namespace) else { return none };
+        let others: BTreeSet<_> = keys.iter().filter(|key| key.namespace != *team).cloned().collect();
+        let alone = Deletion { group, keys: &others, held: &none, apart: &hold.keys, removed };
+        if draft.hold_reason(&self.transient.thresholds, &alone).is_some() {
+            return none;
+        }
+        keys.retain(|key| !others.contains(key));
+        others
+    }
+
+    /// Begins or extends the window of a hold, because objects are about to be added to it. A window that has passed
+    /// stays closed.
+    pub(super) fn extend_window(&mut self, group: &ObjectGroup, at: Option<Timestamp>, now: Option<Timestamp>) {
+        let Some(now) = now else { return };
+        if !self.held.contains_key(group) || self.is_open(group, at) {
+            self.transient.open_until.insert(group.clone(), after(now, self.transient.thresholds.window));
+        }
+    }
+
+    /// Whether a deletion at this time belongs to the deletions of the group's hold. Without a clock, all do.
+    fn is_open(&self, group: &ObjectGroup, at: Option<Timestamp>) -> bool {
+        at.is_none_or(|at| self.transient.open_until.get(group).is_some_and(|until| at <= *until))
+    }
+}
