@@ -1,6 +1,6 @@
 //! RRsets (RFC 2181 section 5).
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,8 @@ pub struct Rrset {
     pub record_type: RecordType,
     /// One TTL for all (RFC 2181 section 5.2).
     pub ttl: Ttl,
-    data: Vec<Box<[u8]>>,
+    /// Clones share it, because many names can have the same addresses.
+    data: Arc<[Box<[u8]>]>,
 }
 
 /// The TTL of one record of an RRset with this `ttl`. Only signatures differ from their set: each has the TTL of the
@@ -41,7 +42,7 @@ impl Rrset {
             Cow::Borrowed(_) => true,
         });
         let ttl = data.first().map_or(ttl, |first| record_ttl(record_type, ttl, first));
-        Self { record_type, ttl, data }
+        Self { record_type, ttl, data: data.into() }
     }
 
     /// The RDATA of each record, sorted.

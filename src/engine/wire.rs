@@ -40,9 +40,8 @@ pub(crate) fn address_rrsets<'a>(addresses: impl IntoIterator<Item = &'a IpAddr>
     }
     // These RRsets stay in memory for every name, so avoid spare capacity.
     let mut rrsets = Vec::with_capacity(usize::from(!a.is_empty()) + usize::from(!aaaa.is_empty()));
-    for (record_type, mut data) in [(RecordType::A, a), (RecordType::AAAA, aaaa)] {
+    for (record_type, data) in [(RecordType::A, a), (RecordType::AAAA, aaaa)] {
         if !data.is_empty() {
-            data.shrink_to_fit();
             rrsets.push(Rrset::new(record_type, ttl, data));
         }
     }

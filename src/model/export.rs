@@ -7,11 +7,18 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::Policy, view::ViewNames};
+use crate::{
+    ClusterName, LoadBalancerItem, NamespacedName,
+    discovery::SourceKind,
+    shared::{Recent, Shared},
+    traffic::Policy,
+    view::ViewNames,
+};
 
-/// What one workload offers to one record in one cluster. A stored export owns its addresses, and others borrow them.
+/// What one workload offers to one record in one cluster. A stored export shares its addresses with the other hosts of
+/// its object, and others borrow them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Export<A = Vec<LoadBalancerItem>> {
+pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     /// The system that it comes from.
     pub source: SourceKind,
     /// The cluster, or the pool outside the clusters.
@@ -47,7 +54,7 @@ pub struct Forwarding {
     /// the source and a colon.
     pub gateways: BTreeSet<NamespacedName>,
     /// The addresses that controllers report. Unlike annotated ones, its author cannot choose them.
-    pub load_balancers: BTreeSet<LoadBalancerItem>,
+    pub load_balancers: Shared<BTreeSet<LoadBalancerItem>>,
     /// The backend Services whose endpoints are counted. A long list is incomplete.
     pub services: BTreeMap<NamespacedName, EndpointCount>,
     /// What lies between its addresses and those Services.
@@ -63,7 +70,7 @@ pub struct Path {
     /// What is known of the hops.
     pub hops: BTreeSet<Hop>,
     /// The addresses behind which a hop is down. They are used only if no cluster has any other.
-    pub blocked: BTreeSet<LoadBalancerItem>,
+    pub blocked: Shared<BTreeSet<LoadBalancerItem>>,
     /// Whether all addresses are cluster IPs of the proxy.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_internal: bool,
@@ -109,7 +116,11 @@ impl Path {
     pub fn add(&mut self, other: &Self) {
         self.proxies.extend(other.proxies.iter().cloned());
         self.hops.extend(other.hops.iter().cloned());
-        self.blocked.extend(other.blocked.iter().cloned());
+        if self.blocked.is_empty() {
+            self.blocked.clone_from(&other.blocked);
+        } else if !other.blocked.is_empty() {
+            self.blocked.extend(other.blocked.iter().cloned());
+        }
     }
 
     /// Adds a hop that is down behind these addresses.
@@ -171,7 +182,7 @@ impl Export {
         Export {
             source,
             cluster: self.cluster.clone(),
-            addresses: &self.addresses,
+            addresses: &self.addresses[..],
             endpoints,
             allows_unready,
             is_placed,
@@ -182,6 +193,24 @@ impl Export {
             target_annotation: self.target_annotation.clone(),
             forwarding: self.forwarding.clone(),
             views: self.views.clone(),
+        }
+    }
+}
+
+/// The lists of addresses in recent exports.
+#[derive(Debug, Default)]
+pub struct RecentLists {
+    addresses: Recent<Shared<Vec<LoadBalancerItem>>>,
+    sets: Recent<Shared<BTreeSet<LoadBalancerItem>>>,
+}
+
+impl RecentLists {
+    /// Makes an export use the lists of recent ones where they are equal.
+    pub fn share(&mut self, export: &mut Export) {
+        self.addresses.share(&mut export.addresses);
+        if let Some(forwarding) = export.forwarding.as_mut().and_then(Arc::get_mut) {
+            self.sets.share(&mut forwarding.load_balancers);
+            self.sets.share(&mut forwarding.path.blocked);
         }
     }
 }

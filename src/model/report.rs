@@ -142,6 +142,8 @@ pub struct SiteReport {
     /// The sequence numbers that the leaders of a linked site have skipped at their starts. If a version had one of them,
     /// the site has forgotten it, as after a restore.
     pub skipped: Vec<std::ops::Range<u64>>,
+    /// Objects that do not fit. The report has their last version that did, if there was one.
+    pub withheld: Vec<ObjectKey>,
     /// How entries have left the report of a linked site.
     pub losses: Losses,
     /// The statements in each shard.

@@ -7,9 +7,36 @@ use serde::{Serialize, de::DeserializeOwned};
 
 /// Compresses a value; `None` if its JSON has more than `max_json` bytes.
 pub fn encode(value: &impl Serialize, max_json: usize, level: Compression) -> Option<Vec<u8>> {
-    let json = serde_json::to_vec(value).ok().filter(|json| json.len() <= max_json)?;
+    let json = to_json(value, max_json)?;
     let mut encoder = GzEncoder::new(Vec::new(), level);
     encoder.write_all(&json).and_then(|()| encoder.finish()).ok()
+}
+
+/// Serializes a value, and gives up as soon as its JSON has more than `limit` bytes.
+pub(crate) fn to_json(value: &impl Serialize, limit: usize) -> Option<Vec<u8>> {
+    let mut buffer = LimitedBuffer { bytes: Vec::new(), limit };
+    serde_json::to_writer(&mut buffer, value).ok()?;
+    Some(buffer.bytes)
+}
+
+struct LimitedBuffer {
+    bytes: Vec<u8>,
+    limit: usize,
+}
+
+impl io::Write for LimitedBuffer {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.bytes.len() + bytes.len() > self.limit {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Decompresses and parses the output of [`encode`].

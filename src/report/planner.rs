@@ -1,5 +1,7 @@
 //! Decides which objects the leader writes, and when.
 
+mod fit;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash, Hasher},
@@ -22,11 +24,13 @@ use mcdns_model::{
 };
 use thiserror::Error;
 
+use self::fit::Withheld;
+pub use self::fit::{MAX_AGENT_EXPORTS, export_count};
 use crate::{
     Objects,
     shard::ShardState,
     take_large_loss,
-    wire::{Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
+    wire::{COMPACT_FORMAT, Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
 };
 
 /// The number of shards doubles when they have more entries than this on average.
@@ -52,12 +56,13 @@ pub fn shard_limit(role: SiteRole) -> usize {
 
 /// The report does not fit into its objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("the report does not fit into {MAX_SHARDS} objects of {} KiB", MAX_DATA >> 10)]
+#[error("the index of the report, or what cannot be left out of a shard, exceeds {} KiB", MAX_DATA >> 10)]
 pub struct TooLarge;
 
 /// Compares the desired report with the stored one, and plans the writes. It assumes that they succeed, so after a
 /// failed write the caller must call [`Planner::resume`] again.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Planner {
     name: String,
     sequence: u64,
@@ -73,6 +78,12 @@ pub struct Planner {
     min_shards: usize,
     role: SiteRole,
     entry_count: usize,
+    /// The sum of [`export_count`] over the desired entries.
+    export_count: usize,
+    allows_compact_form: bool,
+    withheld: Withheld,
+    /// The withheld objects in the stored index.
+    written_withheld: Vec<ObjectKey>,
     /// The Domain and the list states in the stored index; `None` if there is no valid index.
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
@@ -104,7 +115,9 @@ impl Planner {
         let index = Index::read(objects, name).ok();
         let slots: Vec<Slot> = index.iter().flat_map(|(_, index)| index.shards.clone()).collect();
         let shards = slots.iter().enumerate().map(|(number, slot)| {
-            let mut shard = ShardState::new(decode_shard(objects, &slot.object_name(name, number), slot.sequence).ok());
+            let name = slot.object_name(name, number);
+            let mut shard = ShardState::new(decode_shard(objects, &name, slot.sequence).ok());
+            shard.is_compact = objects.get(&name).is_some_and(|spec| spec.format == COMPACT_FORMAT);
             shard.share(report, number);
             shard
         });
@@ -121,6 +134,10 @@ impl Planner {
             losses: index.as_ref().and_then(|(_, index)| index.losses.clone()),
             releases: None,
             lost: BTreeSet::new(),
+            export_count: 0,
+            allows_compact_form: shards.iter().any(|shard| shard.is_compact),
+            withheld: Withheld::default(),
+            written_withheld: index.iter().flat_map(|(_, index)| index.withheld.clone()).collect(),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
             is_first_plan: true,
             shards,
@@ -143,7 +160,7 @@ impl Planner {
         }
     }
 
-    /// Sets the role of the site. The report stays within its [`shard_limit`] whenever the entries fit.
+    /// Sets the role of the site. The report of a linked site stays within its [`shard_limit`].
     pub fn set_role(&mut self, role: SiteRole) {
         self.role = role;
     }
@@ -179,6 +196,7 @@ impl Planner {
 
     /// Stores or removes an entry.
     pub fn set(&mut self, key: ObjectKey, entry: Option<Arc<Entry>>) {
+        self.withheld.forget(&key);
         let number = shard_of(&key, self.shards.len());
         let shard = &mut self.shards[number];
         let before = shard.desired.entries.get(&key);
@@ -191,6 +209,8 @@ impl Planner {
         };
         shard.due = Some(shard.due.map_or(due, |other| other.min(due)));
         self.entry_count = self.entry_count + usize::from(entry.is_some()) - usize::from(before.is_some());
+        let count = |entry: Option<&Arc<Entry>>| entry.map_or(0, |entry| export_count(entry));
+        self.export_count = self.export_count + count(entry.as_ref()) - count(before);
         shard.set(key, entry);
     }
 
@@ -202,6 +222,7 @@ impl Planner {
 
     /// Stores or removes a statement.
     pub fn set_statement(&mut self, key: StatementKey, statement: Option<Arc<Statement>>) {
+        self.withheld.forget_statement(&key);
         let number = bucket(&key, self.shards.len());
         let shard = &mut self.shards[number];
         if shard.desired.statements.get(&key) != statement.as_ref() {
@@ -224,17 +245,22 @@ impl Planner {
         // The clock is a lower bound, so that a leader that has lost the report still continues above the numbers that
         // other servers have seen.
         let sequence = self.sequence.saturating_add(1).max(now.0.try_into().unwrap_or_default());
+        let stored = self.stored();
+        self.trim(&stored);
         self.mark_mass_deletions(sequence);
         let specs = loop {
             self.reshard();
-            let encoded = self
-                .take_due(elapsed)
-                .into_iter()
-                .map(|number| Some((number, encode_shard(&self.shards[number].desired, sequence)?)));
-            match encoded.collect::<Option<Vec<_>>>() {
-                Some(shards) => break shards,
-                None if self.shards.len() < MAX_SHARDS => self.min_shards = self.shards.len() * 2,
-                None => return Err(TooLarge),
+            let due = self.take_due(elapsed);
+            let encode = |&number: &usize| {
+                let spec = encode_shard(&self.shards[number].desired, sequence, self.allows_compact_form);
+                spec.map(|spec| (number, spec)).ok_or(number)
+            };
+            match due.iter().map(encode).collect::<Result<Vec<_>, _>>() {
+                Ok(specs) => break specs,
+                Err(too_large) => self.make_room(too_large, &stored)?,
+            }
+            for number in due {
+                self.shards[number].due = Some(Duration::ZERO);
             }
         };
         let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
@@ -245,6 +271,7 @@ impl Planner {
             changed.extend(shard.changed_scopes().unwrap_or_else(|| self.lists.keys().cloned().collect()));
             let slot = Slot { slot: if self.slots[number].slot == 'a' { 'b' } else { 'a' }, sequence };
             (self.slots[number], shard.written, shard.written_at) = (slot, Some(shard.desired.clone()), Some(elapsed));
+            shard.is_compact = spec.format == COMPACT_FORMAT;
             objects.push((slot.object_name(&self.name, number), spec));
         }
         let report = |(scope, lists): (&Scope, &BTreeMap<ResourceKind, ListState>)| {
@@ -263,7 +290,9 @@ impl Planner {
             (scope.clone(), before.cloned().unwrap_or_else(new))
         };
         let desired = (self.domain.clone(), self.lists.iter().map(report).collect());
-        if objects.is_empty() && self.is_header_written && self.written.as_ref() == Some(&desired) {
+        let withheld = self.withheld.list();
+        let has_same_index = self.written.as_ref() == Some(&desired) && self.written_withheld == withheld;
+        if objects.is_empty() && self.is_header_written && has_same_index {
             return Ok(objects);
         }
         let origin = *self.origin.get_or_insert(sequence);
@@ -277,6 +306,8 @@ impl Planner {
             self.skipped[0].start = self.skipped.remove(0).start;
         }
         index.skipped.clone_from(&self.skipped);
+        index.withheld.clone_from(&withheld);
+        self.written_withheld = withheld;
         let summary = format!("index of {} entries in {} shards", self.entry_count, self.shards.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.is_header_written) =
@@ -356,7 +387,8 @@ impl Planner {
             }
             let shard: &mut ShardState = &mut self.shards[number];
             shard.due = None;
-            if let Some(written) = shard.written.as_ref().filter(|written| **written == shard.desired) {
+            let is_readable = self.allows_compact_form || !shard.is_compact;
+            if is_readable && let Some(written) = shard.written.as_ref().filter(|written| **written == shard.desired) {
                 shard.desired.clone_from(written);
             } else {
                 numbers.push(number);
@@ -370,8 +402,10 @@ impl Planner {
     fn reshard(&mut self) {
         let needed = |per_shard| self.entry_count.div_ceil(per_shard).next_power_of_two();
         let preferred = needed(ENTRIES_PER_SMALL_SHARD).min(MAX_SMALL_SHARDS).max(self.shards.len());
+        // Other sites would refuse more shards, so those of a linked site get larger instead.
+        let limit = if self.header.is_some() { shard_limit(self.role) } else { MAX_SHARDS };
         let count =
-            preferred.min(shard_limit(self.role)).max(needed(ENTRIES_PER_SHARD)).clamp(self.min_shards, MAX_SHARDS);
+            preferred.min(shard_limit(self.role)).max(needed(ENTRIES_PER_SHARD)).max(self.min_shards).min(limit);
         if count == self.shards.len() {
             return;
         }

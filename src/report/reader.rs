@@ -108,6 +108,7 @@ impl Reader {
             site: index.site.clone(),
             written: index.written,
             skipped: index.skipped.clone(),
+            withheld: index.withheld.clone(),
             losses: index.losses.clone().unwrap_or_default(),
             statements,
         };

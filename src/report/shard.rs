@@ -23,6 +23,8 @@ pub(crate) struct ShardState {
     /// have changed.
     pub(crate) due: Option<Duration>,
     pub(crate) written_at: Option<Duration>,
+    /// Whether the stored object has the compact form.
+    pub(crate) is_compact: bool,
     /// The shard that [`ShardState::share`] last saw.
     shared: Weak<Shard>,
 }
@@ -35,6 +37,7 @@ impl ShardState {
             written,
             due: Some(Duration::ZERO),
             written_at: None,
+            is_compact: false,
             shared: Weak::new(),
         }
     }

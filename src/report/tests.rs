@@ -6,7 +6,8 @@ use mcdns_model::{
     discovery::{SourceKind, targets},
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Entry, Exporter, ListId, ListState, Shard, SiteReport},
-    site::SiteRole,
+    shared::Shared,
+    site::{SiteHeader, SiteRole},
 };
 use proptest::{collection::vec, option, prelude::*};
 
@@ -27,7 +28,7 @@ fn record(number: usize) -> RecordId {
 }
 
 fn entry(number: usize, address: u8, ready: usize) -> Arc<Entry> {
-    let export = Export::new(SourceKind::Labels, "ohio".into(), targets([format!("192.0.2.{address}")]));
+    let export = Export::new(SourceKind::Labels, "ohio".into(), targets([format!("192.0.2.{address}")]).into());
     let export = Export { endpoints: Some(EndpointCount { ready, total: 9 }), ..export };
     Arc::new(Entry::Exporter(Exporter { exports: vec![(record(number), export)], ..Exporter::default() }))
 }
@@ -74,7 +75,7 @@ fn newer_kinds_are_outside_the_field_that_earlier_releases_read() {
     ] {
         let key = ObjectKey::member(&"ohio".into(), kind, "shop", "web");
         let route = WorkloadRef { kind: WorkloadKind::parse(kind.as_str()).unwrap(), name: key.namespaced_name() };
-        let export = Export { field, ..Export::new(source, "ohio".into(), targets(["192.0.2.1"])) };
+        let export = Export { field, ..Export::new(source, "ohio".into(), targets(["192.0.2.1"]).into()) };
         let exports = vec![(RecordId::of_workload(&route, Some("www.example.com")), export)];
         let entry = Entry::Exporter(Exporter { exports, ..Exporter::default() });
         let text = crate::encode_entry(&key, &entry);
@@ -105,7 +106,7 @@ fn every_field_is_read_back() {
             load_balancers: targets(["192.0.2.1"]).into_iter().collect(),
             services: [(NamespacedName::new("shop", "web"), EndpointCount { ready: 1, total: 2 })].into(),
         })),
-        ..Export::new(SourceKind::Nacos, "pool".into(), targets(["2001:db8::1", "lb.example.net"]))
+        ..Export::new(SourceKind::Nacos, "pool".into(), targets(["2001:db8::1", "lb.example.net"]).into())
     };
     let route = WorkloadRef { kind: WorkloadKind::HttpRoute, name: NamespacedName::new("shop", "web") };
     let policy = ClientPolicy { source: "a policy".into(), policy: Arc::default(), pools: Some(["eu".into()].into()) };
@@ -164,7 +165,7 @@ fn the_last_good_version_stays_until_the_leader_repairs_the_report() {
         (|objects| drop(objects.remove(NAME)), "SiteReport mcdns does not exist"),
         (|objects| objects.get_mut("mcdns.0a").unwrap().data.truncate(40), "SiteReport mcdns.0a is damaged"),
         (|objects| objects.get_mut("mcdns.0a").unwrap().sequence += 1, "another version"),
-        (|objects| objects.get_mut("mcdns.0a").unwrap().format = 2, "has format 2"),
+        (|objects| objects.get_mut("mcdns.0a").unwrap().format = 3, "has format 3"),
     ];
     for (damage, message) in damages {
         let (_, mut objects, mut reader) = stored_report(&services(3));
@@ -258,6 +259,72 @@ fn a_site_that_becomes_an_agent_returns_to_the_shards_that_servers_accept() {
         assert_eq!((report.shards.len(), &entries(report)), (count, &all));
         assert_eq!(write(&mut leader, &mut objects, 0), 0);
     }
+}
+
+fn key_in(namespace: &str, name: &str) -> ObjectKey {
+    list().kind.key(list().scope, &NamespacedName::new(namespace, name))
+}
+
+/// An object whose hosts all have the same addresses.
+fn with_hosts(key: &ObjectKey, hosts: usize, addresses: usize) -> Arc<Entry> {
+    let addresses = Shared::from(targets((0..addresses).map(|number| format!("2001:db8::{number:x}"))));
+    let workload = WorkloadRef { kind: WorkloadKind::Service, name: key.namespaced_name() };
+    let export = |number| {
+        let record = RecordId::of_workload(&workload, Some(&format!("h{number}.example.com")));
+        (record, Export::new(SourceKind::Annotations, "ohio".into(), addresses.clone()))
+    };
+    Arc::new(Entry::Exporter(Exporter { exports: (0..hosts).map(export).collect(), ..Exporter::default() }))
+}
+
+fn publish(leader: &mut Planner, objects: &mut Objects, reader: &mut Reader) -> Arc<SiteReport> {
+    write(leader, objects, 0);
+    reader.read(objects).unwrap().expect("a new version").report
+}
+
+#[test]
+fn an_entry_that_outgrows_its_shard_is_repeated_until_readers_support_the_compact_form() {
+    let large = key_in("saas", "app");
+    let (fitting, grown) = (with_hosts(&large, 10, 1), with_hosts(&large, 1000, 1000));
+    let (mut leader, mut objects, mut reader) = stored_report(&[(large.clone(), fitting.clone())].into());
+    leader.set(large.clone(), Some(grown.clone()));
+    leader.set(key(0), Some(entry(0, 2, 1)));
+    let report = publish(&mut leader, &mut objects, &mut reader);
+    assert_eq!(entries(&report), [(large.clone(), fitting), (key(0), entry(0, 2, 1))].into());
+    assert_eq!(report.withheld, std::slice::from_ref(&large));
+    assert!(objects.values().all(|spec| spec.format == 1));
+
+    leader.allow_compact_form(true);
+    let report = publish(&mut leader, &mut objects, &mut reader);
+    assert!(entries(&report)[&large] == grown && report.withheld.is_empty());
+
+    // A site is rolled back, and must be able to read the report again.
+    leader.allow_compact_form(false);
+    let report = publish(&mut leader, &mut objects, &mut reader);
+    assert_eq!(entries(&report), [(key(0), entry(0, 2, 1))].into());
+    assert_eq!(report.withheld, [large]);
+    let in_use = Encoded::read(&objects, NAME).unwrap().plan_copy(&Objects::new()).unwrap();
+    assert!(in_use.iter().all(|(_, spec)| spec.format == 1));
+}
+
+#[test]
+fn an_agent_over_its_limit_trims_its_largest_namespace() {
+    let (mut leader, mut objects, mut reader) = stored_report(&Shard::new());
+    leader.set_role(SiteRole::Agent);
+    leader.set_header(Some(SiteHeader::default()));
+    let large = ["a", "b"].map(|name| key_in("saas", name));
+    for key in &large {
+        leader.set(key.clone(), Some(with_hosts(key, MAX_AGENT_EXPORTS / 2, 1)));
+    }
+    leader.set(key(0), Some(entry(0, 1, 1)));
+    let report = publish(&mut leader, &mut objects, &mut reader);
+    assert_eq!(entries(&report).len(), 2);
+    assert!(entries(&report).contains_key(&key(0)));
+    assert_eq!(report.withheld.iter().map(|key| &*key.namespace).collect::<Vec<_>>(), ["saas"]);
+    assert_eq!(write(&mut leader, &mut objects, 0), 0);
+
+    leader.set(key(0), None);
+    let report = publish(&mut leader, &mut objects, &mut reader);
+    assert!(entries(&report).keys().eq(&large) && report.withheld.is_empty());
 }
 
 proptest! {

@@ -1,4 +1,7 @@
-//! The wire format (version 1) of the index and the shards. Readers ignore unknown fields.
+//! The wire format of the index and the shards. Readers ignore unknown fields.
+//!
+//! An object has format 1, unless it is a shard in the *compact form*, format 2. There, the exports of a large object
+//! refer to their lists of addresses by number.
 //!
 //! `spec.data` is JSON, compressed with gzip and encoded in Base64. `spec.sequence` is the Unix time in milliseconds,
 //! or a higher number if the leader has seen one. The index has the name of the leader lease.
@@ -8,6 +11,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
+    mem::swap,
     ops::Range,
     sync::Arc,
 };
@@ -20,8 +24,9 @@ use mcdns_model::{
     Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
     check::shorten,
     discovery::SourceKind,
-    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
+    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path, RecentLists},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
+    shared::Shared,
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
     traffic::{Policy, RecordHealth, failback::FailbackReport},
     view::ViewNames,
@@ -31,6 +36,10 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{Objects, Unusable, gzip};
 
 const FORMAT: i64 = 1;
+/// The format of a shard in the compact form, which is the highest that this release reads.
+pub const COMPACT_FORMAT: i64 = 2;
+/// An entry with fewer addresses in all its exports keeps format 1, which every release reads.
+const MIN_COMPACT_ITEMS: usize = 100_000;
 /// The size limit of the JSON in one object, in bytes.
 pub(crate) const MAX_JSON: usize = 16 << 20;
 /// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
@@ -73,6 +82,8 @@ pub(crate) struct Index {
     /// The ranges of sequence numbers that leaders skipped when they started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) skipped: Vec<Range<u64>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) withheld: Vec<ObjectKey>,
 }
 
 /// The contents of a shard. Clones share them until one changes.
@@ -172,7 +183,14 @@ struct WireObject {
     exports: Vec<WireExport>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     client_policies: Vec<WirePolicy>,
+    /// In the compact form, the lists that [`WireExport::lists`] refers to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lists: Vec<AddressLists>,
 }
+
+/// The addresses of an export, those in the status, and the blocked ones.
+type AddressLists = (Shared<Vec<LoadBalancerItem>>, AddressSet, AddressSet);
+type AddressSet = Shared<BTreeSet<LoadBalancerItem>>;
 
 #[derive(Serialize, Deserialize)]
 struct WireRecord {
@@ -189,7 +207,10 @@ struct WireExport {
     workload: WireRecord,
     source: String,
     cluster: ClusterName,
-    addresses: Vec<LoadBalancerItem>,
+    addresses: Shared<Vec<LoadBalancerItem>>,
+    /// In the compact form, an index into [`WireObject::lists`]. The export's own lists are then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lists: Option<usize>,
     /// The numbers of ready endpoints and of all endpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     endpoints: Option<(usize, usize)>,
@@ -215,7 +236,7 @@ struct WireExport {
 #[serde(rename_all = "camelCase")]
 struct WireForwarding {
     gateways: BTreeSet<NamespacedName>,
-    load_balancers: BTreeSet<LoadBalancerItem>,
+    load_balancers: AddressSet,
     /// Each Service, with its numbers of ready endpoints and of all endpoints.
     services: Vec<(NamespacedName, usize, usize)>,
     #[serde(default, skip_serializing_if = "Path::is_empty")]
@@ -286,6 +307,7 @@ impl Index {
             written: None,
             losses: None,
             skipped: Vec::new(),
+            withheld: Vec::new(),
         }
     }
 
@@ -325,7 +347,7 @@ pub(crate) fn encode(contents: &impl Serialize, sequence: u64, summary: String) 
 
 fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T), Unusable> {
     let spec = objects.get(name).ok_or_else(|| Unusable::Missing(name.to_owned()))?;
-    if spec.format > FORMAT {
+    if spec.format > COMPACT_FORMAT {
         return Err(Unusable::NewerFormat(name.to_owned(), spec.format));
     }
     let damaged = |why: &dyn std::fmt::Display| Unusable::Damaged(name.to_owned(), shorten(&why.to_string()));
@@ -336,7 +358,22 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 }
 
 /// Returns the object of a shard; `None` if it is too large.
-pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteReportSpec> {
+pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_form: bool) -> Option<SiteReportSpec> {
+    let wire = to_wire(shard, allows_compact_form);
+    let objects = wire.objects.len() + wire.routes.len() + wire.backends.len();
+    let mut spec = encode(&wire, sequence, format!("{} clusters, {objects} objects", wire.clusters.len()))?;
+    if wire.objects.iter().chain(&wire.routes).any(|object| !object.lists.is_empty()) {
+        spec.format = COMPACT_FORMAT;
+    }
+    Some(spec)
+}
+
+/// Returns the size of a shard's JSON, or `usize::MAX` if that exceeds the limit.
+pub(crate) fn json_size(shard: &ShardContents, allows_compact_form: bool) -> usize {
+    gzip::to_json(&to_wire(shard, allows_compact_form), MAX_JSON).map_or(usize::MAX, |json| json.len())
+}
+
+fn to_wire(shard: &ShardContents, allows_compact_form: bool) -> WireShard {
     let mut wire = WireShard::default();
     for (key, statement) in shard.statements.iter() {
         if let (StatementKey::Failback(workload), Statement::Failback(report)) = (key, &**statement) {
@@ -355,15 +392,10 @@ pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteR
     for (key, entry) in shard.entries.iter() {
         wire.push(key, entry);
     }
-    encode(
-        &wire,
-        sequence,
-        format!(
-            "{} clusters, {} objects",
-            wire.clusters.len(),
-            wire.objects.len() + wire.routes.len() + wire.backends.len()
-        ),
-    )
+    if allows_compact_form {
+        wire.objects.iter_mut().chain(&mut wire.routes).for_each(WireObject::number_lists);
+    }
+    wire
 }
 
 /// Decodes a shard, and checks that it has the sequence number that the index expects.
@@ -527,17 +559,46 @@ impl WireObject {
             created: exporter.created,
             exports: exporter.exports.iter().map(|(record, export)| WireExport::new(record, export)).collect(),
             client_policies: exporter.client_policies.iter().map(policy).collect(),
+            lists: Vec::new(),
         })
     }
 
+    /// Converts a large object to the compact form.
+    fn number_lists(&mut self) {
+        if self.exports.iter().map(WireExport::item_count).sum::<usize>() < MIN_COMPACT_ITEMS {
+            return;
+        }
+        for export in &mut self.exports {
+            let lists = export.replace_lists(AddressLists::default());
+            // Equal lists are close to each other, so a short search finds them.
+            let mut recent = self.lists.iter().enumerate().rev().take(8);
+            let known = recent.find(|(_, other)| **other == lists).map(|(number, _)| number);
+            export.lists = Some(known.unwrap_or(self.lists.len()));
+            if known.is_none() {
+                self.lists.push(lists);
+            }
+        }
+    }
+
     fn decode(self) -> Option<(ObjectKey, Entry)> {
-        let Self { member, kind, namespace, name, created, exports, client_policies } = self;
+        let Self { member, kind, namespace, name, created, exports, client_policies, lists } = self;
+        let mut recent = RecentLists::default();
+        let export = |mut export: WireExport| {
+            if let Some(number) = export.lists {
+                export.replace_lists(lists.get(number)?.clone());
+            } else {
+                export.addresses.shrink_to_fit();
+            }
+            let (record, mut export) = export.decode()?;
+            recent.share(&mut export);
+            Some((record, export))
+        };
         let policy = |WirePolicy { workload, cluster, source, policy, pools }| {
             Some((workload.decode()?, cluster, ClientPolicy { source, policy, pools }))
         };
         let exporter = Exporter {
             created,
-            exports: compact(exports.into_iter().map(WireExport::decode).collect::<Option<_>>()?),
+            exports: compact(exports.into_iter().map(export).collect::<Option<_>>()?),
             client_policies: compact(client_policies.into_iter().map(policy).collect::<Option<_>>()?),
         };
         let kind = ResourceKind::from_reported_name(&kind).filter(|kind| kind.is_discovered())?;
@@ -554,6 +615,7 @@ impl WireExport {
             source: export.source.as_str().to_owned(),
             cluster: export.cluster.clone(),
             addresses: export.addresses.clone(),
+            lists: None,
             endpoints: export.endpoints.map(|count| (count.ready, count.total)),
             allows_unready: export.allows_unready,
             not_placed: !export.is_placed,
@@ -572,12 +634,27 @@ impl WireExport {
         }
     }
 
+    fn item_count(&self) -> usize {
+        let forwarded = self.forwarding.as_ref().map(|one| one.load_balancers.len() + one.path.blocked.len());
+        self.addresses.len() + forwarded.unwrap_or_default()
+    }
+
+    /// Returns the previous lists.
+    fn replace_lists(&mut self, mut lists: AddressLists) -> AddressLists {
+        swap(&mut self.addresses, &mut lists.0);
+        if let Some(forwarding) = &mut self.forwarding {
+            swap(&mut forwarding.load_balancers, &mut lists.1);
+            swap(&mut forwarding.path.blocked, &mut lists.2);
+        }
+        lists
+    }
+
     fn decode(self) -> Option<(RecordId, Export)> {
         let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
         let export = Export {
             source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
             cluster: self.cluster,
-            addresses: compact(self.addresses),
+            addresses: self.addresses,
             endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,

@@ -169,7 +169,7 @@ mod tests {
             assert_eq!(rounds, needed.min(MAX_ROUNDS));
             assert_eq!((state.sites.unsettled_inputs(), has_changed), (count, findings_change));
             assert_eq!(
-                state.sites.findings().iter().any(|finding| finding.reason == Reason::SitesUnsettled),
+                state.sites.findings("").iter().any(|finding| finding.reason == Reason::SitesUnsettled),
                 has_finding
             );
         }

@@ -269,7 +269,7 @@ impl State {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
         findings.extend(self.catalog.serial_findings(&self.engine));
-        findings.extend(self.sites.findings());
+        findings.extend(self.sites.findings(&self.engine.facts().options().system_namespace));
         findings.extend(self.overlay.iter().flat_map(Overlay::findings));
         findings
     }

@@ -18,6 +18,25 @@ pub(crate) fn unsettled(site: &str) -> Diagnostic {
         .help("mcdns continues with the next change; if this finding stays, restart the Pod and report a bug")
 }
 
+/// Warns the owners of the objects that do not fit into the report of any site.
+pub(crate) fn about_withheld(roster: &Roster) -> Vec<Diagnostic> {
+    let peers = roster.peers().iter().filter_map(|(site, peer)| Some((&**site, peer.report.as_ref()?)));
+    let own = roster.own_report.iter().map(|report| (&**roster.name(), report));
+    let mut findings = Vec::new();
+    for (site, report) in own.chain(peers) {
+        for object in &report.withheld {
+            let message = format!(
+                "it does not fit into the report of site {site}, so other sites and host-only servers lack it or use its \
+                 last version that did"
+            );
+            let help = "split it, or reduce the names of its namespace; servers of this release accept larger objects";
+            let finding = Diagnostic::new(Reason::NotReported, message).with_severity(Severity::Warning);
+            findings.push(finding.with_subject(object).help(help));
+        }
+    }
+    findings
+}
+
 /// Returns the findings about each site's link, report, heartbeat and settings.
 pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
@@ -91,7 +110,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         let report = roster.peers().get(site).map_or(roster.own_report(), |peer| peer.report.as_ref());
         if let Some(limit) = report.and_then(|report| near_limit(link.role, report)) {
             let text = format!("reports at least 80% of the {limit} that servers accept from it");
-            let help = "move some of its clusters to another site; above the limit, its changes reach no other site";
+            let help = "move some of its clusters to another site; above the limit, its largest objects and namespaces are left out";
             add(site, Reason::SiteReportLarge, Severity::Warning, &text, help);
         }
     }

@@ -18,7 +18,7 @@ use mcdns_model::{
     },
     traffic::Policy,
 };
-use mcdns_report::{COPY_NAME, Objects, Reader, Version};
+use mcdns_report::{COMPACT_FORMAT, COPY_NAME, Objects, Reader, Version};
 
 use crate::{
     Digests, EngineChanges, Roster, SavedRoster, SharedFailbacks,
@@ -314,10 +314,26 @@ impl Sites {
             is_name_server_broken: self.self_check.is_name_server_broken,
             tiers: self.self_check.tiers.clone(),
             policy_schema: Some(Policy::SCHEMA),
+            report_format: Some(COMPACT_FORMAT),
             is_starting: self.is_starting,
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),
         })
+    }
+
+    /// Whether all readers of this site's report support the compact form; `None` while a server's release is unknown.
+    /// An agent reads no reports, so it never knows.
+    pub fn readers_support_compact_form(&self) -> Option<bool> {
+        if self.roster.is_linked() && !self.roster.is_server() {
+            return Some(false);
+        }
+        let supports =
+            |peer: &crate::Peer| Some(peer.report.as_ref()?.site.as_ref()?.report_format >= Some(COMPACT_FORMAT));
+        let answers: Vec<Option<bool>> = self.roster.servers().map(|(_, peer)| supports(peer)).collect();
+        if answers.contains(&Some(false)) {
+            return Some(false);
+        }
+        (!answers.contains(&None)).then_some(true)
     }
 
     /// Returns all keys for which this site may have a statement.
@@ -364,11 +380,16 @@ impl Sites {
     }
 
     /// All findings about sites.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self, system_namespace: &str) -> Vec<Diagnostic> {
         let roster = &self.roster;
-        let mut all =
-            [findings::about_links(roster), self.facts.findings(), self.config.findings(), self.records.findings()]
-                .concat();
+        let mut all = [
+            findings::about_links(roster),
+            self.facts.findings(system_namespace),
+            self.config.findings(),
+            self.records.findings(),
+        ]
+        .concat();
+        all.extend(findings::about_withheld(roster));
         all.extend(self.edits.findings().cloned());
         all.extend(self.convergence.is_unsettled.then(|| findings::unsettled(roster.name())));
         all

@@ -26,6 +26,7 @@ mod prefetch;
 mod presigned;
 mod query_name;
 mod rotation;
+mod shared_records;
 mod signer;
 mod snapshot;
 mod split;

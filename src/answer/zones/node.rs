@@ -5,6 +5,7 @@
 //!   [COUNTS]  children (4) | climbing (4)
 //!   [CLIMB]   TTL (4)
 //!   [RRSETS]  number (2), then each: records (2) | octets (2) | the records as they are sent
+//!             or, if they are shared: 0 (2) | distance from this 0 to their number (4)
 //! ```
 //!
 //! Our own numbers are little-endian. The records carry a compression pointer to octet 12 (the question) as
@@ -33,13 +34,30 @@ const QUESTION_POINTER: [u8; 2] = [0xc0, 0x0c];
 const IN: [u8; 2] = [0, 1];
 
 /// The records of one RRset as they are sent, each with a pointer to octet 12 as its owner.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy)]
 pub struct EncodedRrset<'a> {
     octets: &'a [u8],
     records: u16,
+    /// The distance from its node if it is shared, and otherwise 0.
+    distance: u32,
 }
 
+impl PartialEq for EncodedRrset<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.octets == other.octets && self.records == other.records
+    }
+}
+
+impl Eq for EncodedRrset<'_> {}
+
 impl<'a> EncodedRrset<'a> {
+    /// Tells the RRsets of a snapshot apart, even those of different names that share their octets.
+    #[doc(hidden)]
+    #[inline]
+    pub fn identity(&self) -> usize {
+        self.octets.as_ptr().addr() ^ (self.distance as usize).rotate_right(24)
+    }
+
     /// All records: two octets of owner, then type, class, TTL, RDLENGTH and RDATA (names uncompressed).
     #[inline]
     pub fn octets(&self) -> &'a [u8] {
@@ -82,7 +100,7 @@ impl<'a> EncodedRrset<'a> {
     }
 
     pub(super) fn new(octets: &'a [u8], records: u16) -> Self {
-        Self { octets, records }
+        Self { octets, records, distance: 0 }
     }
 }
 
@@ -149,11 +167,21 @@ impl<'a> Node<'a> {
     #[inline]
     pub(super) fn rrsets(self) -> Rrsets<'a> {
         if !self.has(RRSETS) {
-            return Rrsets { octets: &[], left: 0 };
+            return Rrsets { octets: &[], left: 0, distance: 0 };
         }
-        let at = self.body_at() + if self.has(CLIMB) { 4 } else { 0 };
+        let at = self.records_at();
         let left = u16::from_le_bytes([self.octets[at], self.octets[at + 1]]);
-        Rrsets { octets: &self.octets[at + 2..], left }
+        if left == 0 {
+            return self.shared_rrsets(at);
+        }
+        Rrsets { octets: &self.octets[at + 2..], left, distance: 0 }
+    }
+
+    #[cold]
+    fn shared_rrsets(self, at: usize) -> Rrsets<'a> {
+        let distance = self.number(at + 2);
+        let shared = &self.octets[at + distance as usize..];
+        Rrsets { octets: &shared[2..], left: u16::from_le_bytes([shared[0], shared[1]]), distance }
     }
 
     /// The RRset of this type.
@@ -168,28 +196,37 @@ impl<'a> Node<'a> {
             .then(|| Entry { rrsets: self.rrsets().map(|rrset| rrset.to_rrset()).collect(), climb: self.climb() })
     }
 
-    /// What stands behind the counts: climb and RRsets.
-    pub(super) fn body(self) -> &'a [u8] {
-        let start = self.body_at();
-        let end = if self.has(RRSETS) {
-            let mut rrsets = self.rrsets();
-            while rrsets.next().is_some() {}
-            self.octets.len() - rrsets.octets.len()
-        } else {
-            start + if self.has(CLIMB) { 4 } else { 0 }
-        };
-        &self.octets[start..end]
-    }
-
-    /// Its RRsets as they are stored; equal if and only if the RRsets are.
+    /// Its RRsets with their number; equal if and only if the RRsets are.
     pub(super) fn records(self) -> &'a [u8] {
-        let body = self.body();
-        if self.has(RRSETS) { &body[if self.has(CLIMB) { 4 } else { 0 }..] } else { &[] }
+        if !self.has(RRSETS) {
+            return &[];
+        }
+        let mut rrsets = self.rrsets();
+        let start = self.records_at() + rrsets.distance as usize;
+        while rrsets.next().is_some() {}
+        &self.octets[start..self.octets.len() - rrsets.octets.len()]
     }
 
-    /// The node's own octets.
-    pub(super) fn whole(self) -> &'a [u8] {
-        &self.octets[..self.body_at() + self.body().len()]
+    /// The node's octets up to its RRsets.
+    pub(super) fn before_records(self) -> &'a [u8] {
+        &self.octets[..self.records_at()]
+    }
+
+    /// Appends what stands behind the counts: climb and RRsets.
+    pub(super) fn copy_body(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.before_records()[self.body_at()..]);
+        out.extend_from_slice(self.records());
+    }
+
+    /// Appends the node, with its own copy of shared RRsets.
+    pub(super) fn copy(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.before_records());
+        out.extend_from_slice(self.records());
+    }
+
+    #[inline]
+    fn records_at(self) -> usize {
+        self.body_at() + if self.has(CLIMB) { 4 } else { 0 }
     }
 
     #[inline]
@@ -213,6 +250,7 @@ impl<'a> Node<'a> {
 pub(super) struct Rrsets<'a> {
     octets: &'a [u8],
     left: u16,
+    distance: u32,
 }
 
 impl<'a> Iterator for Rrsets<'a> {
@@ -225,7 +263,7 @@ impl<'a> Iterator for Rrsets<'a> {
         let records = u16::from_le_bytes([head[0], head[1]]);
         let (octets, rest) = behind.split_at(usize::from(u16::from_le_bytes([head[2], head[3]])));
         self.octets = rest;
-        Some(EncodedRrset { octets, records })
+        Some(EncodedRrset { octets, records, distance: self.distance })
     }
 }
 
@@ -328,7 +366,7 @@ mod tests {
         let node = Node::at(&octets, 3);
         assert_eq!(node.key(), b"\x01a");
         assert_eq!((node.children(), node.climbing(), node.climb()), (2, 1, Some(30)));
-        assert_eq!(node.whole().len(), length - 3);
+        assert_eq!(node.before_records().len() + node.records().len(), length - 3);
         let back = node.entry().expect("an entry");
         assert_eq!(back.climb, Some(30));
         assert_eq!(back.rrsets.len(), 2, "the empty RRset is dropped");

@@ -294,7 +294,7 @@ fn build_shard<'a>(
 ) -> Shard {
     builder.start(olds.clone().count() + balance(drafts).0);
     for (low_hash, node) in olds {
-        builder.node(low_hash).extend_from_slice(node.whole());
+        node.copy(builder.node(low_hash));
     }
     for draft in drafts.iter().filter(|draft| draft.stays()) {
         let out = builder.node(low_half(draft.hash));
@@ -302,7 +302,7 @@ fn build_shard<'a>(
         encode_head(out, Head { key, flags, children, climbing });
         match draft.change {
             Change::Entry(entry) => encode_entry(out, entry),
-            Change::Keep if draft.old != 0 => out.extend_from_slice(resolve(draft).body()),
+            Change::Keep if draft.old != 0 => resolve(draft).copy_body(out),
             Change::Keep | Change::Gone => {}
         }
     }

@@ -14,7 +14,10 @@
 
 use std::{hint::black_box, sync::Arc};
 
-use super::node::Node;
+use super::{
+    node::Node,
+    shared_records::{MIN_SHARED, append_sharing},
+};
 
 /// One allocation with a few dozen nodes.
 #[derive(Debug, Clone)]
@@ -171,6 +174,10 @@ pub(super) struct ShardBuilder {
     octets: Vec<u8>,
     slots: usize,
     nodes: usize,
+    /// Where the last node begins.
+    last_node: usize,
+    /// How many nodes are large enough to share their RRsets.
+    large_nodes: usize,
 }
 
 impl ShardBuilder {
@@ -188,11 +195,14 @@ impl ShardBuilder {
         self.nodes = nodes;
         self.octets.clear();
         self.octets.resize(self.slots * SLOT, 0);
+        self.last_node = self.octets.len();
+        self.large_nodes = 0;
     }
 
     /// Takes a slot for the node with this low half of the hash; the caller appends its octets to the buffer returned.
     #[expect(clippy::cast_possible_truncation, reason = "a few hundred nodes take less than 4 GiB")]
     pub(super) fn node(&mut self, low_hash: u32) -> &mut Vec<u8> {
+        self.end_node();
         let mut slot = first_slot(low_hash, self.slots);
         while slot_at(&self.octets, slot * SLOT).1 != 0 {
             slot = if slot + 1 == self.slots { 0 } else { slot + 1 };
@@ -206,7 +216,27 @@ impl ShardBuilder {
 
     #[expect(clippy::cast_possible_truncation, reason = "a shard has a few hundred nodes")]
     pub(super) fn finish(&mut self) -> Shard {
-        Shard { octets: Arc::from(self.octets.as_slice()), slots: self.slots as u32, nodes: self.nodes as u32 }
+        self.end_node();
+        let octets = if self.large_nodes > 1 { self.with_shared_records().into() } else { self.octets[..].into() };
+        Shard { octets, slots: self.slots as u32, nodes: self.nodes as u32 }
+    }
+
+    fn end_node(&mut self) {
+        self.large_nodes += usize::from(self.octets.len() - self.last_node > MIN_SHARED);
+        self.last_node = self.octets.len();
+    }
+
+    /// Returns the shard with equal large RRsets stored once.
+    fn with_shared_records(&self) -> Vec<u8> {
+        let slots = (0..self.slots).map(|slot| (slot * SLOT, slot_at(&self.octets, slot * SLOT).1));
+        let used = slots.filter(|(_, offset)| *offset != 0);
+        let (places, nodes): (Vec<usize>, Vec<Node<'_>>) =
+            used.map(|(at, offset)| (at, Node::at(&self.octets, offset))).unzip();
+        let mut octets = self.octets[..self.slots * SLOT].to_vec();
+        for (at, offset) in places.into_iter().zip(append_sharing(&nodes, &mut octets)) {
+            octets[at + 4..at + SLOT].copy_from_slice(&offset.to_le_bytes());
+        }
+        octets
     }
 }
 

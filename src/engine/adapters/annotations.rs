@@ -171,7 +171,11 @@ impl<'a> View<'a> {
 /// Replaces the addresses of an export with the annotated targets, if there are any.
 pub(super) fn with_targets(export: Export, annotations: &Annotations) -> Export {
     let Some(addresses) = annotations.targets() else { return export };
-    Export { addresses, target_annotation: annotations.entry("target").map(|(key, _)| key.into()), ..export }
+    Export {
+        addresses: addresses.into(),
+        target_annotation: annotations.entry("target").map(|(key, _)| key.into()),
+        ..export
+    }
 }
 
 fn warning(reason: Reason, key: &str, message: String) -> Diagnostic {

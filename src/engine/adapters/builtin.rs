@@ -9,6 +9,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{HostBackends, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
     export::{Export, Forwarding},
+    shared::Shared,
 };
 
 use super::{annotations::with_targets, backends::Backends, view::View};
@@ -33,7 +34,7 @@ pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
 /// Gives a Service its three-level names.
 pub(super) fn export_levels(view: &mut View<'_>, source: SourceKind, cluster: &ClusterName, service: &ServiceFact) {
     let workload = view.workload(WorkloadKind::Service);
-    let export = Export::new(source, cluster.clone(), service.external_addresses());
+    let export = Export::new(source, cluster.clone(), Shared::from(service.external_addresses()));
     if export.addresses.is_empty() {
         report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
     }
@@ -50,7 +51,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
         return;
     }
     let is_kept = view.keeps_status(ingress.status_lost, "status.loadBalancer");
-    let load_balancer = if is_kept { load_balancer.clone() } else { Vec::new() };
+    let load_balancer = Shared::from(if is_kept { load_balancer.clone() } else { Vec::new() });
     let export =
         |source, addresses| Export { field: "spec.rules[].host", ..Export::new(source, cluster.clone(), addresses) };
     // Where both sources give a host, the annotations apply.
@@ -81,9 +82,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     }
     let workload = view.workload(WorkloadKind::Ingress);
     let mut counted = BTreeMap::new();
+    let template = Forwarding { load_balancers: load_balancer.iter().cloned().collect(), ..Forwarding::default() };
     for (host, mut export) in exports {
-        let mut forwarding =
-            Forwarding { load_balancers: load_balancer.iter().cloned().collect(), ..Forwarding::default() };
+        let mut forwarding = template.clone();
         let rule = ingress.rule_of(&host).map(|(rule, _)| rule);
         let (backends, is_idle_canary) = counted.entry(rule).or_insert_with(|| {
             let written = ingress.backends_of(&host);

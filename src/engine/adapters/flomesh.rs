@@ -38,7 +38,10 @@ fn export(view: &mut View<'_>, member: &ClusterName, path: Option<&str>) {
     let Ok(host) = gateway(view, member).map_err(|finding| view.report(*finding)) else { return };
     let workload = view.workload(WorkloadKind::Service);
     let endpoints = Some(view.endpoints(&view.key.scope, &workload.name));
-    view.export(&workload, Export { endpoints, ..Export::new(SourceKind::Flomesh, member.clone(), targets(host)) });
+    view.export(
+        &workload,
+        Export { endpoints, ..Export::new(SourceKind::Flomesh, member.clone(), targets(host).into()) },
+    );
     report_path(view, member, path, "spec.rules[].path");
 }
 
@@ -53,7 +56,7 @@ fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     }
     let field = "spec.ports[].endpoints[]";
     let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
-    let export = Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host)));
+    let export = Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host)).into());
     // The unread ServiceExport of a member may be confined to views.
     view.export(&workload, Export { views: is_member.then(ViewNames::default), ..export });
     report_path(view, cluster, target.path.as_deref(), field);

@@ -87,7 +87,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         report(view, Severity::Info, finding.field("spec.hostnames").help("list the hosts that the route serves"));
     }
     let (workload, ttl) = (view.workload(kind), view.ttl(annotations));
-    let mut proxies = KnownProxies::new();
+    let mut proxies = KnownProxies::default();
     for (host, (served, ports)) in hosts {
         let is_annotated = annotated.contains(&host);
         if host.starts_with('*')

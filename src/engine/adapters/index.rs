@@ -14,6 +14,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, ResourceKind, Timestamp,
     check::Diagnostic,
     discovery::DiscoveryOptions,
+    export::RecentLists,
     report::{Entry, ListId, SiteReport},
 };
 
@@ -172,8 +173,18 @@ impl Discovery {
                 model.resource_at(&key).map(|(object, fact)| {
                     let (children, references, output) = (&self.children, &self.references, Output::default());
                     let (engine_options, options) = (options, &self.options);
-                    let mut view =
-                        View { key: &key, object, options, engine_options, model, children, references, now, output };
+                    let mut view = View {
+                        key: &key,
+                        object,
+                        options,
+                        engine_options,
+                        model,
+                        children,
+                        references,
+                        now,
+                        output,
+                        lists: RecentLists::default(),
+                    };
                     derive(&mut view, fact);
                     (Arc::clone(object), view.output)
                 })

@@ -146,7 +146,7 @@ impl<'a> Bound<'a> {
             allows_unready: self.rule.as_ref().is_some_and(|rule| rule.allows_unready)
                 || self.backends.iter().any(|backend| view.allows_unready(&backend.service)),
             forwarding: self.forwarding.clone(),
-            ..Export::new(SourceKind::Karmada, cluster.clone(), addresses)
+            ..Export::new(SourceKind::Karmada, cluster.clone(), addresses.into())
         }
     }
 

@@ -2,18 +2,37 @@
 //!
 //! Services can share an address, as all load balancers of k3s do. So a proxy also needs one of the route's ports.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope,
     discovery::WEB_PORTS,
     export::{Export, Hop, HopState, Path},
+    shared::Shared,
 };
 
 use super::{references::Reference, view::View};
 
-/// The results of [`View::proxy_at`] in one run of an adapter, by its arguments.
-pub(super) type KnownProxies = BTreeMap<(Arc<str>, bool, Vec<u32>), Path>;
+/// What one run of an adapter has found out about proxies.
+#[derive(Default)]
+pub(super) struct KnownProxies {
+    /// The results of [`View::proxy_at`], by its arguments.
+    by_address: BTreeMap<(Arc<str>, bool, Vec<u32>), Path>,
+    /// The last result of [`View::find_proxies`]. Most hosts of an object have the same one.
+    last: Option<(ProxyQuery, Path)>,
+}
+
+/// Everything about an export that its proxies depend on.
+#[derive(PartialEq)]
+struct ProxyQuery {
+    addresses: Shared<Vec<LoadBalancerItem>>,
+    load_balancers: Shared<BTreeSet<LoadBalancerItem>>,
+    gateways: BTreeSet<NamespacedName>,
+    ports: Vec<u32>,
+}
 
 impl View<'_> {
     /// Looks for a proxy on the ports of HTTP and HTTPS, for each export that has none yet. This includes Gateways,
@@ -22,9 +41,10 @@ impl View<'_> {
         if self.key.scope == Scope::Host {
             return;
         }
-        let (mut exports, mut known) = (std::mem::take(&mut self.output.exports), KnownProxies::new());
+        let (mut exports, mut known) = (std::mem::take(&mut self.output.exports), KnownProxies::default());
         for (_, export) in &mut exports {
             self.check_proxy(export, &WEB_PORTS, &mut known);
+            self.lists.share(export);
         }
         self.output.exports = exports;
     }
@@ -33,38 +53,58 @@ impl View<'_> {
     pub(super) fn check_proxy(&mut self, export: &mut Export, ports: &[u32], known: &mut KnownProxies) {
         let Some(forwarding) = export.forwarding.as_mut().filter(|one| one.path.proxies.is_empty()) else { return };
         let forwarding = Arc::make_mut(forwarding);
-        forwarding.path.is_internal = !export.addresses.is_empty();
-        for item in &export.addresses {
+        let query = ProxyQuery {
+            addresses: export.addresses.clone(),
+            load_balancers: forwarding.load_balancers.clone(),
+            gateways: forwarding.gateways.clone(),
+            ports: ports.to_vec(),
+        };
+        let found = match known.last.take() {
+            Some((last, found)) if last == query => found,
+            _ => self.find_proxies(&query, known),
+        };
+        forwarding.path.add(&found);
+        forwarding.path.is_internal = found.is_internal;
+        known.last = Some((query, found));
+    }
+
+    fn find_proxies(&mut self, query: &ProxyQuery, known: &mut KnownProxies) -> Path {
+        let ProxyQuery { addresses, load_balancers, gateways, ports } = query;
+        let mut all = Path { is_internal: !addresses.is_empty(), ..Path::default() };
+        for item in addresses {
             let mut found = Path::default();
-            let is_in_status = forwarding.load_balancers.contains(item);
+            let is_in_status = load_balancers.contains(item);
             let mut look_up = |text: &Arc<str>, is_in_status, found: &mut Path| {
-                let path = known.entry((text.clone(), is_in_status, ports.to_vec()));
+                let path = known.by_address.entry((text.clone(), is_in_status, ports.clone()));
                 let path = path.or_insert_with(|| self.proxy_at(text, is_in_status, ports));
                 found.add(path);
                 path.is_internal
             };
             for text in item.texts() {
-                forwarding.path.is_internal &= look_up(text, is_in_status, &mut found);
+                all.is_internal &= look_up(text, is_in_status, &mut found);
             }
             // An annotated target leads to the addresses in the status.
             if found.hops.is_empty() && !is_in_status {
-                for text in forwarding.load_balancers.iter().flat_map(LoadBalancerItem::texts) {
+                for text in load_balancers.iter().flat_map(LoadBalancerItem::texts) {
                     look_up(text, true, &mut found);
                 }
             }
-            found.blocked.extend(found.is_down().then(|| item.clone()));
-            forwarding.path.add(&found);
+            if found.is_down() {
+                found.blocked.insert(item.clone());
+            }
+            all.add(&found);
         }
-        if forwarding.path.proxies.is_empty() {
-            forwarding.path.is_internal = false;
-            let services = forwarding.gateways.iter().map(|name| self.referring(Reference::Gateway(name.clone())));
-            let services: Vec<_> = services.collect();
+        if all.proxies.is_empty() {
+            all.is_internal = false;
+            let services: Vec<_> =
+                gateways.iter().map(|name| self.referring(Reference::Gateway(name.clone()))).collect();
             let mut found = self.proxy(&services.concat());
             if found.is_down() && !services.iter().any(Vec::is_empty) {
-                found.blocked.extend(export.addresses.iter().cloned());
+                found.blocked.extend(addresses.iter().cloned());
             }
-            forwarding.path.add(&found);
+            all.add(&found);
         }
+        all
     }
 
     /// Describes the proxy at one address. Anyone can annotate any target, so only a status leads to a cluster IP in

@@ -7,7 +7,7 @@ use mcdns_model::{
     WorkloadKind, WorkloadRef,
     check::Diagnostic,
     discovery::{DiscoveryOptions, IstioService, RouterFact, RouterObject, normal_host},
-    export::{ClientPolicy, Export},
+    export::{ClientPolicy, Export, RecentLists},
 };
 
 use super::{
@@ -57,6 +57,7 @@ pub(super) struct View<'a> {
     pub(super) references: &'a References,
     pub(super) now: Option<Timestamp>,
     pub(super) output: Output,
+    pub(super) lists: RecentLists,
 }
 
 impl<'a> View<'a> {
@@ -171,7 +172,8 @@ impl<'a> View<'a> {
     }
 
     /// Contributes to one host of a workload. The engine validates the host.
-    pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, export: Export) {
+    pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, mut export: Export) {
+        self.lists.share(&mut export);
         self.output.exports.push((RecordId::of_workload(workload, Some(&normal_host(host))), export));
     }
 

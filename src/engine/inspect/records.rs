@@ -16,7 +16,7 @@ use super::Inspector;
 use crate::{
     layer::{Presence, RecordState, RecordUsage},
     store::Lookup,
-    traffic::{Evaluation, min_endpoints},
+    traffic::min_endpoints,
 };
 
 /// A record as an overview lists it.
@@ -106,8 +106,13 @@ impl<'a> Inspector<'a> {
         if computed.traffic.clusters.iter().any(|one| one.pool.backends != Backends::Enough) {
             served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
         }
-        let kept: BTreeSet<_> = served.iter().flat_map(Evaluation::kept_pools).map(|pool| &pool.name).collect();
-        let pools = computed.traffic.pools.into_iter().filter(|pool| !pool.is_external && !pool.targets.is_empty());
+        let kept: BTreeSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
+        let pools = computed
+            .traffic
+            .into_inner()
+            .pools
+            .into_iter()
+            .filter(|pool| !pool.is_external && !pool.targets.is_empty());
         let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
             let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
             // Counts above `minEndpoints` change no class, so they cause no write.

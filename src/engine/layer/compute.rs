@@ -24,6 +24,7 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
+    shared::Shared,
     steering::Choice,
 };
 
@@ -115,7 +116,7 @@ pub(crate) struct ComputedRecord {
     removed: BTreeSet<OwnerName>,
     pub(crate) presence: Presence,
     /// Its pools, and which of them answer.
-    pub(crate) traffic: Evaluation,
+    pub(crate) traffic: Shared<Evaluation>,
 }
 
 impl ComputedRecord {
@@ -206,7 +207,16 @@ impl Context<'_> {
         claim: &NameClaim<'_>,
         all_clusters: bool,
     ) -> ComputedRecord {
-        let traffic = self.evaluator().evaluate(key, workload, claim, all_clusters);
+        self.compute_evaluated(workload, claim, self.evaluator().evaluate(key, workload, claim, all_clusters).into())
+    }
+
+    /// Like `compute_claim`, for a record that has already been evaluated.
+    pub(super) fn compute_evaluated(
+        &self,
+        workload: Workload<'_>,
+        claim: &NameClaim<'_>,
+        traffic: Shared<Evaluation>,
+    ) -> ComputedRecord {
         let mut computed = ComputedRecord { traffic, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {

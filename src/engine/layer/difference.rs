@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_answer::{Levels, Patch, Zone, ZonePatch};
+use mcdns_answer::{Entry, Levels, Patch, Zone, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa};
+use mcdns_model::shared::Recent;
 
 use super::{
     AffectedNames, Layer, LayerReader,
@@ -66,6 +67,11 @@ impl Layer {
     }
 }
 
+/// Whether a copy of the entry costs more than looking for an equal one.
+fn has_many_records(entry: &Entry) -> bool {
+    entry.rrsets.iter().any(|rrset| rrset.data().len() >= 8)
+}
+
 impl LayerReader<'_> {
     /// Composes the affected names and returns what differs from the snapshot.
     fn difference(&self, affected: AffectedNames) -> (Patch, Vec<NameChange>) {
@@ -96,14 +102,21 @@ impl LayerReader<'_> {
             EmptyLevels::Climb => Levels::clone(&self.context.facts.clusters().levels),
             EmptyLevels::Omit => Levels::default(),
         };
+        let mut recent = Recent::default();
         for (index, names) in by_zone {
             let zone = &self.context.zones.list[index];
             let served = self.layer.snapshot.zone(&zone.apex);
             let first = changes.len();
             changes.extend(names.into_iter().filter_map(|owner| {
-                let before = served.and_then(|served| served.entry(&owner));
+                let mut before = served.and_then(|served| served.entry(&owner));
                 let after = self.compose(index, &owner);
-                (before != after).then(|| NameChange { apex: zone.apex.clone(), owner, before, after })
+                if before == after {
+                    return None;
+                }
+                if before.as_ref().is_some_and(has_many_records) {
+                    recent.share(&mut before);
+                }
+                Some(NameChange { apex: zone.apex.clone(), owner, before, after })
             }));
             changes[first..].sort_unstable_by(|one, other| one.owner.cmp(&other.owner));
             let names = changes[first..].iter().map(|change| (change.owner.clone(), change.after.clone())).collect();

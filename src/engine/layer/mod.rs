@@ -9,6 +9,7 @@
 //! | `zones/`, `cluster_set.rs` | zones, name servers, delegations and admission |
 //! | `compute.rs`, `steering.rs`, `findings.rs` | the names, answers and findings of one record |
 //! | `levels.rs`, `presence.rs`, `usage.rs` | its level names, its presence in a view, and its health |
+//! | `siblings.rs` | what the hosts of one object share |
 //! | `record_state.rs`, `host_users.rs`, `target_history.rs` | what is kept of records between steps |
 //! | `hops.rs`, `own_targets.rs` | the way from an address to the application; targets that are names of the layer |
 //! | `replaced.rs` | load balancers that stay until their successors resolve |
@@ -47,6 +48,7 @@ mod recompute;
 mod record_state;
 mod replaced;
 mod sharing;
+mod siblings;
 mod steering;
 mod target_history;
 mod unsettled;
@@ -119,6 +121,7 @@ struct Layer {
     known_targets: KnownTargets,
     /// Only the union fills this.
     target_history: TargetHistory,
+    siblings: siblings::Siblings,
     snapshot: Snapshot,
 }
 

@@ -90,6 +90,7 @@ impl Layer {
         self.scope.shared_hosts.clear();
         self.scope.share_hosts(step.facts, step.traffic, step.requesters, &keys);
         self.target_users = TargetUsers::default();
+        self.siblings.begin_batch();
         let mut later = BTreeSet::new();
         for key in &keys {
             if self.target_users.update(&self.scope.context(step.facts, step.traffic), key) {
@@ -202,6 +203,7 @@ impl Layer {
         let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
         records.extend(sharing);
 
+        self.siblings.begin_batch();
         let mut affected = AffectedClaims::default();
         for key in &records {
             self.recompute_record(step, key, Some(&mut affected));
@@ -305,7 +307,8 @@ impl Layer {
         let context = self.scope.context(step.facts, step.traffic);
         let workload = context.model.workload(key)?;
         let claim = workload.claim()?;
-        let computed = context.compute_claim(key, workload, &claim, false);
+        let evaluation = self.siblings.evaluate(&context, key, workload, &claim);
+        let computed = context.compute_evaluated(workload, &claim, evaluation);
         let (findings, no_targets) = context.record_findings(workload, &claim, &computed);
         let targets = computed.traffic.clusters.iter().flat_map(|one| &one.load_balancer.targets);
         let hosts = targets.filter_map(|target| match target {
@@ -328,13 +331,9 @@ impl Layer {
         let usage = RecordUsage::of(&computed);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();
-        // A region often has the same addresses as its availability zones, which follow it.
-        let mut previous = None;
+        // A region often has the same addresses as its availability zones, and a host the same as its siblings.
         for content in wanted.values_mut() {
-            if let Some(same) = previous.filter(|previous| *previous == &*content) {
-                content.clone_from(same);
-            }
-            previous = Some(&*content);
+            self.siblings.contents.share(content);
         }
         let wanted = wanted.into_iter().collect();
         Some(RecordState {

@@ -11,6 +11,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Diagnostic, Reason, Severity},
     health::Standing,
+    shared::Recent,
 };
 
 use super::{Context, LayerScope};
@@ -20,7 +21,7 @@ use crate::{
     traffic::Traffic,
 };
 
-type ByCluster = Box<[(ClusterName, Box<[LoadBalancerItem]>)]>;
+type ByCluster = Arc<[(ClusterName, Box<[LoadBalancerItem]>)]>;
 
 /// The kept load balancers in their stored form, each with the name of its view.
 pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadBalancer>)>;
@@ -30,6 +31,7 @@ pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadB
 pub(super) struct Replacements {
     /// Those that had addresses when their record was last computed.
     working: BTreeMap<RecordId, ByCluster>,
+    recent: Recent<ByCluster>,
     pub(super) kept: KeptLoadBalancers,
 }
 
@@ -65,7 +67,7 @@ impl Replacements {
 impl LayerScope {
     /// Decides which previous load balancers a record keeps. Call it before the record is computed.
     pub(super) fn review_replacements(&mut self, facts: &Facts, traffic: &Traffic, key: &RecordId) {
-        let worked = self.replacements.working.remove(key).unwrap_or_default();
+        let worked = self.replacements.working.remove(key);
         let were_kept = self.replacements.kept.remove(key).unwrap_or_default();
         let context = self.context(facts, traffic);
         let (model, states) = (context.model, &facts.clusters().states);
@@ -98,7 +100,7 @@ impl LayerScope {
             }
             let previous = were_kept.iter().find(|one| one.cluster == *cluster).map(|one| (&one.items, one.grace_end));
             let previous = previous.or_else(|| {
-                let (_, items) = worked.iter().find(|(name, _)| name == cluster)?;
+                let (_, items) = worked.as_ref()?.iter().find(|(name, _)| name == cluster)?;
                 Some((items, Some(facts.now()?.plus_seconds(facts.options().grace_seconds))))
             });
             if let Some((items, end)) = previous.filter(|(items, _)| model.has_any(cluster, items) == Some(true)) {
@@ -110,7 +112,11 @@ impl LayerScope {
             let is_in_grace = one.grace_end.is_some();
             if one.successors.is_empty() { is_in_grace && keeps_cleared } else { is_in_grace || !can_serve }
         });
-        self.replacements.working.extend((!working.is_empty()).then(|| (key.clone(), working.into())));
+        if !working.is_empty() {
+            let mut working = working.into();
+            self.replacements.recent.share(&mut working);
+            self.replacements.working.insert(key.clone(), working);
+        }
         self.replacements.kept.extend((!kept.is_empty()).then(|| (key.clone(), kept)));
     }
 

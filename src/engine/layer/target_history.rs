@@ -1,8 +1,11 @@
 //! The former targets of workloads. A publisher that has missed an edit may replace these, but not unknown targets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use mcdns_model::{RecordId, steering::Target};
+use mcdns_model::{RecordId, shared::Recent, steering::Target};
 
 use super::{compute::ComputedRecord, known_targets::with_addresses};
 
@@ -11,30 +14,35 @@ const MAX_FORMER: usize = 64;
 
 /// The targets that each record has had in any cluster, the most recent ones first.
 #[derive(Debug, Default)]
-pub(crate) struct TargetHistory(BTreeMap<RecordId, Box<[Target]>>);
+pub(crate) struct TargetHistory {
+    by_record: BTreeMap<RecordId, Arc<[Target]>>,
+    recent: Recent<Arc<[Target]>>,
+}
 
 impl TargetHistory {
     pub(super) fn note(&mut self, key: &RecordId, computed: &ComputedRecord) {
-        let known = self.0.get(key).map_or(&[][..], |targets| targets);
+        let known = self.by_record.get(key).map_or(&[][..], |targets| targets);
         let current = offered(computed);
         if known.len() <= current.len() + MAX_FORMER && known.iter().take(current.len()).eq(&current) {
             return;
         }
         let former: Vec<_> = self.without(key, &current).take(MAX_FORMER).cloned().collect();
-        self.0.insert(key.clone(), current.into_iter().chain(former).collect());
+        let mut targets = current.into_iter().chain(former).collect();
+        self.recent.share(&mut targets);
+        self.by_record.insert(key.clone(), targets);
     }
 
     pub(super) fn forget(&mut self, key: &RecordId) {
-        self.0.remove(key);
+        self.by_record.remove(key);
     }
 
     pub(super) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
-        self.0.retain(|key, _| exists(key));
+        self.by_record.retain(|key, _| exists(key));
     }
 
     /// Whether the record has had a target since this server started.
     pub(crate) fn has_any(&self, key: &RecordId) -> bool {
-        self.0.contains_key(key)
+        self.by_record.contains_key(key)
     }
 
     /// Returns the targets that the record no longer has in any cluster or pool.
@@ -46,7 +54,11 @@ impl TargetHistory {
     }
 
     fn without(&self, key: &RecordId, current: &BTreeSet<Target>) -> impl Iterator<Item = &Target> {
-        self.0.get(key).into_iter().flatten().filter(|target| !current.contains(target))
+        self.by_record
+            .get(key)
+            .into_iter()
+            .flat_map(|targets| targets.iter())
+            .filter(|target| !current.contains(target))
     }
 }
 

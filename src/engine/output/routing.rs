@@ -237,7 +237,7 @@ impl ServedView<'_> {
         self.layer.records().get(record)?.traffic.as_ref()?;
         let computed = self.layer.context().compute(record, false)?;
         let coverages = self.layer.context().coverage(&computed);
-        Some((computed.traffic, coverages))
+        Some((computed.traffic.into_inner(), coverages))
     }
 
     /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.

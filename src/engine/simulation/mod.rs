@@ -101,7 +101,9 @@ impl Simulator {
         self.observe(&[]);
         let mut pools = PoolAddresses::new();
         for inspector in self.0.served() {
-            for (pool, is_up) in computed_records(&inspector).flat_map(|(_, one)| self.with_health(one.traffic)) {
+            for (pool, is_up) in
+                computed_records(&inspector).flat_map(|(_, one)| self.with_health(one.traffic.into_inner()))
+            {
                 let key = (pool.name.clone(), pool.location.region.as_deref().map(str::to_owned));
                 pools.entry(key).or_default().extend(pool.addresses().into_iter().zip(repeat(is_up)));
             }

@@ -97,6 +97,10 @@ impl<'a> ViewedModel<'a> {
     }
 
     fn has_any_of(&self, items: &[LoadBalancerItem]) -> Option<bool> {
+        // The first item usually decides, which saves parsing a long list.
+        if items.len() > 1 && self.has_any_of(&items[..1]) == Some(true) {
+            return Some(true);
+        }
         let targets = Target::all_in(items);
         let mut answers = targets.iter().map(|target| {
             target.addresses(&self.host_addresses).iter().map(|address| self.has_address(*address)).max()

@@ -96,6 +96,13 @@ impl<'a> Evaluator<'a> {
         evaluation
     }
 
+    /// Whether a policy, a drain or the weights of a source apply to a record.
+    pub(crate) fn has_rules(&self, key: &RecordId, workload: Workload<'_>) -> bool {
+        self.governing(key).is_some()
+            || self.implies_traffic(key, workload)
+            || !self.traffic.drains.applying(key, self.model).is_empty()
+    }
+
     fn rules<'r>(&self, key: &'r RecordId, workload: Workload<'_>, claim: &NameClaim<'_>) -> Rules<'r>
     where
         'a: 'r,

@@ -223,10 +223,10 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Records which RRset answers, for rate limiting. Its memory address in the snapshot serves as its identity.
+    /// Records which RRset answers, for rate limiting.
     #[inline]
     pub(super) fn record_source(&mut self, rrset: EncodedRrset<'_>) {
-        self.source = rrset.octets().as_ptr().addr();
+        self.source = rrset.identity();
     }
 
     /// Writes a DNAME and the CNAME that follows from it (RFC 6672 section 3.1).

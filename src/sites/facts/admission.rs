@@ -8,15 +8,13 @@ use std::sync::Arc;
 use mcdns_model::{
     Scope,
     check::shorten,
-    report::{Entry, SiteReport},
+    report::SiteReport,
     site::{Link, SiteRole, Statement, StatementKey, facts},
 };
-use mcdns_report::{ENTRIES_PER_SHARD, MAX_HISTORY, shard_limit};
+use mcdns_report::{ENTRIES_PER_SHARD, MAX_AGENT_EXPORTS, MAX_HISTORY, export_count, shard_limit};
 
-/// The limit of exports per agent. Every server stores the age of each export in its own report.
-const MAX_EXPORTS: usize = 50_000;
 /// The limit of entries that an agent's report may list as lost.
-const MAX_LOST: usize = 4 * MAX_EXPORTS;
+const MAX_LOST: usize = 4 * MAX_AGENT_EXPORTS;
 
 /// Checks a report against its site's link. The error is the reason for the refusal.
 pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
@@ -54,8 +52,8 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
         }
         exports += export_count(entry);
     }
-    if exports > MAX_EXPORTS {
-        return Err(format!("it has {exports} names and objects, and an agent may have {MAX_EXPORTS}"));
+    if exports > MAX_AGENT_EXPORTS {
+        return Err(format!("it has {exports} names and objects, and an agent may have {MAX_AGENT_EXPORTS}"));
     }
     Ok(())
 }
@@ -66,9 +64,5 @@ pub(crate) fn near_limit(role: SiteRole, report: &SiteReport) -> Option<String> 
     let sizes = report.shards.iter().map(|shard| shard.len()).chain(report.statements.iter().map(|shard| shard.len()));
     let of_agent = report.shards.iter().filter(|_| role == SiteRole::Agent).flat_map(|shard| shard.values());
     check(sizes.sum(), shard_limit(role) * ENTRIES_PER_SHARD, "entries")
-        .or_else(|| check(of_agent.map(|entry| export_count(entry)).sum(), MAX_EXPORTS, "names and objects"))
-}
-
-fn export_count(entry: &Entry) -> usize {
-    if let Entry::Exporter(exporter) = entry { exporter.exports.len().max(1) } else { 1 }
+        .or_else(|| check(of_agent.map(|entry| export_count(entry)).sum(), MAX_AGENT_EXPORTS, "names and objects"))
 }

@@ -33,6 +33,7 @@ use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason},
+    hold::{for_team, only_namespace},
     report::{Entry, ListId, ListState, UnknownList},
     site::{
         SiteName, SiteRole,
@@ -199,11 +200,12 @@ impl Facts {
     }
 
     /// Returns the findings about clusters that sites name inconsistently, and about holds.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self, system_namespace: &str) -> Vec<Diagnostic> {
         let holds = self.sites.iter().filter_map(|(site, entries)| {
             let hold = entries.hold(site)?;
             let help = format!("if that is intended, at any server site: mcdns release {}", hold.checksum);
-            Some(Diagnostic::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}")).help(help))
+            let finding = Diagnostic::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
+            Some(for_team(finding.help(help), only_namespace(&hold.keys, system_namespace)))
         });
         self.findings.iter().cloned().chain(holds).collect()
     }

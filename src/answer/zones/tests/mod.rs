@@ -414,3 +414,27 @@ fn zone_of<'a>(snapshot: &'a Snapshot, apex: &str) -> &'a AuthoritativeZone {
     let Some(Zone::Authoritative(zone)) = snapshot.zone(&name(apex)) else { unreachable!("the zone is there") };
     zone
 }
+
+#[test]
+fn names_with_equal_large_rrsets_share_them_but_are_rate_limited_apart() {
+    let lines =
+        |host: u8, network: u8| (1..=20).map(move |last| format!("h{host}.example.com A 10.0.{network}.{last}"));
+    let text = (0..30).flat_map(|host| lines(host, host % 2)).collect::<Vec<_>>().join("\n");
+    let before = snapshot("example.com", &text);
+    let after = before.apply(&patch("example.com", "h0.example.com A 192.0.2.1")).expect("a good patch");
+    let stored = |snapshot: &Snapshot, host: u8| {
+        let mut query = QueryName::new();
+        query.read(name(&format!("h{host}.example.com")).as_wire()).expect("a name");
+        let Some((Zone::Authoritative(zone), apex)) = snapshot.find_zone(&query, RecordType::A) else {
+            panic!("no zone")
+        };
+        let Outcome::Answer(rrset) = zone.lookup(&query, apex, RecordType::A) else { panic!("no answer") };
+        (rrset.octets().as_ptr(), rrset.identity(), rrset.to_rrset())
+    };
+    for snapshot in [&before, &after] {
+        let [two, three, four] = [2, 3, 4].map(|host| stored(snapshot, host));
+        assert!(two.0 == four.0 && two.1 != four.1 && two.0 != three.0);
+        assert_eq!([two.2.data()[19].to_vec(), three.2.data()[19].to_vec()], [[10, 0, 0, 20], [10, 0, 1, 20]]);
+    }
+    assert_eq!(ask(&after, "h0.example.com", "A"), "answer 180 A 192.0.2.1");
+}

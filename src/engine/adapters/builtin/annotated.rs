@@ -12,10 +12,14 @@ use mcdns_model::{
         AnnotatedService, Annotations, HeadlessPod, NodeAddresses, ServiceFact, ServiceType, SourceKind, targets,
     },
     export::{EndpointCount, Export},
+    shared::Shared,
 };
 
 use super::report_no_address;
 use crate::adapters::{annotations::with_targets, view::View};
+
+/// The most names of single Pods that one headless Service gets in a cluster. Each host has one for each Pod.
+const MAX_POD_NAMES: usize = 50_000;
 
 /// Which addresses of a node are published.
 #[derive(Clone, Copy)]
@@ -49,9 +53,10 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
         endpoints: has_pods.then(|| view.endpoints(&view.key.scope, &workload.name)),
         ttl: view.ttl(annotations),
         field: "metadata.annotations",
-        ..with_targets(Export::new(SourceKind::Annotations, cluster.clone(), Vec::new()), annotations)
+        ..with_targets(Export::new(SourceKind::Annotations, cluster.clone(), Shared::default()), annotations)
     };
     let export = |view: &mut View<'_>, hosts: &BTreeSet<String>, addresses: Vec<LoadBalancerItem>| {
+        let addresses = Shared::from(addresses);
         for host in hosts {
             view.export_host(&workload, host, Export { addresses: addresses.clone(), ..template.clone() });
         }
@@ -149,12 +154,28 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
     let at_least = usize::from(!all.is_empty());
     let listed = template.endpoints.map(|count| EndpointCount { ready: count.ready.max(at_least), ..count });
     let endpoints = Some(EndpointCount { ready: 1, total: 1 });
+    let all = Shared::from(targets(&all));
     for host in hosts {
-        view.export_host(&workload, host, Export { addresses: targets(&all), endpoints: listed, ..template.clone() });
-        for (pod, addresses) in by_pod.iter().filter(|_| !host.starts_with('*')) {
-            let export = Export { addresses: targets(addresses), endpoints, ..template.clone() };
+        view.export_host(&workload, host, Export { addresses: all.clone(), endpoints: listed, ..template.clone() });
+    }
+    let pods: Vec<_> = by_pod.into_iter().map(|(pod, addresses)| (pod, Shared::from(targets(addresses)))).collect();
+    let mut parents = hosts.iter().filter(|host| !host.starts_with('*'));
+    for host in parents.by_ref().take(MAX_POD_NAMES.checked_div(pods.len()).unwrap_or(usize::MAX)) {
+        for (pod, addresses) in &pods {
+            let export = Export { addresses: addresses.clone(), endpoints, ..template.clone() };
             view.export_host(&workload, &format!("{pod}.{host}"), export);
         }
+    }
+    if let Some(first) = parents.next() {
+        let message = format!(
+            "the names of single Pods are omitted below {} and {} more hosts, because a Service may have {MAX_POD_NAMES}",
+            shorten(first),
+            parents.count()
+        );
+        let finding = Diagnostic::new(Reason::PodNamesOmitted, message).with_severity(Severity::Warning);
+        view.report(
+            finding.field("metadata.annotations").help("annotate fewer hosts; the hosts themselves are served"),
+        );
     }
 }
 

@@ -261,7 +261,7 @@ impl World {
         let key = ObjectKey::member(&SITES[site].into(), ResourceKind::DiscoveredService, "shop", "web");
         let Entry::Exporter(exporter) = &**report.shards[0].get(&key)? else { return None };
         let mut addresses = (0..=self.moves[site]).map(|moves| Ipv4Addr::new(10, site.try_into().unwrap(), moves, 1));
-        addresses.find(|address| exporter.exports[0].1.addresses == load_balancer(*address, self.has_views))
+        addresses.find(|address| *exporter.exports[0].1.addresses == load_balancer(*address, self.has_views))
     }
 
     pub(super) fn next_number(&mut self) -> u64 {

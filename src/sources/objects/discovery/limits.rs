@@ -1,8 +1,8 @@
-//! Size limits for routes and Ingresses, so that processing one huge object cannot stall the engine.
+//! Size limits for routes, Ingresses and annotated Services, so that processing one huge object cannot stall the engine.
 
 use mcdns_model::{
     Resource,
-    discovery::{GatewayFact, RouterFact},
+    discovery::{Annotations, GatewayFact, RouterFact},
 };
 
 use crate::objects::field::FieldError;
@@ -13,8 +13,11 @@ const MAX_BACKENDS: usize = 10_000;
 /// Gateways or routers that a route attaches to.
 const MAX_PAIRS: usize = 50_000;
 const MAX_PARENTS: usize = 256;
+/// The limits of a Service are higher, so that they admit all that fits into the chart's memory with release 660c9e76.
+const MAX_SERVICE_HOSTS: usize = 20_000;
+const MAX_SERVICE_PAIRS: usize = 3_000_000;
 
-/// Refuses a route or an Ingress that is too large.
+/// Refuses a route, an Ingress or a Service that is too large.
 pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
     let count = |services: Option<&Vec<_>>| services.map_or(0, Vec::len);
     let (annotations, hosts, backends, parents) = match resource {
@@ -38,6 +41,9 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
             };
             (&object.annotations, object.fact.hosts().len(), backends, parents)
         }
+        Resource::Service(service) if let Some(details) = &service.annotated => {
+            return check_service(&details.annotations);
+        }
         _ => return Ok(()),
     };
     let hosts = hosts + annotations.hosts("hostname").len();
@@ -48,8 +54,19 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
         (parents, MAX_PARENTS, "parents"),
         (pairs, MAX_PAIRS, "pairs of a host and a parent or target"),
     ];
-    sizes.into_iter().find(|(size, limit, _)| size > limit).map_or(Ok(()), |(size, limit, what)| {
-        Err(FieldError::invalid("spec", format!("has {size} {what}, and the limit is {limit}"))
-            .help("split the object"))
+    check_sizes("spec", &sizes)
+}
+
+fn check_service(annotations: &Annotations) -> Result<(), FieldError> {
+    let hosts = (&annotations.hosts("hostname") | &annotations.hosts("internal-hostname")).len();
+    let pairs = hosts.saturating_mul(annotations.targets().map_or(0, |all| all.len()));
+    let sizes = [(hosts, MAX_SERVICE_HOSTS, "hosts"), (pairs, MAX_SERVICE_PAIRS, "pairs of a host and a target")];
+    check_sizes("metadata.annotations", &sizes)
+}
+
+/// Takes each size with its limit and its unit.
+fn check_sizes(field: &str, sizes: &[(usize, usize, &str)]) -> Result<(), FieldError> {
+    sizes.iter().find(|(size, limit, _)| size > limit).map_or(Ok(()), |(size, limit, what)| {
+        Err(FieldError::invalid(field, format!("has {size} {what}, and the limit is {limit}")).help("split the object"))
     })
 }

@@ -199,7 +199,7 @@ fn a_report_that_exceeds_the_limits_of_an_agent_is_refused() {
     let (link, valid) = (&world.links["factory"], world.report(AGENT).report);
     assert_eq!(admit(link, &valid), Ok(()));
     let exporter = |namespace: &str, name: &str, cluster: &str, ttl| {
-        let export = Export { ttl, ..Export::new(SourceKind::Labels, cluster.into(), Vec::new()) };
+        let export = Export { ttl, ..Export::new(SourceKind::Labels, cluster.into(), Vec::new().into()) };
         Entry::Exporter(Exporter { exports: vec![(workload(namespace, name), export)], ..Exporter::default() })
     };
     let cases = [
@@ -222,7 +222,7 @@ fn a_report_that_exceeds_the_limits_of_an_agent_is_refused() {
 #[test]
 fn a_report_gives_a_warning_from_80_percent_of_either_limit() {
     let mut world = World::new();
-    let export = (workload("shop", "web"), Export::new(SourceKind::Labels, "factory".into(), Vec::new()));
+    let export = (workload("shop", "web"), Export::new(SourceKind::Labels, "factory".into(), Vec::new().into()));
     for (entries, exports, warns) in [(12_799, 1, false), (12_800, 1, true), (399, 100, false), (400, 100, true)] {
         let entry =
             Arc::new(Entry::Exporter(Exporter { exports: vec![export.clone(); exports], ..Exporter::default() }));
