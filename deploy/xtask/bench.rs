@@ -75,6 +75,8 @@ pub(crate) enum Benchmark {
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
+    /// A small team's failover beside a large, busy or broken namespace.
+    Neighbours,
     /// The resource use of publishers, and how soon providers serve a change.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.

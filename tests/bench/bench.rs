@@ -16,6 +16,7 @@ mod engine;
 mod follow;
 mod machine;
 mod memory;
+mod neighbours;
 mod process;
 mod program;
 mod publish;
@@ -54,7 +55,7 @@ struct Arguments {
     /// Use few records where a benchmark supports that, to check that it works.
     #[arg(long)]
     small: bool,
-    /// With `scale`, `memory`, `discovery` and `writes`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale`, `memory`, `discovery`, `writes` and `neighbours`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also build from nothing, and say how long that took.
@@ -67,7 +68,7 @@ struct Arguments {
     #[arg(long, value_name = "FILE")]
     mcdns: Option<PathBuf>,
     /// Another build to measure in the same run; can be repeated. For `dns`, `traffic`, `dnssec`, `memory`,
-    /// `discovery`, `writes` and `churn`.
+    /// `discovery`, `writes`, `churn` and `neighbours`.
     #[arg(long, value_name = "FILE")]
     beside: Vec<PathBuf>,
     /// Compute a federation in this process and print figures: how `compute` gets a process of its own.
@@ -94,6 +95,9 @@ enum Itself {
         /// Changes a second.
         rate: u32,
     },
+    /// One row of `neighbours`, in namespaces with a resolver of their own.
+    #[command(hide = true)]
+    SilentLookups { program: PathBuf, divisor: usize },
 }
 
 /// One benchmark.
@@ -125,6 +129,8 @@ enum Benchmark {
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
+    /// A small team's failover beside a large, busy or broken namespace.
+    Neighbours,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
@@ -179,6 +185,9 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
         Some(Itself::Patched { zone, address, rate }) => {
             return dns::patched::serve(&zone, address, rate).map(|()| true);
         }
+        Some(Itself::SilentLookups { program, divisor }) => {
+            return neighbours::lookups::measure(&program, divisor).map(|()| true);
+        }
         None => {}
     }
     if let Some(size) = arguments.inside {
@@ -221,6 +230,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),
             Benchmark::Sites => {
                 control::sites::measure(&setup, &mut report);
+                Ok(())
+            }
+            Benchmark::Neighbours => {
+                neighbours::measure(&setup, &mut report);
                 Ok(())
             }
             Benchmark::Route53 => publish::outage::measure(&setup, &mut report),
