@@ -37,8 +37,8 @@ impl Layer {
         let (patch, changes) = reader.difference(affected);
         let AppliedPatch { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
         self.snapshot = snapshot;
-        for (name, answers) in steered {
-            self.snapshot.steering_mut().set(name, answers);
+        if !steered.is_empty() {
+            self.snapshot.steering_mut().set_all(steered);
         }
         if let Some((apex, views)) = self.served_views(facts) {
             self.snapshot.set_views(&apex, views);

@@ -327,7 +327,7 @@ impl Layer {
         }
         let unsettled = context.unsettled(key, &computed, &self.known_targets);
         let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
-        let traffic = context.record_traffic(key, &computed, served).map(Box::new);
+        let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();

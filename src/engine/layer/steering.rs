@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, steering::ClusterTarget, traffic::SteeredName};
+use mcdns_model::{RecordId, shared::Recent, steering::ClusterTarget, traffic::SteeredName};
 
 use super::{
     AffectedNames, Context, LayerReader,
@@ -63,18 +63,25 @@ impl Context<'_> {
     }
 
     /// Returns this server's answers at the names of a record. Each shares its allocation with equal answers that are
-    /// already served, or with those of the previous name: a region often has the same as its availability zones.
-    fn steered_names(&self, computed: &ComputedRecord, served: &Snapshot) -> BTreeMap<OwnerName, Arc<SteeredName>> {
+    /// already served, or with `recent` ones: a region often has the same as its availability zones, and a host as its
+    /// siblings.
+    fn steered_names(
+        &self,
+        computed: &ComputedRecord,
+        served: &Snapshot,
+        recent: &mut Recent<Arc<SteeredName>>,
+    ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
         let names = self.coverage(computed).into_iter();
-        let mut previous = None;
         let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
             let steered = computed.traffic.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
             if matches!(coverage, Coverage::Level { .. }) && repeats_content(&steered, computed.wanted.get(&name)) {
                 return None;
             }
-            let mut known = served.steering().get(&name).into_iter().chain(previous.as_ref());
-            let shared = known.find(|known| ***known == steered).cloned().unwrap_or_else(|| Arc::new(steered));
-            previous = Some(Arc::clone(&shared));
+            if let Some(known) = served.steering().get(&name).filter(|known| ***known == steered) {
+                return Some((name, Arc::clone(known)));
+            }
+            let mut shared = Arc::new(steered);
+            recent.share(&mut shared);
             Some((name, shared))
         });
         steered.collect()
@@ -87,6 +94,7 @@ impl Context<'_> {
         key: &RecordId,
         computed: &ComputedRecord,
         served: Option<&Snapshot>,
+        recent: &mut Recent<Arc<SteeredName>>,
     ) -> Option<RecordTraffic> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
         let evaluation = &computed.traffic;
@@ -104,7 +112,7 @@ impl Context<'_> {
                 RecordEffect::new(drain.effect, computed.undrained_ttl, names, drain.remaining.clone()),
             )
         });
-        let steered = served.map(|snapshot| self.steered_names(computed, snapshot).into());
+        let steered = served.map(|snapshot| self.steered_names(computed, snapshot, recent).into());
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
     }
 }

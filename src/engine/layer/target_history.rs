@@ -5,9 +5,14 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_model::{RecordId, shared::Recent, steering::Target};
+use mcdns_model::{
+    RecordId,
+    shared::{Recent, Shared},
+    steering::Target,
+};
 
 use super::{compute::ComputedRecord, known_targets::with_addresses};
+use crate::traffic::Evaluation;
 
 /// The maximum number of former targets per record. The addresses of some load balancers change constantly.
 const MAX_FORMER: usize = 64;
@@ -17,19 +22,41 @@ const MAX_FORMER: usize = 64;
 pub(crate) struct TargetHistory {
     by_record: BTreeMap<RecordId, Arc<[Target]>>,
     recent: Recent<Arc<[Target]>>,
+    /// The last update, which usually applies to the next host of the same object too.
+    last: Option<Update>,
+}
+
+#[derive(Debug)]
+struct Update {
+    evaluation: Shared<Evaluation>,
+    before: Option<Arc<[Target]>>,
+    after: Option<Arc<[Target]>>,
 }
 
 impl TargetHistory {
     pub(super) fn note(&mut self, key: &RecordId, computed: &ComputedRecord) {
+        let before = self.by_record.get(key).cloned();
+        let after = match &self.last {
+            Some(last) if last.evaluation.is_same_as(&computed.traffic) && last.before == before => last.after.clone(),
+            _ => self.updated(key, computed),
+        };
+        if let Some(targets) = &after {
+            self.by_record.insert(key.clone(), Arc::clone(targets));
+        }
+        self.last = key.host().is_some().then(|| Update { evaluation: computed.traffic.clone(), before, after });
+    }
+
+    /// Returns the new history of a record; `None` if it is unchanged.
+    fn updated(&mut self, key: &RecordId, computed: &ComputedRecord) -> Option<Arc<[Target]>> {
         let known = self.by_record.get(key).map_or(&[][..], |targets| targets);
         let current = offered(computed);
         if known.len() <= current.len() + MAX_FORMER && known.iter().take(current.len()).eq(&current) {
-            return;
+            return None;
         }
         let former: Vec<_> = self.without(key, &current).take(MAX_FORMER).cloned().collect();
         let mut targets = current.into_iter().chain(former).collect();
         self.recent.share(&mut targets);
-        self.by_record.insert(key.clone(), targets);
+        Some(targets)
     }
 
     pub(super) fn forget(&mut self, key: &RecordId) {

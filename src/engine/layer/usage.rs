@@ -3,7 +3,7 @@
 use mcdns_model::{
     ClusterName,
     steering::Choice,
-    traffic::{AddressVerdict, Backends, Exclusion, Failback, Removal},
+    traffic::{AddressVerdict, Backends, Exclusion, Failback, Pool, Removal},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -90,7 +90,6 @@ impl PoolFault {
 
     fn of_pool(traffic: &Evaluation, index: usize) -> Option<Self> {
         let pool = &traffic.pools[index];
-        let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
         let mut families = traffic.own().families.iter().filter_map(|family| family.pool(index));
         let is_waiting = families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned)));
         let wait = match traffic.policy.failover.failback {
@@ -98,7 +97,7 @@ impl PoolFault {
             Failback::Manual => Self::AwaitsFailback,
         };
         Self::of_choice(traffic.choice(index), pool.backends)
-            .or_else(|| pool.addresses().into_iter().any(fails).then_some(Self::CheckFailing))
+            .or_else(|| has_failing_address(traffic, pool).then_some(Self::CheckFailing))
             .or(is_waiting.then_some(wait))
     }
 
@@ -123,9 +122,8 @@ impl PoolUsage {
     fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {
         let pool = &traffic.pools[index];
         let decided = &traffic.own().pools[index];
-        let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
         let is_down = match pool.backends {
-            Backends::Enough => is_down(traffic.choice(index)) || pool.addresses().into_iter().any(fails),
+            Backends::Enough => is_down(traffic.choice(index)) || has_failing_address(traffic, pool),
             // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
             Backends::Blocked => !traffic.kept_pools().any(|kept| kept.name == pool.name),
             _ => true,
@@ -139,6 +137,12 @@ impl PoolUsage {
             tier: pool.tier.try_into().unwrap_or(u8::MAX),
         }
     }
+}
+
+fn has_failing_address(traffic: &Evaluation, pool: &Pool) -> bool {
+    let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
+    // Without a health check there are no verdicts, and collecting the addresses would be wasted.
+    !traffic.health.addresses.is_empty() && pool.addresses().into_iter().any(fails)
 }
 
 /// Whether the cluster, its backends or its load balancer has failed.

@@ -58,7 +58,11 @@ impl OwnTarget {
 
 /// Returns the host names of a load balancer, in normal form.
 pub(crate) fn host_names(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc<str>> + use<> {
-    Target::all_in(items)
+    // Looking for a letter is much cheaper than parsing a long list of addresses.
+    let may_be_name =
+        |text: &Arc<str>| text.bytes().any(|byte| !matches!(byte, b'0'..=b'9' | b'.')) && !text.contains(':');
+    let has_names = items.iter().flat_map(LoadBalancerItem::texts).any(may_be_name);
+    Target::all_in(if has_names { items } else { &[] })
         .into_iter()
         .filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None })
 }

@@ -160,7 +160,7 @@ impl Chooser {
             count(pool);
             &pool.octets
         } else {
-            for pool in &candidates.pools {
+            for pool in &*candidates.pools {
                 count(pool);
             }
             &candidates.all

@@ -46,16 +46,16 @@ pub(super) struct EncodedStage {
     pub(super) is_alias: bool,
 }
 
-/// The pools of a stage that have one type.
+/// The pools of a stage that have one type. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Candidates {
-    pub(super) pools: Box<[EncodedPool]>,
+    pub(super) pools: Arc<[EncodedPool]>,
     /// The records of all pools, each once; empty if an answer has one pool.
-    pub(super) all: Box<[u8]>,
+    pub(super) all: Arc<[u8]>,
     /// Whether two pools share a record.
     pub(super) overlap: bool,
     /// `None` without proximity, or with one pool.
-    pub(super) by_site: Option<Box<SiteIndex<Self>>>,
+    pub(super) by_site: Option<Arc<SiteIndex<Self>>>,
 }
 
 /// The records of one type in one pool.
@@ -134,12 +134,12 @@ impl Candidates {
             let sites: Vec<&[Site]> = all.pools.iter().map(|pool| &*pool.sites).collect();
             let pool = |index: &usize| all.pools[*index].clone();
             let index = SiteIndex::new(&sites, |indices| Self::of(indices.iter().map(pool).collect(), selection));
-            all.by_site = Some(Box::new(index));
+            all.by_site = Some(Arc::new(index));
         }
         all
     }
 
-    fn of(pools: Box<[EncodedPool]>, selection: Selection) -> Self {
+    fn of(pools: Arc<[EncodedPool]>, selection: Selection) -> Self {
         let merged = pools.iter().filter(|pool| !selection.one_pool && !is_alias(&pool.octets));
         let records = merged.flat_map(|pool| pool.octets.chunks(record_length(&pool.octets)));
         let all: BTreeSet<&[u8]> = records.clone().collect();

@@ -2,6 +2,7 @@
 
 use std::{array, hint::black_box, sync::Arc};
 
+use hashbrown::HashMap;
 use mcdns_dns::OwnerName;
 use mcdns_model::traffic::SteeredName;
 
@@ -10,6 +11,8 @@ use crate::{QueryName, name_hash, zones::prefetch::PerName};
 
 /// Groups in the table, and buckets in a group.
 const WIDTH: usize = 64;
+/// Answers with fewer references belong to one or two names, and are not worth remembering.
+const MIN_SHARING: usize = 8;
 
 type Group = Arc<[Bucket; WIDTH]>;
 
@@ -71,7 +74,26 @@ impl SteeringTable {
 
     /// Sets or removes the answers of a name.
     pub fn set(&mut self, name: OwnerName, steered: Option<Arc<SteeredName>>) {
-        let (was, is) = (usize::from(self.get(&name).is_some()), usize::from(steered.is_some()));
+        self.set_encoded(name, steered.map(EncodedName::new));
+    }
+
+    /// Like [`SteeringTable::set`] for many names. Those that share their answers also share the encoded form.
+    #[doc(hidden)]
+    pub fn set_all(&mut self, changes: Vec<(OwnerName, Option<Arc<SteeredName>>)>) {
+        let mut encoded: HashMap<*const SteeredName, EncodedName, foldhash::fast::RandomState> = HashMap::default();
+        for (name, steered) in changes {
+            let answers = steered.map(|steered| {
+                if Arc::strong_count(&steered) < MIN_SHARING {
+                    return EncodedName::new(steered);
+                }
+                encoded.entry(Arc::as_ptr(&steered)).or_insert_with(|| EncodedName::new(steered)).clone()
+            });
+            self.set_encoded(name, answers);
+        }
+    }
+
+    fn set_encoded(&mut self, name: OwnerName, answers: Option<EncodedName>) {
+        let (was, is) = (usize::from(self.get(&name).is_some()), usize::from(answers.is_some()));
         self.names = self.names + is - was;
         if name.is_wildcard() {
             self.wildcards = self.wildcards + is - was;
@@ -81,7 +103,7 @@ impl SteeringTable {
             return;
         }
         let children = self.node(&name).map_or(0, |node| node.children);
-        self.put(Node { name, children, answers: steered.map(EncodedName::new) });
+        self.put(Node { name, children, answers });
     }
 
     /// Returns the node whose name is `prefix` followed by `suffix`, in wire format.
