@@ -59,7 +59,8 @@ fn released_by_domain(checksum: &str) -> Observation {
 }
 
 fn checksum(federation: &Federation) -> String {
-    let finding = federation.engine.inspect().diagnose().into_iter().find(|finding| finding.reason == Reason::DeletionHeld);
+    let finding =
+        federation.engine.inspect().diagnose().into_iter().find(|finding| finding.reason == Reason::DeletionHeld);
     let help = finding.and_then(|one| one.finding.help).expect("a held loss says how to release it");
     help.split("mcdns.io/release=").nth(1).and_then(|rest| rest.split(' ').next()).expect("a checksum").to_owned()
 }

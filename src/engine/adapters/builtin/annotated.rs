@@ -159,24 +159,32 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
         view.export_host(&workload, host, Export { addresses: all.clone(), endpoints: listed, ..template.clone() });
     }
     let pods: Vec<_> = by_pod.into_iter().map(|(pod, addresses)| (pod, Shared::from(targets(addresses)))).collect();
-    let mut parents = hosts.iter().filter(|host| !host.starts_with('*'));
-    for host in parents.by_ref().take(MAX_POD_NAMES.checked_div(pods.len()).unwrap_or(usize::MAX)) {
+    let (parents, omitted) = parents_of_pod_names(hosts, pods.len());
+    for host in parents {
         for (pod, addresses) in &pods {
             let export = Export { addresses: addresses.clone(), endpoints, ..template.clone() };
             view.export_host(&workload, &format!("{pod}.{host}"), export);
         }
     }
-    if let Some(first) = parents.next() {
+    if let Some((first, others)) = omitted.split_first() {
         let message = format!(
             "the names of single Pods are omitted below {} and {} more hosts, because a Service may have {MAX_POD_NAMES}",
             shorten(first),
-            parents.count()
+            others.len()
         );
         let finding = Diagnostic::new(Reason::PodNamesOmitted, message).with_severity(Severity::Warning);
         view.report(
             finding.field("metadata.annotations").help("annotate fewer hosts; the hosts themselves are served"),
         );
     }
+}
+
+/// Returns the hosts below which each of this many pods gets a name, and those for which [`MAX_POD_NAMES`] is too low.
+fn parents_of_pod_names(hosts: &BTreeSet<String>, pods: usize) -> (Vec<&String>, Vec<&String>) {
+    let mut parents: Vec<&String> = hosts.iter().filter(|host| !host.starts_with('*')).collect();
+    let limit = MAX_POD_NAMES.checked_div(pods).unwrap_or(usize::MAX);
+    let omitted = parents.split_off(limit.min(parents.len()));
+    (parents, omitted)
 }
 
 /// Returns the address of a pod or, with `access`, those of its node.
@@ -200,4 +208,18 @@ fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeAddresses> {
 
 fn as_node(fact: &Resource) -> Option<&NodeAddresses> {
     if let Resource::NodeAddresses(node) = fact { Some(node) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_hosts_get_no_names_of_pods_past_the_limit() {
+        let hosts = ["*.a", "b", "c", "d"].map(str::to_owned).into();
+        for (pods, expected) in [(0, (3, 0)), (16_666, (3, 0)), (16_667, (2, 1)), (50_001, (0, 3))] {
+            let (parents, omitted) = parents_of_pod_names(&hosts, pods);
+            assert_eq!((parents.len(), omitted.len()), expected, "{pods}");
+        }
+    }
 }

@@ -135,18 +135,6 @@ fn a_service_with_too_many_pairs_of_a_host_and_a_target_is_refused() {
 }
 
 #[test]
-fn a_headless_service_past_the_limit_loses_only_names_of_single_pods() {
-    let pod = |number| format!("{{addresses: [10.0.0.{number}], hostname: p{number}, conditions: {{ready: true}}}}");
-    let endpoints = format!("endpoints: [{}, ", (3..=100).map(pod).collect::<Vec<_>>().join(", "));
-    let mut files = cluster(true);
-    files.put("members/ohio/slice.yaml", &pods(true, [true, true]).replace("endpoints: [", &endpoints));
-    files.put(WEB, &service(&format!("new/hostname: '{}'", hosts(501)), "clusterIP: None"));
-    let count = |name| files.addresses(&format!("{name}.example.com")).len();
-    assert_eq!(["p3.h0499", "p3.h0500", "h0500"].map(count), [1, 0, 100]);
-    assert!(files.findings().contains("are omitted below h0500.example.com"), "{}", files.findings());
-}
-
-#[test]
 fn a_node_port_avoids_unavailable_nodes_unless_all_are() {
     let mut files = cluster(false);
     files.put(WEB, &service("new/hostname: web.example.com", "type: NodePort"));
