@@ -369,12 +369,26 @@ spec:
         description: Run `mcdns plan`. Undo the change, or release it with its checksum.
         runbook_url: docs/guides/alerts.md#mcdnspublishheld
         summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a mass deletion waits for confirmation (publish-held)"
-      expr: max by (job, namespace, publisher, zone) (mcdns_publish_held) > 0
+      expr: >-
+        max by (job, namespace, publisher, zone) (mcdns_publish_held unless
+        mcdns_publish_held == mcdns_publish_held_by_namespace) > 0
       for: 0m
       labels:
         reason: publish-held
         scope: installation
         severity: critical
+        subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+    - alert: McdnsPublishHeld
+      annotations:
+        description: Run `mcdns plan`. Undo the change, or release it with its checksum.
+        runbook_url: docs/guides/alerts.md#mcdnspublishheld
+        summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a mass deletion waits for confirmation (namespace-held)"
+      expr: max by (job, namespace, publisher, zone) (mcdns_publish_held_by_namespace) > 0
+      for: 0m
+      labels:
+        reason: namespace-held
+        scope: installation
+        severity: warning
         subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
     - alert: McdnsPublisherFailing
       annotations:
