@@ -94,6 +94,8 @@ pub enum DiscoveredEndpoints {
         /// The targets may be incomplete; see [`RecordObjects::unsettled`].
         unsettled: bool,
     },
+    /// The workload has more targets than an API server accepts in one object.
+    TooLarge,
     /// No source has the workload.
     Gone,
     /// No source has the workload, but some have not been read.
@@ -173,6 +175,13 @@ pub(crate) fn workload_endpoints(view: &ServedView<'_>, name: &str, groups: &[St
     let endpoints = in_groups(&workload_endpoint(view, name)?, groups).collect();
     let unsettled = view.records_written_to(name).iter().any(|key| view.awaits_resolver(key));
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
+}
+
+/// Whether the DNSEndpoint with this name would certainly be refused. Building it would stall the engine for seconds.
+pub(crate) fn is_too_large(view: &ServedView<'_>, name: &str) -> bool {
+    /// An API server accepts requests of 3 MiB, and an address takes at least ten bytes of JSON.
+    const MAX_TARGETS: usize = (3 << 20) / 10;
+    view.records_written_to(name).iter().map(|key| view.address_count(key)).sum::<usize>() > MAX_TARGETS
 }
 
 /// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; `None` if it is not amended.

@@ -134,7 +134,10 @@ impl ZoneDifference {
                 let data: Vec<_> =
                     rrset.data().iter().filter(|data| there.binary_search(data).is_err()).cloned().collect();
                 if !data.is_empty() {
-                    out.push((owner.clone(), Rrset::new(rrset.record_type, rrset.ttl, data)));
+                    let new = Rrset::new(rrset.record_type, rrset.ttl, data);
+                    // The hosts of one object change alike, and clones share their data.
+                    let recent = out.iter().rev().take(8).map(|(_, other)| other).find(|other| **other == new).cloned();
+                    out.push((owner.clone(), recent.unwrap_or(new)));
                 }
             }
         };

@@ -23,8 +23,8 @@ use super::superseded;
 use crate::{
     RecordObjects, Stage, Urgency,
     desired::{
-        DesiredState, DiscoveredEndpoints, amended_items, endpoint_view, objects_of, with_refusal, without_additions,
-        workload_endpoints,
+        DesiredState, DiscoveredEndpoints, amended_items, endpoint_view, is_too_large, objects_of, with_refusal,
+        without_additions, workload_endpoints,
     },
     domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -156,14 +156,19 @@ impl DesiredState for DesiredRecords {
 
     fn discovered(&self, name: &str) -> DiscoveredEndpoints {
         let name = name.to_owned();
-        let wanted = self.endpoints(move |this, state, engine| match workload_endpoints(engine, &name, &this.groups) {
-            Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if !state.may(Action::AddTargets) => {
-                DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
+        let wanted = self.endpoints(move |this, state, engine| {
+            if is_too_large(engine, &name) {
+                return DiscoveredEndpoints::TooLarge;
             }
-            Some(wanted) => wanted,
-            None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
-            None if !state.role().may_publish || !state.may(Action::Delete) => DiscoveredEndpoints::Unread,
-            None => DiscoveredEndpoints::Gone,
+            match workload_endpoints(engine, &name, &this.groups) {
+                Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if !state.may(Action::AddTargets) => {
+                    DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
+                }
+                Some(wanted) => wanted,
+                None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
+                None if !state.role().may_publish || !state.may(Action::Delete) => DiscoveredEndpoints::Unread,
+                None => DiscoveredEndpoints::Gone,
+            }
         });
         wanted.unwrap_or(DiscoveredEndpoints::Unknown)
     }

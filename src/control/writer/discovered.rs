@@ -9,7 +9,11 @@
 use std::time::Duration;
 
 use mcdns_api::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
-use mcdns_model::{RecordId, site::config::REMOTE_RECORD_LABEL};
+use mcdns_model::{
+    RecordId,
+    check::{Diagnostic, Reason},
+    site::config::REMOTE_RECORD_LABEL,
+};
 
 use super::{
     jobs::{JobResult, Shared, api_path, label},
@@ -55,6 +59,12 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> JobResult {
         return clean_up(shared, name, &DiscoveredEndpoints::Unknown).await;
     }
     let desired = shared.desired.discovered(name);
+    if desired == DiscoveredEndpoints::TooLarge {
+        shared.state().discovered.insert(name.to_owned());
+        let message = format!("DNSEndpoint {name} is not written, because it has too many targets for one object");
+        shared.warn(shared.lease(), &Diagnostic::new(Reason::WriteRefused, message).help("split the workload's hosts"));
+        return JobResult::Done(Duration::ZERO);
+    }
     let mut amended = None;
     let is_partial =
         matches!(desired, DiscoveredEndpoints::Unread | DiscoveredEndpoints::Wanted { unsettled: true, .. });

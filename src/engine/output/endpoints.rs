@@ -30,11 +30,10 @@ impl ServedView<'_> {
     /// Returns the entries of a record's DNSEndpoint, sorted by name and type: all names that the record owns, with
     /// empty levels as CNAMEs. Returns `None` if the record does not exist.
     pub fn endpoints_of(&self, key: &RecordId) -> Option<Vec<EndpointRrset>> {
-        let computed = self.layer.context().compute(key, false)?;
         let state = self.layer.records().get(key)?;
         let mut names: BTreeMap<OwnerName, Vec<Rrset>> = BTreeMap::new();
         let mut prefix_names = BTreeSet::new();
-        for (name, wanted) in &computed.wanted {
+        for (name, wanted) in &*state.wanted {
             let rrsets = match wanted {
                 WantedContent::Addresses(rrsets) => rrsets.to_vec(),
                 WantedContent::Fallback(alias) => vec![alias.clone()],
@@ -48,8 +47,10 @@ impl ServedView<'_> {
             };
             names.insert(name.clone(), rrsets);
         }
-        for (name, alias) in self.implied_levels(&computed) {
-            names.entry(name).or_insert_with(|| vec![alias]);
+        if state.fallback_ttl.is_some() {
+            for (name, alias) in self.implied_levels(&self.layer.context().compute(key, false)?) {
+                names.entry(name).or_insert_with(|| vec![alias]);
+            }
         }
         let service_name = self.layer.model().workload(key)?.service_label();
         let mut endpoints = Vec::new();
@@ -62,6 +63,18 @@ impl ServedView<'_> {
         }
         endpoints.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
         Some(endpoints)
+    }
+
+    /// The number of addresses at all names that a record owns.
+    #[doc(hidden)]
+    pub fn address_count(&self, key: &RecordId) -> usize {
+        let Some(state) = self.layer.records().get(key) else { return 0 };
+        let owned = state.wanted.iter().filter(|(name, _)| self.layer.holds(&state.claimant, name));
+        let count = |wanted: &WantedContent| match wanted {
+            WantedContent::Addresses(rrsets) => rrsets.iter().map(|rrset| rrset.data().len()).sum(),
+            WantedContent::Fallback(_) | WantedContent::Prefix(_) => 0,
+        };
+        owned.map(|(_, wanted)| count(wanted)).sum()
     }
 
     /// The empty levels that the snapshot does not store, because they follow from the level above.
