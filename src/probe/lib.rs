@@ -116,7 +116,7 @@ struct Shared {
     findings: Mutex<Findings>,
     /// There may be new results or findings.
     changed: Notify,
-    /// A probe has waited for a connection for a whole interval.
+    /// A probe has to wait for a connection.
     queued: Notify,
     /// SIGHUP has arrived.
     reload: Notify,
@@ -225,13 +225,15 @@ impl Task {
     /// queue is recorded as a local error.
     async fn probe_in_turn(&self, target: &Target) -> (Outcome, Duration) {
         let lane = lock(&self.lane).clone();
+        if !self.client.connections.has_room(&lane) {
+            self.shared.queued.notify_one();
+        }
         let mut turn = pin!(self.client.connections.acquire(lane));
         let _permit = loop {
             if let Ok(permit) = timeout(self.interval, &mut turn).await {
                 break permit;
             }
             self.record(Err(Failure::QUEUED), Duration::ZERO);
-            self.shared.queued.notify_one();
         };
         let started = Instant::now();
         (self.client.probe(target).await, started.elapsed())
@@ -264,9 +266,10 @@ impl Attempts for Task {
 async fn report_queue(client: Arc<Client>, shared: Arc<Shared>) {
     loop {
         shared.queued.notified().await;
+        sleep(QUEUE_CHECK).await;
         while let Some(lane) = client.connections.busiest_lane() {
             let message = format!("probes wait for connections, and those of namespace {lane} use the most");
-            let help = "repair or remove the targets that do not answer, or raise the limit on open files";
+            let help = "have that team repair its backends or shorten `timeout` in its policies, or raise the limit on open files";
             let finding = Diagnostic::new(Reason::ProbesQueued, message).with_severity(Severity::Warning).help(help);
             shared.set_finding("connections", Some(finding));
             sleep(QUEUE_CHECK).await;

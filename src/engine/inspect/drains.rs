@@ -127,7 +127,7 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
             state.name,
             status.move_start.to_utc()
         );
-        let help = "lower the TTL; to move other names now, limit the drain to their `namespaces` or `records`";
+        let help = "a lower TTL shortens only later drains; an operator can move other names now with a drain of their namespaces";
         Diagnostic::new(Reason::TtlDelaysDrain, message)
             .with_severity(Severity::Warning)
             .with_subject(record)
@@ -138,10 +138,13 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
 
 /// Says what a drain waits for before it moves traffic.
 fn lowering_ttl(state: &DrainState, status: &DrainStatus) -> String {
-    let waiting = "waiting for answers with the previous TTL to expire";
+    let mut message = "waiting for answers with the previous TTL to expire".to_owned();
+    if status.move_start > status.start.plus_seconds(LONG_TTL.into()) {
+        message = format!("{message}, until {}", status.move_start.to_utc());
+    }
     match state.ttls().max_by_key(|(_, ttl)| *ttl).filter(|(_, ttl)| *ttl > LONG_TTL) {
-        Some((record, ttl)) => format!("{waiting}: {record} has {ttl} s, so until {}", status.move_start.to_utc()),
-        None => waiting.to_owned(),
+        Some((record, ttl)) => format!("{message}; {record} has a TTL of {ttl} s"),
+        None => message,
     }
 }
 

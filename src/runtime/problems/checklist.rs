@@ -5,9 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::check::{
-    FindingCode, Reason, Severity,
-    checklist::{self, Check, Verdict},
+use mcdns_model::{
+    check::{
+        FindingCode, Reason, Severity,
+        checklist::{self, Check, Verdict},
+    },
+    turns::in_turns,
 };
 
 use super::{Problem, ProblemList, Topic};
@@ -50,8 +53,9 @@ impl ProblemList {
     /// Returns the errors and warnings that no other one explains, the worst first, each with lines for its
     /// consequences.
     pub fn roots(&self, audience: &Audience) -> Vec<(&Problem, Vec<String>)> {
-        let mut sorted: Vec<_> = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info).collect();
-        // Problems of the installation come first, so that many failing workloads cannot hide them.
+        let shown = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
+        // Problems of the installation come first and namespaces take turns, so that many failing workloads hide none.
+        let mut sorted: Vec<_> = in_turns(shown, |(_, one)| one.namespace().unwrap_or_default().into()).collect();
         sorted.sort_by_key(|(_, one)| (one.severity, one.namespace().is_some()));
         let (mut roots, mut children) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (index, problem) in sorted {

@@ -111,7 +111,10 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     for held in &report.held {
         for (name, object) in handle.held_teams(&held.checksum).first_names.into_values() {
-            let message = format!("{name} is still published at {}, because a mass deletion is held", report.publisher);
+            let message = format!(
+                "deleted names such as {name} stay published at {}, because a mass deletion is held",
+                report.publisher
+            );
             let help = format!("if the deletion is intended, have an operator run `mcdns release {}`", held.checksum);
             let finding = Diagnostic::new(Reason::StillInEffect, message).with_severity(Severity::Warning);
             findings.push(finding.with_subject(object).help(help));

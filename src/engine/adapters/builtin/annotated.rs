@@ -168,7 +168,8 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
     }
     if let Some((first, others)) = omitted.split_first() {
         let message = format!(
-            "the names of single Pods are omitted below {} and {} more hosts, because a Service may have {MAX_POD_NAMES}",
+            "single Pods get no names under {} and {} more hosts, because a Service may have at most {MAX_POD_NAMES} such \
+             names",
             shorten(first),
             others.len()
         );

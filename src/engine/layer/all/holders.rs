@@ -34,12 +34,12 @@ impl Layers {
                 }
                 let mut claimants = layer.claims.all(name, &[]).into_iter().map(Claimant::key);
                 let Some(record) = claimants.find(|record| record.name.namespace == *namespace) else { continue };
-                let message = format!(
-                    "this namespace keeps too many names that others claim too, so it may lose {name} and further \
-                     names at a restart"
-                );
+                let message = "other namespaces claim too many names of this one, so it may lose this and further names at \
+                               a restart";
                 let finding = Diagnostic::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
-                findings.push(finding.with_subject(&record).help("remove the duplicate claims"));
+                findings.push(
+                    finding.with_subject(&record).help("ask an operator to assign the names with `namespaceRules`"),
+                );
                 warned.insert(namespace);
             }
         }

@@ -232,7 +232,10 @@ fn a_drain_names_the_record_whose_ttl_it_waits_for_and_warns_its_namespace() {
     let until = federation.drain_status("c").move_start.to_utc();
     let report = federation.engine.inspect().report_drain("c", federation.now).expect("a drain");
     let waiting = &report.conditions[1].message;
-    assert!(waiting.ends_with(&format!("test/nginx has 86400 s, so until {until}")), "{waiting}");
+    assert!(
+        waiting.ends_with(&format!("until {until}; ServiceDNSRecord test/nginx has a TTL of 86400 s")),
+        "{waiting}"
+    );
     let warnings = |federation: &Federation| {
         let findings = federation.engine.inspect().diagnose().into_iter();
         findings
