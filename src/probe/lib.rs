@@ -269,7 +269,7 @@ async fn report_queue(client: Arc<Client>, shared: Arc<Shared>) {
         sleep(QUEUE_CHECK).await;
         while let Some(lane) = client.connections.busiest_lane() {
             let message = format!("probes wait for connections, and those of namespace {lane} use the most");
-            let help = "have that team repair its backends or shorten `timeout` in its policies, or raise the limit on open files";
+            let help = "have that team repair its backends or shorten its `timeout`, or raise the limit on open files";
             let finding = Diagnostic::new(Reason::ProbesQueued, message).with_severity(Severity::Warning).help(help);
             shared.set_finding("connections", Some(finding));
             sleep(QUEUE_CHECK).await;

@@ -38,8 +38,8 @@ use crate::{Objects, Unusable, gzip};
 const FORMAT: i64 = 1;
 /// The format of a shard in the compact form, which is the highest that this release reads.
 pub const COMPACT_FORMAT: i64 = 2;
-/// An entry with fewer addresses in all its exports keeps format 1, which every release reads.
-const MIN_COMPACT_ITEMS: usize = 100_000;
+/// Fewer addresses in all exports of an object cannot fill a shard.
+const MIN_OVERSIZED_ITEMS: usize = 10_000;
 /// The size limit of the JSON in one object, in bytes.
 pub(crate) const MAX_JSON: usize = 16 << 20;
 /// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
@@ -359,21 +359,28 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 
 /// Returns the object of a shard; `None` if it is too large.
 pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_form: bool) -> Option<SiteReportSpec> {
-    let wire = to_wire(shard, allows_compact_form);
+    let mut wire = to_wire(shard);
     let objects = wire.objects.len() + wire.routes.len() + wire.backends.len();
-    let mut spec = encode(&wire, sequence, format!("{} clusters, {objects} objects", wire.clusters.len()))?;
-    if wire.objects.iter().chain(&wire.routes).any(|object| !object.lists.is_empty()) {
-        spec.format = COMPACT_FORMAT;
+    let summary = format!("{} clusters, {objects} objects", wire.clusters.len());
+    let plain = encode(&wire, sequence, summary.clone());
+    if plain.is_some() || !allows_compact_form || !wire.compact_oversized() {
+        return plain;
     }
+    let mut spec = encode(&wire, sequence, summary)?;
+    spec.format = COMPACT_FORMAT;
     Some(spec)
 }
 
 /// Returns the size of a shard's JSON, or `usize::MAX` if that exceeds the limit.
 pub(crate) fn json_size(shard: &ShardContents, allows_compact_form: bool) -> usize {
-    gzip::to_json(&to_wire(shard, allows_compact_form), MAX_JSON).map_or(usize::MAX, |json| json.len())
+    let mut wire = to_wire(shard);
+    if allows_compact_form {
+        wire.compact_oversized();
+    }
+    gzip::to_json(&wire, MAX_JSON).map_or(usize::MAX, |json| json.len())
 }
 
-fn to_wire(shard: &ShardContents, allows_compact_form: bool) -> WireShard {
+fn to_wire(shard: &ShardContents) -> WireShard {
     let mut wire = WireShard::default();
     for (key, statement) in shard.statements.iter() {
         if let (StatementKey::Failback(workload), Statement::Failback(report)) = (key, &**statement) {
@@ -391,9 +398,6 @@ fn to_wire(shard: &ShardContents, allows_compact_form: bool) -> WireShard {
     }
     for (key, entry) in shard.entries.iter() {
         wire.push(key, entry);
-    }
-    if allows_compact_form {
-        wire.objects.iter_mut().chain(&mut wire.routes).for_each(WireObject::number_lists);
     }
     wire
 }
@@ -433,6 +437,20 @@ pub fn decode_entry(key: &ObjectKey, text: &str) -> Option<Arc<Entry>> {
 }
 
 impl WireShard {
+    /// Converts the objects that do not fit into a shard by themselves, and returns whether there are any. All others
+    /// keep format 1, because nothing tells whether a host-only server or a command of an older release reads them.
+    fn compact_oversized(&mut self) -> bool {
+        let mut has_any = false;
+        for object in self.objects.iter_mut().chain(&mut self.routes) {
+            let items: usize = object.exports.iter().map(WireExport::item_count).sum();
+            if items >= MIN_OVERSIZED_ITEMS && encode(object, 0, String::new()).is_none() {
+                object.number_lists();
+                has_any = true;
+            }
+        }
+        has_any
+    }
+
     fn push(&mut self, key: &ObjectKey, entry: &Entry) {
         match entry {
             Entry::Cluster(object) => self.clusters.extend(WireCluster::new(key, object)),
@@ -563,11 +581,8 @@ impl WireObject {
         })
     }
 
-    /// Converts a large object to the compact form.
+    /// Converts the object to the compact form.
     fn number_lists(&mut self) {
-        if self.exports.iter().map(WireExport::item_count).sum::<usize>() < MIN_COMPACT_ITEMS {
-            return;
-        }
         for export in &mut self.exports {
             let lists = export.replace_lists(AddressLists::default());
             // Equal lists are close to each other, so a short search finds them.

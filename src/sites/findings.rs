@@ -110,7 +110,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         let report = roster.peers().get(site).map_or(roster.own_report(), |peer| peer.report.as_ref());
         if let Some(limit) = report.and_then(|report| near_limit(link.role, report)) {
             let text = format!("reports at least 80% of the {limit} that servers accept from it");
-            let help = "move some of its clusters to another site; above the limit, its largest objects and namespaces are left out";
+            let help = "move some of its clusters to another site; above the limit, its largest objects are left out";
             add(site, Reason::SiteReportLarge, Severity::Warning, &text, help);
         }
     }

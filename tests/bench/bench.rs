@@ -55,7 +55,8 @@ struct Arguments {
     /// Use few records where a benchmark supports that, to check that it works.
     #[arg(long)]
     small: bool,
-    /// With `scale`, `memory`, `discovery`, `writes` and `neighbours`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale`, `memory`, `discovery`, `writes` and `neighbours`: only the shapes whose name contains this
+    /// text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also build from nothing, and say how long that took.

@@ -57,7 +57,14 @@ fn names_beyond_the_quota_are_an_error(#[values("dry-run", "sync")] policy: &str
     let expected = ["needs 4 more than its quota", "other `levels` than global"];
     let plan = finish(&mut fixture.command(&["plan"])).expect_code(1).stdout;
     assert!(expected.iter().all(|part| plan.contains(part)), "{plan}");
-    until_printed(&fixture.start(), "status", &expected).expect_code(1);
+    let program = fixture.start();
+    until_printed(&program, "status", &expected).expect_code(1);
+    if policy == "sync" {
+        eventually("the team is told", || {
+            let status = run(&["status", "--namespace", "shop", "--admin", &program.admin.to_string()]);
+            if status.stdout.contains("error for namespace shop") { Ok(()) } else { Err(status.summary()) }
+        });
+    }
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
             state.name,
             status.move_start.to_utc()
         );
-        let help = "a lower TTL shortens only later drains; an operator can move other names now with a drain of their namespaces";
+        let help = "a lower TTL shortens only later drains; operators can drain other namespaces separately";
         Diagnostic::new(Reason::TtlDelaysDrain, message)
             .with_severity(Severity::Warning)
             .with_subject(record)

@@ -301,7 +301,7 @@ impl Evaluator<'_> {
                     (AddressVerdict::Unknown, Some(_)) => (
                         Reason::CheckImpossible,
                         "cannot be probed from this server",
-                        "it stays in the answers; unless other probes use up the connections, check this server's network",
+                        "it stays in the answers; unless probes hang, check this server's network",
                     ),
                     _ => continue,
                 };

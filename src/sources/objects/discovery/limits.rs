@@ -1,4 +1,4 @@
-//! Size limits for routes, Ingresses and annotated Services, so that processing one huge object cannot stall the engine.
+//! Size limits for routes, Ingresses and annotated Services, so that one huge object cannot stall the engine.
 
 use mcdns_model::{
     Resource,

@@ -237,6 +237,16 @@ fn a_report_gives_a_warning_from_80_percent_of_either_limit() {
 }
 
 #[test]
+fn the_owner_of_an_object_that_does_not_fit_into_a_report_is_told() {
+    let mut world = World::new();
+    assert!(!world.has_finding(AGENT, Reason::NotReported));
+    let withheld = vec![ObjectKey::member(&"factory".into(), ResourceKind::DiscoveredService, "shop", "web")];
+    let report = Arc::new(SiteReport { withheld, ..(*world.report(AGENT).report).clone() });
+    world.send(AGENT, SiteEvent::Report("factory".into(), Version { report, objects: Vec::new() }));
+    assert!(world.has_finding(AGENT, Reason::NotReported));
+}
+
+#[test]
 fn the_uid_that_an_agent_reports_displaces_no_cluster() {
     let mut world = World::new();
     world.links.get_mut("factory").unwrap().namespaces = None;
