@@ -38,8 +38,6 @@ use crate::{Objects, Unusable, gzip};
 const FORMAT: i64 = 1;
 /// The format of a shard in the compact form, which is the highest that this release reads.
 pub const COMPACT_FORMAT: i64 = 2;
-/// Fewer addresses in all exports of an object cannot fill a shard.
-const MIN_OVERSIZED_ITEMS: usize = 10_000;
 /// The size limit of the JSON in one object, in bytes.
 pub(crate) const MAX_JSON: usize = 16 << 20;
 /// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
@@ -362,7 +360,8 @@ pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_
     let mut wire = to_wire(shard);
     let objects = wire.objects.len() + wire.routes.len() + wire.backends.len();
     let summary = format!("{} clusters, {objects} objects", wire.clusters.len());
-    let plain = encode(&wire, sequence, summary.clone());
+    let may_fit = !wire.objects.iter().chain(&wire.routes).any(|object| object.min_list_bytes() > MAX_JSON);
+    let plain = if may_fit { encode(&wire, sequence, summary.clone()) } else { None };
     if plain.is_some() || !allows_compact_form || !wire.compact_oversized() {
         return plain;
     }
@@ -442,8 +441,8 @@ impl WireShard {
     fn compact_oversized(&mut self) -> bool {
         let mut has_any = false;
         for object in self.objects.iter_mut().chain(&mut self.routes) {
-            let items: usize = object.exports.iter().map(WireExport::item_count).sum();
-            if items >= MIN_OVERSIZED_ITEMS && encode(object, 0, String::new()).is_none() {
+            let bytes = object.min_list_bytes();
+            if bytes > MAX_JSON || bytes > MAX_DATA / 2 && encode(object, 0, String::new()).is_none() {
                 object.number_lists();
                 has_any = true;
             }
@@ -581,6 +580,15 @@ impl WireObject {
         })
     }
 
+    /// A lower bound on the JSON of its address lists, which is much cheaper than serializing them.
+    fn min_list_bytes(&self) -> usize {
+        let items = self.exports.iter().flat_map(|export| {
+            let forwarded = export.forwarding.iter().flat_map(|one| one.load_balancers.iter().chain(&one.path.blocked));
+            export.addresses.iter().chain(forwarded)
+        });
+        items.flat_map(LoadBalancerItem::texts).map(|text| text.len() + r#"{"ip":""}"#.len()).sum()
+    }
+
     /// Converts the object to the compact form.
     fn number_lists(&mut self) {
         for export in &mut self.exports {
@@ -647,11 +655,6 @@ impl WireExport {
                 services: one.services.iter().map(|(name, count)| (name.clone(), count.ready, count.total)).collect(),
             }),
         }
-    }
-
-    fn item_count(&self) -> usize {
-        let forwarded = self.forwarding.as_ref().map(|one| one.load_balancers.len() + one.path.blocked.len());
-        self.addresses.len() + forwarded.unwrap_or_default()
     }
 
     /// Returns the previous lists.
