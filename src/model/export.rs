@@ -77,6 +77,9 @@ pub struct Path {
     /// Whether no rule of an Ingress matches the host. Its backends then yield to those of an object with such a rule.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unmatched: bool,
+    /// Whether the object only answers ACME challenges for the host.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_challenge: bool,
 }
 
 /// One hop of a [`Path`].

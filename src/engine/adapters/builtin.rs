@@ -86,7 +86,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     for (host, mut export) in exports {
         let mut forwarding = template.clone();
         let rule = ingress.rule_of(&host).map(|(rule, _)| rule);
-        let (backends, is_idle_canary) = counted.entry(rule).or_insert_with(|| {
+        forwarding.path.is_challenge =
+            rule.is_none() && ingress.backends.get(&host).is_some_and(|one| one.is_challenge);
+        let (backends, is_idle_canary) = counted.entry((rule, forwarding.path.is_challenge)).or_insert_with(|| {
             let written = ingress.backends_of(&host);
             report_kept_by_default(view, cluster, ingress, &host);
             (count(view, cluster, &written), written.is_idle_canary)

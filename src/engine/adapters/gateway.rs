@@ -88,7 +88,8 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
     }
     let (workload, ttl) = (view.workload(kind), view.ttl(annotations));
     let mut proxies = KnownProxies::default();
-    for (host, (served, ports)) in hosts {
+    for (host, (mut served, ports)) in hosts {
+        served.forwarding.path.is_challenge = details.is_challenge;
         let is_annotated = annotated.contains(&host);
         if host.starts_with('*')
             && uses_spec

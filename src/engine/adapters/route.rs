@@ -54,7 +54,8 @@ impl View<'_> {
         let (Some(cluster), Some(kind)) = (self.member(), WorkloadKind::parse(self.key.kind.as_str())) else { return };
         let (workload, ttl) = (self.workload(kind), self.ttl(&route.annotations));
         let annotated = route.annotations.hosts("hostname");
-        for (host, served) in hosts {
+        for (host, mut served) in hosts {
+            served.forwarding.path.is_challenge = route.is_challenge;
             let field = if annotated.contains(&host) { "metadata.annotations" } else { field };
             let export = served.into_export(source, cluster, route.allows_unready);
             self.export_host(&workload, &host, Export { ttl, field, ..with_targets(export, &route.annotations) });

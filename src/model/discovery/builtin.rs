@@ -145,6 +145,9 @@ pub struct HostBackends {
     /// Whether it is a canary of ingress-nginx that gets no share of the requests.
     #[serde(skip_serializing_if = "is_default")]
     pub is_idle_canary: bool,
+    /// Whether all paths of the host are those of ACME challenges. Such an entry counts as no rule.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_challenge: bool,
 }
 
 impl Ingress {
@@ -152,7 +155,8 @@ impl Ingress {
     /// response, does not match.
     pub fn rule_of(&self, host: &str) -> Option<(&String, &HostBackends)> {
         let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
-        let found = [host, &wildcard, ""].into_iter().find_map(|rule| self.backends.get_key_value(rule));
+        let mut rules = [host, &wildcard, ""].into_iter().filter_map(|rule| self.backends.get_key_value(rule));
+        let found = rules.find(|(_, backends)| !backends.is_challenge);
         found.filter(|(rule, backends)| !rule.is_empty() || !backends.services.is_empty() || backends.allows_unready)
     }
 
@@ -162,10 +166,14 @@ impl Ingress {
         if let Some((_, backends)) = self.rule_of(host) {
             return backends.clone();
         }
+        if let Some(challenge) = self.backends.get(host).filter(|backends| backends.is_challenge) {
+            return challenge.clone();
+        }
         HostBackends {
             services: self.backends.values().flat_map(|one| &one.services).cloned().collect(),
             allows_unready: self.backends.values().any(|one| one.allows_unready),
             is_idle_canary: self.backends.values().any(|one| one.is_idle_canary),
+            is_challenge: false,
         }
     }
 }

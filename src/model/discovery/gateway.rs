@@ -37,6 +37,9 @@ pub struct GatewayDetails {
     /// Whether a route is served even if none of its Services has a ready endpoint.
     #[serde(skip_serializing_if = "is_default")]
     pub allows_unready: bool,
+    /// Whether a route only answers ACME challenges.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_challenge: bool,
     /// The parents of a route whose kinds are not supported: the index in `spec.parentRefs`, and `KIND.GROUP`.
     #[serde(skip_serializing_if = "is_default")]
     pub unsupported_parents: Vec<(usize, String)>,

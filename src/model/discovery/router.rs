@@ -27,6 +27,9 @@ pub struct RouterObject {
     /// Whether it has [`UNREADY_ANNOTATION`](super::UNREADY_ANNOTATION).
     #[serde(default, skip_serializing_if = "is_default")]
     pub allows_unready: bool,
+    /// Whether it is a route that only answers ACME challenges.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_challenge: bool,
     /// `spec.parentRefs` of an IngressRoute.
     #[serde(default, skip_serializing_if = "is_default")]
     pub parents: BTreeSet<NamespacedName>,
@@ -213,6 +216,7 @@ impl From<RouterFact> for RouterObject {
             annotations: Annotations::default(),
             mislabelled: [].into(),
             allows_unready: false,
+            is_challenge: false,
             parents: [].into(),
         }
     }

@@ -8,7 +8,10 @@ use mcdns_model::discovery::{HostBackends, normal_host};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 
-use super::field::{FieldError, Node};
+use super::{
+    acme::is_challenge_path,
+    field::{FieldError, Node},
+};
 
 #[derive(Deserialize)]
 struct Ingress<'a> {
@@ -79,13 +82,13 @@ impl Backend {
         Some(HostBackends {
             allows_unready: name.is_none(),
             services: name.into_iter().collect(),
-            is_idle_canary: false,
+            ..HostBackends::default()
         })
     }
 }
 
 /// Returns the backends of each host. The key `""` holds the default backend and the rules without a host. The default
-/// backend is also added to each host that has no catch-all path.
+/// backend is also added to each host that has no catch-all path. The paths of ACME challenges have no backends.
 pub(super) fn backends(
     body: Node<'_>,
     warnings: &mut Vec<FieldError>,
@@ -100,19 +103,28 @@ pub(super) fn backends(
         backends.services.extend(more.services.iter().cloned());
     };
     let mut has_catch_all: BTreeMap<String, bool> = BTreeMap::new();
+    let mut challenged = Vec::new();
     for Rule { host, http } in spec.rules.unwrap_or_default() {
         let host = host.unwrap_or_default();
         for Route { path, path_type, backend } in http.and_then(|http| http.paths).unwrap_or_default() {
+            if path.as_deref().is_some_and(is_challenge_path) {
+                challenged.push(normal_host(&host));
+                continue;
+            }
             let Some(backend) = backend.and_then(|backend| backend.resolve(&actions)) else { continue };
             let is_root = matches!(path.as_deref(), None | Some("" | "/" | "/*" | "/.*" | "/(.*)"));
             *has_catch_all.entry(host.clone()).or_default() |= is_root && path_type.as_deref() != Some("Exact");
             add(&host, &backend);
         }
     }
-    let Some(default) = spec.default_backend.and_then(|backend| backend.resolve(&actions)) else { return Ok(hosts) };
-    has_catch_all.insert(String::new(), false);
-    for (host, _) in has_catch_all.iter().filter(|(_, has_catch_all)| !**has_catch_all) {
-        add(host, &default);
+    if let Some(default) = spec.default_backend.and_then(|backend| backend.resolve(&actions)) {
+        has_catch_all.insert(String::new(), false);
+        for (host, _) in has_catch_all.iter().filter(|(_, has_catch_all)| !**has_catch_all) {
+            add(host, &default);
+        }
+    }
+    for host in challenged {
+        hosts.entry(host).or_insert_with(|| HostBackends { is_challenge: true, ..HostBackends::default() });
     }
     Ok(hosts)
 }

@@ -11,6 +11,7 @@
 //! and the fix; its key is reported, so that a caller can keep the last good state. Unknown fields are reported as
 //! warnings, except in a TrafficPolicy or a Drain, which they make invalid.
 
+mod acme;
 mod advice;
 pub(crate) mod api_object;
 mod auxiliary;

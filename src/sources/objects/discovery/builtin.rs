@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::objects::{
-    Location, ResourceType,
+    Location, ResourceType, acme,
     field::{FieldError, Node},
     kinds::{INGRESS_VERSIONS, SLICE_VERSIONS, discovery_row},
     parser::{Input, Parsed, load_balancer, optional_text},
@@ -137,12 +137,6 @@ impl Metadata<'_> {
             warnings.push(FieldError::new(Reason::IgnoredAnnotation, field, "has no effect on this kind").help(help));
         }
     }
-}
-
-/// Whether cert-manager has created the object for an HTTP-01 challenge. The readiness of the solver Pod must not count
-/// as that of the application.
-pub(super) fn is_acme_solver(input: &Input<'_>) -> bool {
-    input.label("acme.cert-manager.io/http01-solver") == Some("true")
 }
 
 /// Returns the labels of an object.
@@ -372,8 +366,9 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         labels: labels(input),
     };
     metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
-    let backends = if is_acme_solver(input) {
-        BTreeMap::new()
+    let backends = if acme::is_solver(input) {
+        let challenge = HostBackends { is_challenge: true, ..HostBackends::default() };
+        fact.hosts.iter().map(|host| (host.clone(), challenge.clone())).collect()
     } else {
         backends(input.body, &metadata, input.warnings).map_err(|error| input.warnings.push(error)).unwrap_or_default()
     };

@@ -16,9 +16,9 @@ use mcdns_model::{
 use serde::Deserialize;
 
 use self::status::{ListenersStatus, RouteStatus};
-use super::builtin::{Metadata, is_acme_solver, labels, mislabelled};
+use super::builtin::{Metadata, labels, mislabelled};
 use crate::objects::{
-    Location, ResourceType,
+    Location, ResourceType, acme,
     field::FieldError,
     kinds::discovery_row,
     kubefed,
@@ -103,7 +103,27 @@ struct RouteSpec {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Rule {
+    matches: Option<Vec<Match>>,
     backend_refs: Option<Vec<Reference>>,
+}
+
+#[derive(Deserialize)]
+struct Match {
+    path: Option<PathMatch>,
+}
+
+#[derive(Deserialize)]
+struct PathMatch {
+    value: Option<String>,
+}
+
+impl Rule {
+    /// Whether it matches only the requests of ACME challenges.
+    fn is_challenge(&self) -> bool {
+        let matches = self.matches.as_deref().unwrap_or_default();
+        let mut paths = matches.iter().map(|one| one.path.as_ref()?.value.as_deref());
+        !matches.is_empty() && paths.all(|path| path.is_some_and(acme::is_challenge_path))
+    }
 }
 
 /// A reference to a parent or a backend.
@@ -201,13 +221,16 @@ fn route(input: &mut Input<'_>) -> Parsed {
     let parents: Vec<ParentRef> = references().filter_map(|reference| reference.parent(input)).collect();
     let with_status =
         |one: &ParentRef| Parent { reference: one.clone(), status: status.acceptance(input, one, &parents) };
-    let backends = spec.rules.iter().flatten().flat_map(|rule| rule.backend_refs.iter().flatten());
+    let is_solver = acme::is_solver(input);
+    let (challenges, rules): (Vec<_>, Vec<_>) =
+        spec.rules.iter().flatten().partition(|rule| is_solver || rule.is_challenge());
+    let backends = rules.iter().flat_map(|rule| rule.backend_refs.iter().flatten());
     let RouteBackends { services, has_others } =
         backends.map(|one| (one.is_service().then(|| one.target(input)), one.weight != Some(0))).collect();
     let fact = Route {
         rules: RouteRules {
             hostnames: spec.hostnames.iter().flatten().map(|host| normal_host(host)).collect(),
-            backends: services.filter(|_| !is_acme_solver(input)),
+            backends: services,
         },
         parents: parents.iter().map(with_status).collect(),
         earlier: Vec::new(),
@@ -216,6 +239,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
     let unsupported = references().enumerate().filter_map(|(index, one)| Some((index, one.unsupported_kind(input)?)));
     let details = GatewayDetails {
         allows_unready: allows_unready || has_others,
+        is_challenge: rules.is_empty() && !challenges.is_empty(),
         unsupported_parents: unsupported.collect(),
         ..details(input)
     };

@@ -13,7 +13,7 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use super::router::{parse, reference};
 use crate::objects::{
-    ResourceType,
+    ResourceType, acme,
     kinds::discovery_row,
     parser::{Input, Parsed, load_balancer},
     wire,
@@ -159,6 +159,14 @@ impl Rule {
         }
     }
 
+    /// Whether it matches only the requests of ACME challenges.
+    fn is_challenge(&self) -> bool {
+        let matches = self.matches.as_deref().unwrap_or_default();
+        let mut paths =
+            matches.iter().map(|one| one.uri.as_ref().and_then(|uri| uri.exact.as_ref().or(uri.prefix.as_ref())));
+        !matches.is_empty() && paths.all(|path| path.is_some_and(|path| acme::is_challenge_path(path)))
+    }
+
     fn is_for_sidecars(&self) -> bool {
         let matches = self.matches.as_deref().unwrap_or_default();
         !matches.is_empty() && matches.iter().all(|one| one.gateways.as_ref().is_some_and(|all| *all == [MESH]))
@@ -173,13 +181,14 @@ fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterObject 
     let input = &*input;
     let has_one_protocol = [&spec.http, &spec.tls, &spec.tcp].into_iter().flatten().count() == 1;
     let rules = [spec.http, spec.tls, spec.tcp].into_iter().flatten().flatten();
-    let rules: Vec<Rule> = rules.filter(|rule| !rule.is_for_sidecars()).collect();
+    let (challenges, rules): (Vec<_>, Vec<_>) =
+        rules.filter(|rule| !rule.is_for_sidecars()).partition(Rule::is_challenge);
     let delegates = rules.iter().filter_map(|rule| rule.delegate.as_ref());
     let hosts = spec.hosts.iter().flatten().map(|host| normal_host(split(host).1));
     let gateways = gateways(input, spec.gateways.as_deref().unwrap_or_default());
 
     let export_to: Option<_> = spec.export_to.iter().flatten().map(|text| one_namespace(input, text)).collect();
-    RouterFact::VirtualService(VirtualService {
+    let fact = RouterFact::VirtualService(VirtualService {
         hosts: hosts.filter(|host| host.contains('.') && !host.ends_with(".svc.cluster.local")).collect(),
         by_gateway: Vec::new(),
         rules: rules.iter().map(|rule| rule.convert(input, has_one_protocol)).collect(),
@@ -187,8 +196,8 @@ fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterObject 
         export_to: export_to.unwrap_or_default(),
         backends: backends(input, &rules),
         delegates: delegates.map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
-    })
-    .into()
+    });
+    RouterObject { is_challenge: rules.is_empty() && !challenges.is_empty(), ..fact.into() }
 }
 
 fn backends<'r>(input: &Input<'_>, rules: impl IntoIterator<Item = &'r Rule>) -> RouteBackends {

@@ -6,11 +6,8 @@ use mcdns_model::{
 };
 use serde::Deserialize;
 
-use super::{
-    builtin::is_acme_solver,
-    router::{parse, reference},
-};
-use crate::objects::{ResourceType, kinds::discovery_row, parser::Input};
+use super::router::{parse, reference};
+use crate::objects::{ResourceType, acme, kinds::discovery_row, parser::Input};
 
 pub(super) static RESOURCE_TYPES: &[ResourceType] = &[discovery_row(
     ResourceKind::OpenShiftRoute,
@@ -25,6 +22,7 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[discovery_row(
 #[serde(rename_all = "camelCase")]
 struct Spec {
     host: Option<String>,
+    path: Option<String>,
     to: Backend,
     alternate_backends: Option<Vec<Backend>>,
 }
@@ -61,16 +59,21 @@ struct Condition {
 
 fn route(input: &mut Input<'_>, spec: Spec, status: Status) -> RouterObject {
     let (host, verdicts) = (host(spec.host), status.ingress.into_iter().flatten().filter_map(verdict));
-    let backends = spec.alternate_backends.iter().flatten().chain([&spec.to]).filter(|_| !is_acme_solver(input));
-    RouterFact::OpenShiftRoute(OpenShiftRoute {
-        backends: backends.map(|one| (Some(reference(input, None, &one.name)), one.weight != Some(0))).collect(),
+    let is_challenge = acme::is_solver(input) || spec.path.as_deref().is_some_and(acme::is_challenge_path);
+    let mut backends = spec.alternate_backends.unwrap_or_default();
+    backends.push(spec.to);
+    if is_challenge {
+        backends.clear();
+    }
+    let fact = RouterFact::OpenShiftRoute(OpenShiftRoute {
+        backends: backends.iter().map(|one| (Some(reference(input, None, &one.name)), one.weight != Some(0))).collect(),
         // Ignore status entries for a former host. A router that no longer selects the Route leaves them behind.
         routers: verdicts.filter(|one| host.as_ref().is_none_or(|host| *host == one.host)).collect(),
         host,
         ingress: owning_ingress(input),
         ..OpenShiftRoute::default()
-    })
-    .into()
+    });
+    RouterObject { is_challenge, ..fact.into() }
 }
 
 fn owning_ingress(input: &Input<'_>) -> Option<String> {

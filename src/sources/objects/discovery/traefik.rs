@@ -7,7 +7,7 @@ use mcdns_model::{
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::router::{parse, reference};
-use crate::objects::{ResourceType, field::FieldError, kinds::discovery_row, parser::Input};
+use crate::objects::{ResourceType, acme, field::FieldError, kinds::discovery_row, parser::Input};
 
 pub(super) static RESOURCE_TYPES: &[ResourceType] = &[discovery_row(
     ResourceKind::IngressRoute,
@@ -49,14 +49,19 @@ struct Backend {
 fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
     let parents =
         spec.parent_refs.iter().flatten().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect();
+    let mut challenges = 0;
     let rules = spec.routes.into_iter().enumerate().map(|(index, Rule { expression, services })| {
         // Skip a malformed rule and keep the others, as Traefik does.
-        let Some(rule) = read_hosts(&expression) else {
+        let Some(Expression { rule, is_challenge }) = read_expression(&expression) else {
             let message = "has unbalanced quotes or parentheses, or single quotes, and is ignored";
             let error = FieldError::invalid(format!("spec.routes[{index}].match"), message);
             input.warnings.push(error.help("write it like Host(`www.example.com`)"));
             return TraefikRule::default();
         };
+        if is_challenge {
+            challenges += 1;
+            return rule;
+        }
         let all = services.unwrap_or_default();
         // Redirect rules name `noop@internal`, which is not a real backend. A sole backend gets all traffic, whatever
         // its weight.
@@ -67,11 +72,23 @@ fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
         });
         TraefikRule { backends: backends.collect(), ..rule }
     });
-    RouterObject { parents, ..RouterFact::IngressRoute(rules.collect()).into() }
+    let rules: Vec<_> = rules.collect();
+    let is_challenge = !rules.is_empty() && challenges == rules.len();
+    RouterObject { parents, is_challenge, ..RouterFact::IngressRoute(rules).into() }
 }
 
-/// Finds the host matchers that are not negated in an expression; `None` if it is malformed.
-fn read_hosts(expression: &str) -> Option<TraefikRule> {
+/// What the `match` of a rule says.
+struct Expression {
+    /// The hosts, without backends.
+    rule: TraefikRule,
+    /// Whether it matches only the requests of ACME challenges.
+    is_challenge: bool,
+}
+
+/// Reads the matchers that are not negated in an expression; `None` if it is malformed.
+fn read_expression(expression: &str) -> Option<Expression> {
+    let mut paths = Vec::new();
+    let mut has_alternatives = false;
     let (mut rule, mut letters) = (TraefikRule::default(), expression.chars());
     // For each open parenthesis: the matcher before it, and whether its contents are negated.
     let mut open: Vec<(String, bool)> = Vec::new();
@@ -88,18 +105,23 @@ fn read_hosts(expression: &str) -> Option<TraefikRule> {
             }
             '`' | '"' => {
                 let (text, (matcher, is_negated)) = (read_string(&mut letters, letter)?, open.last()?);
+                if !is_negated && matcher.starts_with("path") {
+                    paths.push(text.clone());
+                }
                 rule.has_pattern |= !is_negated && matcher == "hostregexp";
                 if !is_negated && matches!(&**matcher, "host" | "hostheader") && !matches!(&*text, "" | "*") {
                     rule.hosts.insert(normal_host(&text));
                 }
             }
             '\'' => return None,
+            '|' if open.is_empty() => has_alternatives = true,
             _ if letter.is_ascii_alphabetic() => word.push(letter.to_ascii_lowercase()),
             _ if letter.is_whitespace() => {}
             _ => word.clear(),
         }
     }
-    open.is_empty().then_some(rule)
+    let is_challenge = !has_alternatives && !paths.is_empty() && paths.iter().all(|path| acme::is_challenge_path(path));
+    open.is_empty().then_some(Expression { rule, is_challenge })
 }
 
 /// Reads the rest of a string literal of Go.
@@ -116,7 +138,7 @@ fn read_string(letters: &mut std::str::Chars<'_>, quote: char) -> Option<String>
 
 #[cfg(test)]
 mod tests {
-    use super::read_hosts;
+    use super::read_expression;
 
     #[test]
     fn only_hosts_that_are_not_negated_are_found() {
@@ -130,8 +152,22 @@ mod tests {
             ("Host(`a`))", None),
             ("Host('a')", None),
         ] {
-            let hosts = read_hosts(expression).map(|rule| Vec::from_iter(rule.hosts).join(" "));
+            let hosts = read_expression(expression).map(|read| Vec::from_iter(read.rule.hosts).join(" "));
             assert_eq!(hosts.as_deref(), expected, "{expression}");
+        }
+    }
+
+    #[test]
+    fn a_challenge_matches_no_other_path() {
+        for (expression, expected) in [
+            ("Host(`a`) && PathPrefix(`/.well-known/acme-challenge/`)", true),
+            ("(Host(`a`) || Host(`b`)) && Path(`/.well-known/acme-challenge/token`)", true),
+            ("Host(`a`) && !PathPrefix(`/.well-known/acme-challenge/`)", false),
+            ("Host(`a`) && (Path(`/.well-known/acme-challenge`) || Path(`/b`))", false),
+            ("Host(`a`) || PathPrefix(`/.well-known/acme-challenge`)", false),
+            ("Host(`a`) && PathPrefix(`/.well-known/acme-challenges`)", false),
+        ] {
+            assert_eq!(read_expression(expression).map(|read| read.is_challenge), Some(expected), "{expression}");
         }
     }
 }
