@@ -8,32 +8,76 @@ use std::{
 use mcdns_dns::OwnerName;
 use serde::{Deserialize, Serialize};
 
-use crate::turns::in_turns;
-
-/// Limits the names and namespaces, in bytes, so that no tenant can make a report or a `ConfigMap` too large to write.
-const MAX_BYTES: usize = 400 << 10;
+use crate::{Timestamp, turns::in_turns};
 
 /// The namespace that keeps each name in one view.
 pub type ViewHolders = BTreeMap<OwnerName, Arc<str>>;
 
 /// The holders by the name of their view. The empty name stands for all views together.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NameHolders(Arc<BTreeMap<Arc<str>, ViewHolders>>);
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NameHolders<H = Arc<str>>(Arc<BTreeMap<Arc<str>, BTreeMap<OwnerName, H>>>);
 
-impl NameHolders {
-    /// Collects views, names and namespaces up to the size limit, which the namespaces fill in turn. The first
-    /// namespace for a name counts.
-    pub fn new<'a>(entries: impl IntoIterator<Item = (&'a str, &'a OwnerName, &'a Arc<str>)>) -> Self {
+/// The namespaces that may take a name back.
+pub type FormerNameHolders = NameHolders<FormerHolder>;
+
+/// A namespace that has left a name to a waiting one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerHolder {
+    /// The namespace.
+    pub namespace: Arc<str>,
+    /// Until then, it gets the name back by claiming it.
+    pub until: Timestamp,
+}
+
+/// What [`NameHolders`] has for a name.
+pub trait Holder: Clone + PartialEq {
+    /// Limits the names and namespaces, in bytes, so that no tenant can make a report or a `ConfigMap` too large to write.
+    const MAX_BYTES: usize;
+
+    /// The namespace whose share of the limit it uses.
+    fn namespace(&self) -> &Arc<str>;
+}
+
+impl Holder for Arc<str> {
+    const MAX_BYTES: usize = 400 << 10;
+
+    fn namespace(&self) -> &Arc<str> {
+        self
+    }
+}
+
+impl Holder for FormerHolder {
+    // The field names and the deadline more than double the size.
+    const MAX_BYTES: usize = 100 << 10;
+
+    fn namespace(&self) -> &Arc<str> {
+        &self.namespace
+    }
+}
+
+impl<H> Default for NameHolders<H> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<H: Holder> NameHolders<H> {
+    /// Collects views, names and holders up to the size limit, which the namespaces fill in turn. The first holder of
+    /// a name counts.
+    pub fn new<'a>(entries: impl IntoIterator<Item = (&'a str, &'a OwnerName, &'a H)>) -> Self
+    where
+        H: 'a,
+    {
         let mut seen = BTreeSet::new();
         let distinct = entries.into_iter().filter(|(view, name, _)| seen.insert((*view, *name)));
-        let mut views = BTreeMap::<Arc<str>, ViewHolders>::new();
+        let mut views = BTreeMap::<Arc<str>, BTreeMap<OwnerName, H>>::new();
         let mut bytes = 0;
-        for (view, name, namespace) in in_turns(distinct, |(.., namespace)| Arc::clone(namespace)) {
-            bytes += name.as_wire().len() + namespace.len();
-            if bytes > MAX_BYTES {
+        for (view, name, holder) in in_turns(distinct, |(.., holder)| Arc::clone(holder.namespace())) {
+            bytes += name.as_wire().len() + holder.namespace().len();
+            if bytes > H::MAX_BYTES {
                 break;
             }
-            views.entry(view.into()).or_default().insert(name.clone(), namespace.clone());
+            views.entry(view.into()).or_default().insert(name.clone(), holder.clone());
         }
         Self(views.into())
     }
@@ -43,23 +87,23 @@ impl NameHolders {
         self.0.is_empty()
     }
 
-    /// Returns the namespace that keeps a name in a view.
-    pub fn get(&self, view: &str, name: &OwnerName) -> Option<&Arc<str>> {
+    /// Returns the holder of a name in a view.
+    pub fn get(&self, view: &str, name: &OwnerName) -> Option<&H> {
         self.0.get(view)?.get(name)
     }
 
     /// Returns the holders of one view.
-    pub fn in_view(&self, view: &str) -> ViewHolders {
+    pub fn in_view(&self, view: &str) -> BTreeMap<OwnerName, H> {
         self.0.get(view).cloned().unwrap_or_default()
     }
 
-    /// Returns each view, name and namespace.
-    pub fn entries(&self) -> impl Iterator<Item = (&str, &OwnerName, &Arc<str>)> {
-        self.0.iter().flat_map(|(view, all)| all.iter().map(move |(name, namespace)| (&**view, name, namespace)))
+    /// Returns each view, name and holder.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &OwnerName, &H)> {
+        self.0.iter().flat_map(|(view, all)| all.iter().map(move |(name, holder)| (&**view, name, holder)))
     }
 
     /// Returns the entries that `other` lacks.
-    pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a str, &'a OwnerName, &'a Arc<str>)> {
-        self.entries().filter(|(view, name, namespace)| other.get(view, name) != Some(namespace))
+    pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a str, &'a OwnerName, &'a H)> {
+        self.entries().filter(|(view, name, holder)| other.get(view, name) != Some(holder))
     }
 }

@@ -301,6 +301,7 @@ impl Subscriber for Controller {
         let replica = holds::Replica {
             revision: state.engine().guard().holds_revision(),
             holders: state.engine().holders().clone(),
+            former_holders: state.engine().former_holders().clone(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };

@@ -20,7 +20,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
-use mcdns_model::holders::NameHolders;
+use mcdns_model::holders::{FormerNameHolders, NameHolders};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
     internal::{Change, Input, Source, SourceEvent},
@@ -52,6 +52,7 @@ pub(crate) struct Replica {
     /// A counter that changes whenever the engine's holds change.
     pub(crate) revision: u64,
     pub(crate) holders: NameHolders,
+    pub(crate) former_holders: FormerNameHolders,
     /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use mcdns_model::{ClusterSelection, ObjectRef, Origin, Timestamp, steering::Terms};
 
 /// A request for DNS names that lead to a workload.
+#[derive(Clone)]
 pub(crate) struct NameClaim<'a> {
     pub(crate) source: ObjectRef,
     pub(crate) origin: Option<&'a Origin>,
@@ -14,6 +15,8 @@ pub(crate) struct NameClaim<'a> {
     pub(crate) created: Option<Timestamp>,
     /// Whether it leaves its name to the lead of a shared host, whatever their ages.
     pub(crate) follows: bool,
+    /// Whether it only answers ACME challenges, and so leaves its name to any other object.
+    pub(crate) is_challenge: bool,
     pub(crate) names: Names<'a>,
     /// The field of the source object that the names come from, for findings.
     pub(crate) names_field: &'static str,

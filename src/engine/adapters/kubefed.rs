@@ -106,6 +106,7 @@ impl<'a> Objects<'a> {
             namespace: &self.name.namespace,
             created: object.created,
             follows: false,
+            is_challenge: false,
             names,
             names_field,
             ttl,

@@ -77,7 +77,7 @@ impl<'a> Workload<'a> {
         if let Adapter::KubeFed(objects) = self.adapter { Some(objects) } else { None }
     }
 
-    /// Returns the host that it serves together with other routes or Ingresses.
+    /// Returns the host that it serves together with other objects.
     pub(crate) fn shared_host(self) -> Option<&'a SharedHost> {
         let Adapter::Discovery(id, _) = self.adapter else { return None };
         self.model.shared_host_of(id)
@@ -124,13 +124,14 @@ impl<'a> Workload<'a> {
             None => Names::Levels(NameTemplate { service: &id.name.name, domain_ref: &discovered.domain, alias: None }),
         };
         let oldest = discovered.oldest()?;
-        let shared = id.shareable_host().and_then(|host| self.model.shared_hosts.get(host));
+        let shared = id.host().and_then(|host| self.model.shared_hosts.get(host));
         Some(NameClaim {
             source: id.into(),
             origin: oldest.object.origin.as_ref(),
             namespace: &id.name.namespace,
             created: shared.filter(|one| one.lead == *id).map_or(oldest.object.created, |one| one.created),
             follows: shared.is_some_and(|one| one.lead != *id),
+            is_challenge: discovered.is_challenge(),
             names,
             names_field: oldest.export.field,
             ttl: self.effective(discovered).ttl(),

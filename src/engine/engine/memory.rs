@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::{ClusterName, Locality, Timestamp, holders::NameHolders};
+use mcdns_model::{
+    ClusterName, Locality, Timestamp,
+    holders::{FormerNameHolders, NameHolders},
+};
 use serde::{Deserialize, Serialize};
 
 use super::Engine;
@@ -27,6 +30,9 @@ pub struct Memory {
     /// The replaced load balancers that stay in use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     replaced: SavedReplacements,
+    /// The namespaces that may take a name back.
+    #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
+    former_holders: FormerNameHolders,
 }
 
 impl Engine {
@@ -40,6 +46,7 @@ impl Engine {
             // Lists that are taken from the report are not among the saved objects.
             owners_confirmed: self.layers.are_owners_confirmed() && self.facts.model().reported.lists.is_empty(),
             replaced: self.layers.save_replacements(),
+            former_holders: self.former_holders().clone(),
         }
     }
 
@@ -48,7 +55,7 @@ impl Engine {
         self.layers.restore_replacements(&memory.replaced);
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
-        self.layers.recover_holders(memory.holders, memory.owners_confirmed);
+        self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);
     }
 
     /// Restores local cordons before the first observation, so that no answer is ever computed without them.

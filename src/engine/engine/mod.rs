@@ -14,7 +14,12 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, discovery::DiscoveryOptions, holders::NameHolders, view::View};
+use mcdns_model::{
+    RecordId,
+    discovery::DiscoveryOptions,
+    holders::{FormerNameHolders, NameHolders},
+    view::View,
+};
 
 pub use self::memory::Memory;
 use crate::{
@@ -131,6 +136,12 @@ impl Engine {
     #[doc(hidden)]
     pub fn holders(&self) -> &NameHolders {
         self.layers.holders()
+    }
+
+    /// Returns the namespaces that may take a name back.
+    #[doc(hidden)]
+    pub fn former_holders(&self) -> &FormerNameHolders {
+        self.layers.former_holders()
     }
 
     /// Returns `serve.views`.

@@ -28,7 +28,7 @@ impl Engine {
 
     /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
     pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
-        self.layers.set_stored_holders(shared.holders().clone());
+        self.layers.set_stored_holders(shared.holders().clone(), shared.former_holders().clone());
         self.guard.adopt_holds_with_next_batch(shared);
     }
 
@@ -100,7 +100,7 @@ impl Engine {
         if remote.holds != self.facts.model().reported.remote.holds {
             self.guard.note_remote_change();
         }
-        self.layers.set_reported_holders(remote.holders.clone());
+        self.layers.set_reported_holders(&remote);
         self.facts.set_remote(remote, entries);
     }
 }

@@ -11,7 +11,10 @@ use std::{
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
-    Scope, Timestamp, holders::NameHolders, stored::HoldKind, traffic::ReportedPool,
+    Scope, Timestamp,
+    holders::{FormerNameHolders, NameHolders},
+    stored::HoldKind,
+    traffic::ReportedPool,
 };
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +50,8 @@ pub struct SharedHolds {
     versions: Vec<HeldVersion>,
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
     holders: NameHolders,
+    #[serde(default, rename = "formerHolders", skip_serializing_if = "NameHolders::is_empty")]
+    former_holders: FormerNameHolders,
     /// The holds of policies and drains. In `holds`, an older release would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<SharedHold>,
@@ -129,6 +134,10 @@ impl SharedHolds {
         &self.holders
     }
 
+    pub(crate) fn former_holders(&self) -> &FormerNameHolders {
+        &self.former_holders
+    }
+
     /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold is skipped if some of its
     /// objects have returned.
     #[must_use]
@@ -173,6 +182,7 @@ impl GuardReader<'_> {
         records: &dyn HeldRecords,
         ranked: Vec<ObjectKey>,
         holders: NameHolders,
+        former_holders: FormerNameHolders,
     ) -> SharedHolds {
         let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
         let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
@@ -213,6 +223,7 @@ impl GuardReader<'_> {
             released: self.holds.released.clone(),
             originals: self.originals(ranked),
             holders,
+            former_holders,
         }
     }
 

@@ -10,10 +10,7 @@ use mcdns_model::{
 };
 
 use super::{Inspector, findings::origin_of};
-use crate::{
-    layer::{Claimant, SlotOwner, WantedContent},
-    store::SharedHost,
-};
+use crate::layer::{Claimant, SlotOwner, WantedContent};
 
 impl Inspector<'_> {
     /// Returns findings about names that a record claims but does not get.
@@ -28,17 +25,6 @@ impl Inspector<'_> {
                     let origin = origin_of(self.facts.record_object(&key));
                     findings.push(self.conflict_finding(&key, name, &winner).at_origin(origin).with_subject(&key));
                 }
-            }
-        }
-        for (host, shared) in self.layer.model().shared_hosts {
-            let (lead, name) = (&shared.lead, OwnerName::parse_host(host, true).ok());
-            let is_partial = shared.members.get(lead).is_some_and(|unused| !unused.is_empty());
-            if let Some(name) = name.filter(|name| is_partial && self.owner_of(name).as_ref() == Some(lead)) {
-                findings.push(
-                    unused_addresses(lead, &name, shared)
-                        .at_origin(origin_of(self.facts.record_object(lead)))
-                        .with_subject(lead),
-                );
             }
         }
         for state in self.layer.records().values() {
@@ -71,12 +57,7 @@ impl Inspector<'_> {
             let help = format!("confine that object to its own views with the annotation {VIEW_ANNOTATION}");
             return lost(Reason::NameClaimed, ", which keeps it for its namespace in every view").help(help);
         }
-        let is_member = self
-            .layer
-            .model()
-            .shared_host_of(key)
-            .is_some_and(|shared| self.owner_of(name).as_ref() == Some(&shared.lead));
-        if let Some(help) = self.layer.holder_help(name, &key.name.namespace).filter(|_| !is_member) {
+        if let Some(help) = self.layer.holder_help(name, &key.name.namespace) {
             return lost(Reason::NameClaimed, "").help(help);
         }
         let older = "the older object takes precedence; use a different DNS name for this one";
@@ -90,9 +71,6 @@ impl Inspector<'_> {
         }
         let winner = self.owner_of(name).filter(|_| rules(key).is_some_and(|rules| rules.yields));
         let Some(winner) = &winner else { return lost(Reason::NameClaimed, "").help(older) };
-        if let Some(shared) = self.layer.model().shared_host_of(key).filter(|shared| shared.lead == *winner) {
-            return unused_addresses(key, name, shared);
-        }
         let hides_addresses = self.addresses_at(winner, name).is_empty() && !self.addresses_at(key, name).is_empty();
         let consequence = if hides_addresses {
             ", which has no addresses there, so those of this object are not served either"
@@ -103,17 +81,19 @@ impl Inspector<'_> {
             "a record object takes precedence over a discovered name; delete it, or use another name. It uses only \
              the members whose Service or Ingress matches memberSelector, so label all of them"
         } else if winner.name.namespace == key.name.namespace {
-            "the older object takes precedence; give both the same name, load balancer or TrafficPolicy"
+            "the older object takes precedence; to use both, name them in one TrafficPolicy; if only one of them is \
+             public, use split-horizon views"
         } else {
             older
         })
     }
 
-    /// Whether a record loses nothing at a name that another record has, because all its addresses are in the answer.
+    /// Whether a record has no conflict with the one that has a name: both are members of a shared host, or all its
+    /// addresses are in the answer.
     fn shares(&self, claimant: &Claimant, winner: &Claimant, name: &OwnerName) -> bool {
         let (key, winner) = (claimant.key(), winner.key());
-        if let Some(shared) = self.layer.model().shared_host_of(&key).filter(|shared| shared.lead == winner) {
-            return shared.members.get(&key).is_some_and(BTreeSet::is_empty);
+        if self.layer.model().shared_host_of(&key).is_some_and(|shared| shared.lead == winner) {
+            return true;
         }
         self.layer.records().get(&key).is_some_and(|state| state.rules.shares_names)
             && key.name.namespace == winner.name.namespace
@@ -132,11 +112,18 @@ impl Inspector<'_> {
     /// Describes the object that has a name instead of `claimant`; `None` if `claimant` loses nothing.
     pub(super) fn conflicting_owner(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
         let layer = self.layer;
+        if claimant.is_challenge {
+            return None;
+        }
         if layer.is_reserved(name) {
             return Some(SlotOwner::Zone.to_string());
         }
         let Some(winner) = layer.winner(name).map(|winner| winner.claimant().clone()) else {
-            return layer.holding_endpoint(name).filter(|_| layer.is_present(&claimant.key()));
+            if !layer.is_present(&claimant.key()) {
+                return None;
+            }
+            let suspended = layer.suspended_holder(name).map(|holder| SlotOwner::Suspended(holder).to_string());
+            return suspended.or_else(|| layer.holding_endpoint(name));
         };
         (winner != *claimant && self.layer.is_present(&claimant.key()) && !self.shares(claimant, &winner, name))
             .then(|| winner.key().to_string())
@@ -157,14 +144,4 @@ impl Inspector<'_> {
         taken.dedup();
         taken
     }
-}
-
-/// Returns the finding for a record that shares a host, but has addresses that are not published there.
-fn unused_addresses(key: &RecordId, name: &OwnerName, shared: &SharedHost) -> Diagnostic {
-    let clusters: Vec<&str> = shared.members.get(key).into_iter().flatten().map(|one| &**one).collect();
-    let message = format!("{name} is shared, and does not get the addresses of this object in {}", clusters.join(", "));
-    Diagnostic::new(Reason::NameClaimed, message).help(format!(
-        "the addresses come from the older object in namespace {}; give it the same load balancer and target there",
-        shared.namespace
-    ))
 }

@@ -13,6 +13,7 @@ use crate::{
     adapters::{NameTemplate, Workload},
     layer::{Claimant, ComputedRecord, WantedContent, Winner},
     options::EmptyLevels,
+    store::UnusedAddresses,
     traffic::{ClusterResult, Coverage},
 };
 
@@ -120,6 +121,7 @@ impl Inspector<'_> {
         let replaced = self.layer.context().replacement_findings(self.owner_of(name).as_ref());
         explanation.hints.extend(replaced.into_iter().map(|one| one.finding.message));
         explanation.hints.extend(self.denial_hint(name));
+        explanation.hints.extend(self.layer.holder_hints(name));
         let discovered = self.discovery_hints(name);
         // Discovery hints repeat some of the others and add help, so drop the shorter versions.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
@@ -451,9 +453,13 @@ impl Inspector<'_> {
             used = removal.is_none();
         }
         if let Some(shared) = workload.and_then(Workload::shared_host)
+            && let Some(why) = shared.members.values().find_map(|unused| unused.get(one.name()))
             && !shared.pooled.clusters.contains_key(one.name())
         {
-            reason = format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace);
+            reason = match why {
+                UnusedAddresses::Private => "its addresses are private, and the host has public ones".to_owned(),
+                _ => format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace),
+            };
         }
         if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
             reason = self.why_excluded(key, one.name()).unwrap_or(reason);

@@ -13,7 +13,7 @@ use mcdns_model::{
 use super::Inspector;
 use crate::{
     adapters::Workload,
-    store::{Lookup, Model, host_names},
+    store::{Lookup, Model, ViewedModel, host_names},
 };
 
 type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
@@ -21,7 +21,7 @@ type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
 impl Inspector<'_> {
     /// Returns a note for each record that keeps a cluster without a known ready endpoint, while another may serve.
     pub(super) fn failover_findings(&self) -> Vec<Diagnostic> {
-        let inner = InnerRoutes::new(self.facts.model());
+        let inner = InnerRoutes::new(self.layer.model());
         self.layer.model().workloads().filter_map(|workload| self.failover_finding(workload, &inner)).collect()
     }
 
@@ -29,7 +29,7 @@ impl Inspector<'_> {
         let key = &workload.record_id()?;
         // This is true of most Services, and much cheaper than looking up the export that counts in each cluster.
         if matches!(key.requester, Requester::Workload { .. })
-            && key.shareable_host().is_none()
+            && key.routed_host().is_none()
             && workload.stored_exports().all(|one| follows_endpoints(&one.export.borrowed()))
         {
             return None;
@@ -61,7 +61,7 @@ impl Inspector<'_> {
         let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
         let check = policy.and_then(|policy| policy.health_check.as_ref());
         // A proxy accepts connections even without a backend.
-        let has_proxy = key.shareable_host().is_some()
+        let has_proxy = key.routed_host().is_some()
             || matches!(key.requester, Requester::Object(RecordKind::Ingress))
             || export.source == SourceKind::Flomesh;
         let is_blocked = |item| export.forwarding.as_ref().is_some_and(|one| one.path.blocked.contains(item));
@@ -76,7 +76,8 @@ impl Inspector<'_> {
 /// Evidence that requests may pass through a second route or Ingress, whose readiness does not count.
 struct InnerRoutes<'a> {
     model: &'a Model,
-    /// By host and cluster, a route that is down there but ready in another cluster.
+    /// By host and cluster, a route that is down there but ready in another cluster. Guests are not listed, because
+    /// they get their own warning.
     down: BTreeMap<(&'a str, &'a str), &'a RecordId>,
     /// By cluster, the proxy Services of published routes, with the hosts of those routes.
     proxies: BTreeMap<(&'a str, &'a NamespacedName), BTreeSet<&'a str>>,
@@ -85,18 +86,20 @@ struct InnerRoutes<'a> {
 }
 
 impl<'a> InnerRoutes<'a> {
-    fn new(model: &'a Model) -> Self {
+    fn new(viewed: ViewedModel<'a>) -> Self {
+        let model = *viewed;
         let mut all = Self { model, down: BTreeMap::new(), proxies: BTreeMap::new(), addresses: BTreeSet::new() };
         let mut has_hosts = false;
         for (id, route) in &model.discovered {
-            let Some(host) = id.shareable_host() else { continue };
+            let Some(host) = id.routed_host() else { continue };
             has_hosts = true;
+            let is_guest = viewed.shared_host_of(id).is_some_and(|shared| shared.namespace != id.name.namespace);
             let is_ready = route.exports().any(|one| one.export.has_ready_backend());
             for export in route.exports().map(|one| &one.export) {
                 for proxy in export.forwarding.iter().flat_map(|one| &one.path.proxies) {
                     all.proxies.entry((&export.cluster, proxy)).or_default().insert(host);
                 }
-                if is_ready && !export.has_ready_backend() {
+                if is_ready && !is_guest && !export.has_ready_backend() {
                     all.down.entry((host, &export.cluster)).or_insert(id);
                 }
             }
@@ -113,7 +116,7 @@ impl<'a> InnerRoutes<'a> {
     /// Says why the ready backends of a host may not be those of its application. Two objects may divide the paths or
     /// be in series, and nothing in them tells which.
     fn hidden_failure(&self, key: &RecordId, export: &BorrowedExport<'_>) -> Option<String> {
-        let host = key.shareable_host().filter(|_| export.has_ready_backend())?;
+        let host = key.routed_host().filter(|_| export.has_ready_backend())?;
         if let Some(down) = self.down.get(&(&**host, &*export.cluster)) {
             return Some(format!("{} shares the host with an object that has a ready backend", down.workload()?));
         }
@@ -152,7 +155,7 @@ fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<Strin
             (!services.is_empty() && fewest.unwrap_or(0) == 0)
                 .then_some("an IngressDNSRecord needs no ready backend")?
         }
-        (source, true, _) if workload.record_id()?.shareable_host().is_some() => {
+        (source, true, _) if workload.record_id()?.routed_host().is_some() => {
             let example = match source {
                 SourceKind::Traefik => "a TraefikService",
                 SourceKind::Istio => "a host outside the cluster",

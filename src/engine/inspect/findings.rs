@@ -59,6 +59,7 @@ impl Inspector<'_> {
     fn name_findings(&self) -> Vec<Diagnostic> {
         let mut findings = self.name_server_findings();
         findings.extend(self.conflict_findings());
+        findings.extend(self.unused_address_findings());
         findings.extend(self.layer.foreign_findings());
         findings.extend(self.layer.dynamic_findings());
         findings.extend(self.wildcard_findings());

@@ -37,6 +37,7 @@ impl Inspector<'_> {
             });
             found.collect()
         }));
+        findings.extend(self.served_findings(Self::hidden_outage_findings));
         findings.sort();
         findings.dedup();
         findings
@@ -101,7 +102,8 @@ impl Inspector<'_> {
     /// Reports a record that serves, but not with all the pools that it should have.
     pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
         let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
-        if state.usage.state < NameState::FailedOver
+        if state.claimant.is_challenge
+            || state.usage.state < NameState::FailedOver
             || state.usage.state == NameState::Healthy && policy.is_none()
             || state.findings.iter().any(|one| matches!(one.reason, Reason::HopDown | Reason::AllClustersUnready))
         {
@@ -110,7 +112,10 @@ impl Inspector<'_> {
         let mut pools: Vec<_> = self.pools(key, state).collect();
         pools.extend(policy.into_iter().flat_map(|policy| self.missing_pools(key, state, policy)));
         for pool in &mut pools {
-            pool.fault = pool.fault.filter(|_| !self.is_taken_out(key, &pool.name));
+            let is_of_holder = pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
+            if is_of_holder || self.is_taken_out(key, &pool.name) {
+                pool.fault = None;
+            }
         }
         let used = pools.iter().filter(|pool| pool.parts > 0);
         let active = used.clone().map(|pool| pool.tier).max()?;

@@ -14,7 +14,12 @@ use crate::{
 impl Inspector<'_> {
     /// Returns the holds and releases of this replica, for other replicas.
     pub fn shared_holds(&self) -> SharedHolds {
-        self.guard.shared_holds(self, self.ranked_objects(), self.layers.holders().clone())
+        self.guard.shared_holds(
+            self,
+            self.ranked_objects(),
+            self.layers.holders().clone(),
+            self.layers.former_holders().clone(),
+        )
     }
 
     /// Returns the objects of the host whose age decides a conflict.

@@ -21,6 +21,7 @@ mod policies;
 mod policy_edits;
 mod policy_references;
 mod records;
+mod shared_hosts;
 mod shares;
 mod status;
 mod views;

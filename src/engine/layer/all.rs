@@ -9,7 +9,11 @@ use std::{
 
 use mcdns_answer::{Patch, PatchError, ZonePatch};
 use mcdns_dns::{OwnerName, Soa};
-use mcdns_model::{ClusterName, Observation, RecordId, Scope, Timestamp, holders::NameHolders, view::View};
+use mcdns_model::{
+    ClusterName, Observation, RecordId, Scope, Timestamp,
+    holders::{FormerNameHolders, NameHolders},
+    view::View,
+};
 
 use super::{
     AffectedNames, Layer, LayerReader, LayerScope,
@@ -44,6 +48,7 @@ pub(crate) struct Layers {
     requesters: HostRequesters,
     holder_inputs: HolderInputs,
     exported_holders: NameHolders,
+    exported_former_holders: FormerNameHolders,
     /// The revision of the guard's holds in the last step.
     holds_revision: u64,
 }
@@ -117,12 +122,18 @@ impl Layers {
         records.filter(|key| was_held(key) && !guard.is_record_held(key)).collect()
     }
 
-    /// Returns when the next record stops waiting for a resolver.
+    /// Returns when the next wait for a resolver, grace period of a load balancer or right of a former holder ends.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.views
             .iter()
             .chain([&self.union])
-            .flat_map(|layer| [layer.waits.next_deadline(), layer.scope.replacements.next_deadline()])
+            .flat_map(|layer| {
+                [
+                    layer.waits.next_deadline(),
+                    layer.scope.replacements.next_deadline(),
+                    layer.holders.former.next_deadline(),
+                ]
+            })
             .flatten()
             .min()
     }
@@ -138,6 +149,8 @@ impl Layers {
     pub(crate) fn shift(&mut self, millis: i64) {
         self.all_mut().for_each(|layer| layer.waits.shift(|time| time.0 = time.0.saturating_add(millis)));
         self.all_mut().for_each(|layer| layer.scope.replacements.shift(millis));
+        // Servers share the deadlines of former holders, so those are checked instead of moved.
+        self.mark_recorded_due();
     }
 
     pub(crate) fn save_replacements(&self) -> super::SavedReplacements {
@@ -160,14 +173,13 @@ impl Layers {
         for key in self.union.records.keys() {
             traffic.note_record(key, false);
         }
-        let has_views = !self.views.is_empty();
         let mut step = StepInputs {
             facts,
             guard,
             traffic,
             dynamic: &self.dynamic,
             requesters: &self.requesters,
-            has_views,
+            views: &self.definitions,
             union_targets: BTreeMap::new(),
             holders: &self.holder_inputs,
             union_holders: None,
@@ -193,14 +205,13 @@ impl Layers {
         let records = touched.iter().filter_map(Touched::record);
         self.requesters.update(records, facts.model());
         self.follow_holds(guard);
-        let has_views = !self.views.is_empty();
         let mut step = StepInputs {
             facts,
             guard,
             traffic,
             dynamic: &self.dynamic,
             requesters: &self.requesters,
-            has_views,
+            views: &self.definitions,
             union_targets: BTreeMap::new(),
             holders: &self.holder_inputs,
             union_holders: None,

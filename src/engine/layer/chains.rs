@@ -30,7 +30,8 @@ impl Context<'_> {
     /// Returns the records whose exports differ because of a chain. `routes` has the oldest first, and `owner` is the
     /// namespace that has the host.
     pub(super) fn join_chains<'a>(&self, routes: &[Route<'a>], owner: &str) -> BTreeMap<&'a RecordId, Discovered> {
-        let (links, mut joined) = (links(routes), BTreeMap::new());
+        let links = links(routes);
+        let mut joined = BTreeMap::new();
         for &inner in routes {
             let is_linked = |link: &Link<'_>, export: &Export| is_behind(inner.0, export, *link, owner);
             let links: Vec<_> =

@@ -1,8 +1,8 @@
 //! Indexes the claims of records on names, and decides which record gets each name.
 //!
-//! A record that exists wins against one whose deletion is held, and a record object against a discovered record. Then
-//! the oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a [shared
-//! host](super::sharing) competes for all its routes and Ingresses.
+//! Any record wins against an ACME challenge, a record that exists against one whose deletion is held, and a record
+//! object against a discovered record. Then the oldest creationTimestamp wins (a missing one is youngest), then
+//! namespace, name, kind. The lead of a [shared host](super::sharing) competes for all its members.
 //!
 //! If the name has a [holder](super::holders), only the records of that namespace compete.
 //!
@@ -30,6 +30,8 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Claimant {
+    /// It only answers ACME challenges.
+    pub(crate) is_challenge: bool,
     is_held: bool,
     pub(super) yields: bool,
     follows: bool,
@@ -64,11 +66,12 @@ impl Claimant {
         has_backends: bool,
     ) -> Self {
         let created = claim.created.unwrap_or(Timestamp(i64::MAX));
-        let (yields, follows) = (claim.rules.yields, claim.follows);
+        let yields = claim.rules.yields;
         Self {
+            is_challenge: claim.is_challenge,
             is_held,
             yields,
-            follows,
+            follows: claim.follows,
             created,
             record: record.clone(),
             host_owner: None,
@@ -105,7 +108,7 @@ impl Claimant {
 
 impl Ord for Claimant {
     fn cmp(&self, other: &Self) -> Ordering {
-        let rank = |one: &Self| (one.is_held, one.yields, one.follows, one.created);
+        let rank = |one: &Self| (one.is_challenge, one.is_held, one.yields, one.follows, one.created);
         rank(self)
             .cmp(&rank(other))
             .then_with(|| self.record.compare_by_name(&other.record))
@@ -229,7 +232,9 @@ fn winner<'a>(claimants: &'a SmallSet<Claimant>, holder: Option<&Arc<str>>) -> O
         Some(holder) => claimants.into_iter().find(|one| one.claims_for() == holder)?,
         None => claimants.first()?,
     };
-    let mut siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
+    let mut siblings = claimants
+        .into_iter()
+        .filter(|one| one.namespace() == first.namespace() && one.is_challenge == first.is_challenge);
     match first.presence {
         Presence::Present if first.is_unmatched => {
             siblings.find(|one| one.yields && one.presence == Presence::Present).or(Some(first))

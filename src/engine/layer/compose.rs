@@ -43,6 +43,8 @@ impl Slot {
 pub(crate) enum SlotOwner<'a> {
     Zone,
     Record(&'a Claimant),
+    /// A namespace that keeps the name although an error in its object prevents an answer.
+    Suspended(&'a str),
 }
 
 impl SlotOwner<'_> {
@@ -53,7 +55,11 @@ impl SlotOwner<'_> {
 
     /// Whether it leaves its slot to the DNSEndpoints of a namespace.
     pub(super) fn yields_to(self, namespace: &str) -> bool {
-        self.is_absent() && matches!(self, Self::Record(claimant) if *claimant.key().name.namespace == *namespace)
+        match self {
+            Self::Zone => false,
+            Self::Record(claimant) => self.is_absent() && **claimant.namespace() == *namespace,
+            Self::Suspended(holder) => holder == namespace,
+        }
     }
 
     /// Returns the reason to report for an entry that conflicts with this owner.
@@ -67,6 +73,7 @@ impl fmt::Display for SlotOwner<'_> {
         match self {
             Self::Zone => f.write_str("static records or the zone itself"),
             Self::Record(claimant) => claimant.key().fmt(f),
+            Self::Suspended(holder) => write!(f, "namespace {holder}, whose object for it has an error"),
         }
     }
 }
@@ -90,10 +97,11 @@ impl<'a> Winner<'a> {
 
 impl<'a> LayerReader<'a> {
     /// Returns the record with the highest precedence among those that claim `name`. There is none if another
-    /// namespace keeps the name with a DNSEndpoint.
+    /// namespace keeps the name, or if only an ACME challenge competes with a DNSEndpoint.
     pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
         let holder = self.holder(name);
-        let single = self.layer.claims.first_single(name, holder);
+        let has_endpoint = || self.layer.foreign.slots(name).any(|(_, slot)| slot.excludes(Slot::Addresses));
+        let single = self.layer.claims.first_single(name, holder).filter(|one| !(one.is_challenge && has_endpoint()));
         let mut family = self.layer.claims.first_family_for(name.as_wire(), holder);
         self.context.each_global_above(name.as_wire(), |global| {
             let other = self.layer.claims.first_family_for(global, holder);
@@ -130,6 +138,7 @@ impl<'a> LayerReader<'a> {
             own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, SlotOwner::Zone)).collect();
         let winner = self.winner(name).filter(|_| !self.is_reserved(name));
         taken.extend(winner.map(|winner| (self.slot(name, &winner), SlotOwner::Record(winner.claimant()))));
+        taken.extend(self.suspended_holder(name).map(|holder| (Slot::Addresses, SlotOwner::Suspended(holder))));
         taken
     }
 

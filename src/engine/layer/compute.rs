@@ -30,6 +30,7 @@ use mcdns_model::{
 
 use super::{
     Context,
+    former_holders::INTERIM_TTL,
     presence::Presence,
     zones::{Denial, DomainInfo},
 };
@@ -42,7 +43,7 @@ use crate::{
 };
 
 /// Largest TTL (RFC 2181 section 8).
-const MAX_TTL: i64 = 2_147_483_647;
+pub(super) const MAX_TTL: i64 = 2_147_483_647;
 
 /// Why a record, or one name of it, is not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -212,6 +213,27 @@ impl Context<'_> {
 
     /// Like `compute_claim`, for a record that has already been evaluated.
     pub(super) fn compute_evaluated(
+        &self,
+        workload: Workload<'_>,
+        claim: &NameClaim<'_>,
+        traffic: Shared<Evaluation>,
+    ) -> ComputedRecord {
+        let computed = self.compute_names(workload, claim, traffic);
+        let is_interim = |name| self.interim_names.contains(name);
+        if !self.interim_names.is_empty()
+            && computed.undrained_ttl > INTERIM_TTL
+            && computed.explicit_names().any(is_interim)
+        {
+            return self.compute_names(
+                workload,
+                &NameClaim { ttl: INTERIM_TTL.into(), ..claim.clone() },
+                computed.traffic,
+            );
+        }
+        computed
+    }
+
+    fn compute_names(
         &self,
         workload: Workload<'_>,
         claim: &NameClaim<'_>,

@@ -1,7 +1,7 @@
 //! Finds the namespaces that compete for a name.
 //!
 //! Records and the DNSEndpoints of tenants compete. Where any of them wants addresses, the types that can coexist with
-//! addresses do not count, so that a TXT record reserves no host name.
+//! addresses do not count, so that a TXT record reserves no host name. ACME challenges do not compete.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -24,7 +24,8 @@ impl<'a> Contest<'a> {
         claims: &'a Claims,
         foreign: &'a ForeignEndpoints,
     ) -> Self {
-        let records = claims.all(name, &context.globals_above(name));
+        let mut records = claims.all(name, &context.globals_above(name));
+        records.retain(|one| !one.is_challenge);
         let entries = || foreign.slots(name).filter(|(key, _)| context.is_tenant(key));
         let prefixes = claims.single(name).filter(|one| one.has_levels).count();
         let has_addresses = records.len() > prefixes || entries().any(|(_, slot)| slot == Slot::Addresses);

@@ -5,6 +5,10 @@
 //!
 //! Replicas follow their leader. If sites disagree, each adopts the first of their holders by kind and age, so they
 //! converge. While data is incomplete, no holder is forgotten.
+//!
+//! Two rules take precedence over this evidence: a [former holder](super::former_holders) that returns gets its name back,
+//! and a holder with a [suspended claim](super::suspended) keeps it. Neither applies while a linked server lacks them,
+//! because the servers would then disagree.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,9 +17,17 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::holders::{NameHolders, ViewHolders};
+use mcdns_model::holders::{FormerHolder, FormerNameHolders, NameHolders, ViewHolders};
 
-use super::{Layer, LayerReader, claims::Claims, contest::Contest, foreign::ForeignEndpoints, recompute::StepInputs};
+use super::{
+    Context, Layer, LayerReader,
+    claims::Claims,
+    contest::Contest,
+    foreign::ForeignEndpoints,
+    former_holders::{self, FormerHolders, INTERIM_TTL},
+    recompute::StepInputs,
+    suspended::SuspendedClaims,
+};
 
 /// How far a server can rely on its own observations of who has a name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -39,13 +51,26 @@ pub(super) struct HolderInputs {
     pub(super) stored: NameHolders,
     /// The holders in the report of each other server site.
     pub(super) reported: Vec<NameHolders>,
+    pub(super) stored_former: FormerNameHolders,
+    /// `None` for a site whose release gives no name back.
+    pub(super) reported_former: Vec<Option<FormerNameHolders>>,
+}
+
+impl HolderInputs {
+    pub(super) fn has_older_site(&self) -> bool {
+        self.reported_former.contains(&None)
+    }
 }
 
 /// The holders of one layer. Those that are in force are in its scope.
 #[derive(Debug, Default)]
 pub(super) struct Holders {
     pub(super) recorded: ViewHolders,
-    /// `recorded` has changed since it was last exported.
+    pub(super) former: FormerHolders,
+    pub(super) suspended: SuspendedClaims,
+    /// The names whose holder has only a suspended claim.
+    unanswered: BTreeSet<OwnerName>,
+    /// `recorded` or `former` has changed since it was last exported.
     pub(super) has_changed: bool,
     /// The names that have changed hands since the data was last complete.
     pub(super) unconfirmed: BTreeSet<OwnerName>,
@@ -66,6 +91,17 @@ impl Ownership {
     fn of(contest: &Contest<'_>, holder: Option<&Arc<str>>) -> Self {
         Self { namespaces: contest.namespaces(), owner: holder.or_else(|| contest.first()).cloned() }
     }
+}
+
+/// What the holder of one name is decided from.
+struct NameInputs<'a> {
+    step: &'a StepInputs<'a>,
+    context: Context<'a>,
+    name: &'a OwnerName,
+    /// The namespaces that claim it now.
+    namespaces: &'a BTreeSet<Arc<str>>,
+    /// Set if its claims may have changed in this step.
+    before: Option<&'a Ownership>,
 }
 
 impl StepInputs<'_> {
@@ -97,7 +133,10 @@ impl Layer {
     /// Like [`Layer::note_owner`] after a rebuild, which has replaced these `claims` and DNSEndpoints.
     pub(super) fn note_owners(&mut self, step: &StepInputs<'_>, claims: &Claims, foreign: &ForeignEndpoints) {
         let mut names = self.claims.contested();
-        names.extend(self.foreign.names().chain(self.holders.recorded.keys()).cloned());
+        names.append(&mut claims.contested());
+        names.extend(self.foreign.names().chain(foreign.names()).cloned());
+        names.extend(self.holders.recorded.keys().chain(self.holders.former.entries().keys()).cloned());
+        names.extend(self.holders.due.iter().cloned());
         // The first step only loads the saved state.
         if !std::mem::replace(&mut self.is_built, true) || !step.holders.was_complete {
             return self.holders.due.append(&mut names);
@@ -112,29 +151,100 @@ impl Layer {
         }
     }
 
-    /// Decides the holders of the noted names. Returns the names that another namespace may have now.
+    /// Decides the holders of the noted names. Returns those that may have another owner or TTL now.
     pub(super) fn decide_holders(&mut self, step: &StepInputs<'_>) -> BTreeSet<OwnerName> {
-        let (before, mut names) = (take(&mut self.holders.before), take(&mut self.holders.due));
+        let before = take(&mut self.holders.before);
+        let mut names = take(&mut self.holders.due);
+        names.extend(self.holders.former.take_ended(step.facts.now()));
         names.extend(before.keys().cloned());
         names.retain(|name| self.decide_holder(step, name, before.get(name)));
         names
     }
 
     fn decide_holder(&mut self, step: &StepInputs<'_>, name: &OwnerName, before: Option<&Ownership>) -> bool {
-        let (context, is_complete) = (self.scope.context(step.facts, step.traffic), step.is_complete());
+        let context = self.scope.context(step.facts, step.traffic);
         let contest = Contest::at(name, &context, &self.claims, &self.foreign);
         let namespaces = contest.namespaces();
-        let holder = contest.first_of(&context, &self.candidates(step, name, &namespaces, before));
-        let in_force = holder.filter(|holder| !contest.must_yield(holder, step.guard));
+        let inputs = NameInputs { step, context, name, namespaces: &namespaces, before };
 
+        let suspended = self.suspended_holder(&inputs);
+        let former = self.former_holder(&inputs, suspended.as_ref());
+        let returned = former.as_ref().and_then(|former| namespaces.get(&former.namespace));
+        let has_rival = namespaces.len() > 1 || suspended.is_some();
+        let holder = match (returned, &suspended) {
+            (Some(returned), _) => has_rival.then_some(returned),
+            (None, Some(suspended)) => Some(suspended),
+            (None, None) => contest.first_of(&context, &self.candidates(step, name, &namespaces, before)),
+        };
+        let is_unanswered = holder.is_some_and(|holder| !namespaces.contains(holder));
+        let in_force = holder.filter(|holder| is_unanswered || !contest.must_yield(holder, step.guard));
+
+        let is_complete = step.is_complete();
         let has_moved = before.is_some_and(|before| before.owner.as_ref() != in_force.or_else(|| contest.first()));
         if has_moved && !is_complete && step.holders.was_complete {
             self.holders.unconfirmed.insert(name.clone());
         }
         let known = step.holders.stored.get(self.view_name(), name).or(self.holders.recorded.get(name));
-        let recorded = holder.or(known.filter(|_| !is_complete)).cloned();
-        self.holders.has_changed |= replace(&mut self.holders.recorded, name, recorded.as_ref());
-        replace(&mut self.scope.holders, name, in_force) && namespaces.len() > 1
+        let recorded = if is_complete { holder } else { holder.or(known) }.cloned();
+        self.holders.has_changed |= replace(&mut self.holders.recorded, name, recorded.as_ref()) != recorded;
+        self.holders.has_changed |= self.holders.former.set(name, former.as_ref());
+
+        let is_interim = former.is_some() && returned.is_none();
+        let has_new_ttl = set_member(&mut self.scope.interim_names, name, is_interim);
+        let has_new_state = set_member(&mut self.holders.unanswered, name, is_unanswered);
+        let previous = replace(&mut self.scope.holders, name, in_force);
+        let excludes_any = |holder: &Arc<str>| namespaces.iter().any(|other| other != holder);
+        let has_new_owner = previous.as_ref() != in_force && previous.iter().chain(in_force).any(excludes_any);
+        has_new_ttl || has_new_state || has_new_owner
+    }
+
+    /// Returns the namespace that had a name, if it has only a suspended claim now.
+    fn suspended_holder(&self, inputs: &NameInputs<'_>) -> Option<Arc<str>> {
+        let NameInputs { step, context, name, namespaces, .. } = inputs;
+        if step.holders.has_older_site() {
+            return None;
+        }
+        let others = [&step.holders.stored].into_iter().chain(&step.holders.reported);
+        let known =
+            self.previous_holder(inputs).into_iter().chain(others.filter_map(|all| all.get(self.view_name(), name)));
+        let absent = known.filter(|holder| !namespaces.contains(*holder));
+        absent.filter(|holder| self.holders.suspended.find(context, name, holder).is_some()).min().cloned()
+    }
+
+    /// Returns the namespace that may take a name back, or has just done so.
+    fn former_holder(&self, inputs: &NameInputs<'_>, suspended: Option<&Arc<str>>) -> Option<FormerHolder> {
+        let NameInputs { step, context, name, namespaces, before } = inputs;
+        if step.holders.has_older_site() {
+            return None;
+        }
+        let now = step.facts.now()?;
+        let is_admitted = |namespace: &str| context.zones.admit(namespace, name).is_ok();
+        let others = step.holders.reported_former.iter().flatten().chain([&step.holders.stored_former]);
+        let known =
+            others.filter_map(|all| all.get(self.view_name(), name)).chain(self.holders.former.entries().get(name));
+        let known = known.filter(|one| former_holders::is_running(one, Some(now)) && is_admitted(&one.namespace));
+        let entry = former_holders::merge(&known.collect::<Vec<_>>());
+
+        let has_left = |holder: &&Arc<str>| {
+            let was_awaited = match before {
+                Some(before) if before.namespaces.contains(*holder) => before.namespaces.len() > 1,
+                // This server did not see it leave, for example because it was not running.
+                _ => step.is_complete() && entry.is_none() && !namespaces.is_empty(),
+            };
+            was_awaited && !namespaces.contains(*holder) && suspended != Some(*holder) && is_admitted(holder)
+        };
+        if let Some(holder) = self.previous_holder(inputs).filter(has_left) {
+            return Some(former_holders::after_leaving(entry, holder, now));
+        }
+        let entry = entry?;
+        let has_returned = self.scope.interim_names.contains(*name) && namespaces.contains(&entry.namespace);
+        Some(if has_returned { former_holders::after_returning(entry, now) } else { entry })
+    }
+
+    /// Returns the namespace that had a name before this step, if this server knows it.
+    fn previous_holder<'s>(&'s self, inputs: &NameInputs<'s>) -> Option<&'s Arc<str>> {
+        let recorded = self.holders.recorded.get(inputs.name);
+        if inputs.step.holders.was_complete { recorded.or_else(|| inputs.before?.owner.as_ref()) } else { recorded }
     }
 
     /// Returns those of the competing `namespaces` that have the best evidence of holding a name.
@@ -180,6 +290,31 @@ impl<'a> LayerReader<'a> {
         self.layer.scope.holders.get(name)
     }
 
+    /// Returns the namespace that keeps a name although an error in its object prevents an answer.
+    pub(crate) fn suspended_holder(&self, name: &OwnerName) -> Option<&'a Arc<str>> {
+        self.layer.holders.unanswered.get(name).and_then(|name| self.holder(name))
+    }
+
+    /// For `explain`: why a name has no answer although it has a holder, and who may take it back.
+    pub(crate) fn holder_hints(&self, name: &OwnerName) -> Vec<String> {
+        let holders = &self.layer.holders;
+        let mut hints = Vec::new();
+        if let Some(object) =
+            self.suspended_holder(name).and_then(|one| holders.suspended.find(&self.context, name, one))
+        {
+            hints.push(format!("{object} keeps {name} for its namespace, but has an error; `mcdns findings` shows it"));
+        }
+        let interim = self.context.interim_names.get(name);
+        if let Some(FormerHolder { namespace, until }) = interim.and_then(|name| holders.former.entries().get(name)) {
+            hints.push(format!(
+                "namespace {namespace} gets {name} back if it claims it before {}; until then, the TTL is at most \
+                 {INTERIM_TTL} s",
+                until.to_utc()
+            ));
+        }
+        hints
+    }
+
     /// Returns the contested names that have a holder.
     pub(crate) fn kept_names(&self) -> impl Iterator<Item = &'a OwnerName> {
         self.layer.scope.holders.keys()
@@ -201,11 +336,15 @@ impl<'a> LayerReader<'a> {
     }
 }
 
-/// Sets or removes a holder. Returns whether that changes it.
-fn replace(holders: &mut ViewHolders, name: &OwnerName, holder: Option<&Arc<str>>) -> bool {
-    let before = match holder {
+/// Sets or removes a holder, and returns the previous one.
+fn replace(holders: &mut ViewHolders, name: &OwnerName, holder: Option<&Arc<str>>) -> Option<Arc<str>> {
+    match holder {
         Some(holder) => holders.insert(name.clone(), holder.clone()),
         None => holders.remove(name),
-    };
-    before.as_ref() != holder
+    }
+}
+
+/// Adds a name to a set or removes it. Returns whether that changes the set.
+fn set_member(names: &mut BTreeSet<OwnerName>, name: &OwnerName, is_member: bool) -> bool {
+    if is_member { names.insert(name.clone()) } else { names.remove(name) }
 }

@@ -15,8 +15,9 @@
 //! | `replaced.rs` | load balancers that stay until their successors resolve |
 //! | `events.rs` | the cause of each changed name |
 //! | `recompute.rs` | which records and names a change affects |
-//! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
+//! | `claims.rs`, `sharing.rs` | precedence among records; objects that serve one host together |
 //! | `contest.rs`, `holders.rs` | the namespaces that compete for a name, and the one that keeps it |
+//! | `former_holders.rs`, `suspended.rs` | how a holder gets a name back, and keeps it despite an error |
 //! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
 //! | `loss.rs` | the names that an edit of a Domain would remove |
 //! | `compose.rs` | the content of one name, from all of these |
@@ -36,6 +37,7 @@ mod dynamic;
 mod events;
 mod findings;
 mod foreign;
+mod former_holders;
 mod holders;
 mod hops;
 mod host_users;
@@ -50,6 +52,7 @@ mod replaced;
 mod sharing;
 mod siblings;
 mod steering;
+mod suspended;
 mod target_history;
 mod unsettled;
 mod usage;
@@ -76,6 +79,7 @@ pub(crate) use self::{
     recompute::Recomputed,
     record_state::RecordState,
     replaced::SavedReplacements,
+    sharing::has_backends,
     unsettled::UnsettledNames,
     usage::PoolFault,
 };
@@ -133,6 +137,8 @@ struct LayerScope {
     zones: Zones,
     /// The holders that are in force.
     holders: ViewHolders,
+    /// The names that an absent former holder may take back.
+    interim_names: BTreeSet<OwnerName>,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
     own_targets: OwnTargets,
     replacements: replaced::Replacements,
@@ -148,6 +154,7 @@ pub(crate) struct Context<'a> {
     model: ViewedModel<'a>,
     zones: &'a Zones,
     target_loops: &'a BTreeSet<Arc<str>>,
+    interim_names: &'a BTreeSet<OwnerName>,
     id: LayerId,
 }
 
@@ -184,6 +191,7 @@ impl LayerScope {
             model: self.model(facts),
             zones: &self.zones,
             target_loops: &self.target_loops,
+            interim_names: &self.interim_names,
             id: self.id,
         }
     }

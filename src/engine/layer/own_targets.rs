@@ -94,7 +94,7 @@ impl Layer {
         let users = self.target_users.by_host.iter();
         let users = users.filter(|(host, _)| differs(host) || reachable(&next, host).into_iter().any(differs));
         let mut records: BTreeSet<_> = users.flat_map(|(_, users)| users).cloned().collect();
-        let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::shareable_host).cloned().collect();
+        let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::host).cloned().collect();
         let shared = hosts.iter().filter_map(|host| self.scope.shared_hosts.get(host));
         records.extend(shared.flat_map(|shared| shared.members.keys()).cloned());
         (self.scope.own_targets, self.scope.target_loops) = (defined, loops);

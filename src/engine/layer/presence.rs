@@ -50,9 +50,9 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Returns the host names whose addresses decide which load balancers of a workload count in the view.
+    /// Returns the host names whose addresses decide which load balancers of a workload count.
     pub(super) fn deciding_hosts(&self, workload: Workload<'a>) -> BTreeSet<Arc<str>> {
-        if self.model.view.is_none() && !workload.has_alternatives() {
+        if self.model.view.is_none() && !workload.has_alternatives() && workload.shared_host().is_none() {
             return BTreeSet::new();
         }
         let mut all = self.load_balancers(workload);

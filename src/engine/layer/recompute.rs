@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, EndpointId, RecordId, holders::ViewHolders, steering::Target};
+use mcdns_model::{ClusterName, EndpointId, RecordId, holders::ViewHolders, steering::Target, view::View};
 
 use super::{
     Layer,
@@ -39,7 +39,7 @@ pub(super) struct StepInputs<'a> {
     pub(super) traffic: &'a mut Traffic,
     pub(super) dynamic: &'a DynamicZones,
     pub(super) requesters: &'a HostRequesters,
-    pub(super) has_views: bool,
+    pub(super) views: &'a [Arc<View>],
     /// For a view: the own targets of the union, with their claimants. No resolver may supply one that the view lacks.
     pub(super) union_targets: BTreeMap<Arc<str>, Vec<RecordId>>,
     pub(super) holders: &'a HolderInputs,
@@ -117,6 +117,7 @@ impl Layer {
         self.names_to_republish.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
         self.scope.own_targets.clear();
         self.follow_own_targets(step, later, Recomputed::default());
+        self.rebuild_suspended_claims(step);
         self.note_owners(step, &claims, &before);
     }
 
@@ -150,6 +151,7 @@ impl Layer {
         let (later, first) = records.into_iter().partition(|key| self.target_users.update(&context, key));
         let changed = self.recompute_records(step, first, &foreign);
         let mut all = self.follow_own_targets(step, later, changed);
+        self.update_suspended_claims(step, touched.iter().filter_map(Touched::record), &foreign);
         // A holder does not change who claims a name, so the second round finds nothing.
         loop {
             let mut names = self.decide_holders(step);
@@ -179,7 +181,7 @@ impl Layer {
             }
             all.add(self.recompute_records(step, std::mem::take(&mut pending), &BTreeSet::new()));
         }
-        if self.scope.id == LayerId::Union && step.has_views {
+        if self.scope.id == LayerId::Union && !step.views.is_empty() {
             let reader = self.read(step.facts, step.traffic, step.dynamic);
             let claimants = |host: &Arc<str>| {
                 let all = reader.claimants(&OwnerName::parse(host).ok()?);
@@ -196,7 +198,7 @@ impl Layer {
         mut records: BTreeSet<RecordId>,
         foreign: &BTreeSet<EndpointId>,
     ) -> Recomputed {
-        let new = records.iter().filter(|key| !self.records.contains_key(key)).filter_map(RecordId::shareable_host);
+        let new = records.iter().filter(|key| !self.records.contains_key(key)).filter_map(RecordId::host);
         for name in new.filter_map(|host| OwnerName::parse_host(host, true).ok()).collect::<Vec<_>>() {
             self.note_owner(step, &name);
         }
@@ -222,6 +224,8 @@ impl Layer {
             let (context, before) = (self.scope.context(step.facts, step.traffic), self.foreign.names_of(key));
             for name in [before, &context.written_names(key)].concat() {
                 self.note_owner(step, &name);
+                // A challenge gains or loses its name with the DNSEndpoint.
+                records.extend(self.claims.single(&name).filter(|one| one.is_challenge).map(Claimant::key));
             }
             self.foreign.update(
                 self.scope.context(step.facts, step.traffic),
@@ -309,7 +313,12 @@ impl Layer {
         let claim = workload.claim()?;
         let evaluation = self.siblings.evaluate(&context, key, workload, &claim);
         let computed = context.compute_evaluated(workload, &claim, evaluation);
-        let (findings, no_targets) = context.record_findings(workload, &claim, &computed);
+        // The application reports the problems of a host, and its ACME challenges would only repeat them.
+        let (findings, no_targets) = if claim.is_challenge && claim.follows {
+            Default::default()
+        } else {
+            context.record_findings(workload, &claim, &computed)
+        };
         let targets = computed.traffic.clusters.iter().flat_map(|one| &one.load_balancer.targets);
         let hosts = targets.filter_map(|target| match target {
             Target::HostName(host) => Some(host.clone()),
@@ -326,7 +335,7 @@ impl Layer {
             self.target_history.note(key, &computed);
         }
         let unsettled = context.unsettled(key, &computed, &self.known_targets);
-        let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
+        let served = (self.scope.view.is_some() || step.views.is_empty()).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;

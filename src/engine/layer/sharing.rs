@@ -1,8 +1,21 @@
-//! Routes and Ingresses that serve one host together.
+//! Decides how the Services, Ingresses and routes that ask for one host serve it together.
 //!
-//! The host's [holder](super::holders), or else the namespace of the oldest admitted object, owns it and alone supplies
-//! its addresses. In each cluster, all admitted objects behind the same Gateway or load balancer pool their backends. One
-//! of them, the *lead*, has the name and the policy. [Chains](super::chains) are joined first.
+//! The namespace that has the host is its *holder*, and the objects of other namespaces are *guests*. Each rule is one
+//! function, and they apply in this order:
+//!
+//! | Step | Rule |
+//! |---|---|
+//! | `set_challenges_aside` | an ACME challenge counts only while nothing else asks for the host |
+//! | `first_of_holder` | the [recorded holder](super::holders) has the host, or else the oldest object's namespace |
+//! | `join_chains` | [proxies in series](super::chains) have the outer addresses and the inner backends |
+//! | [`addresses`] | the holder's objects supply the load balancers in each cluster |
+//! | [`backends`] | the holder's backends decide which of those clusters can serve |
+//! | `lead` | one object has the name and the policy |
+//! | `successor` | another load balancer of the holder replaces one that is idle everywhere |
+
+mod addresses;
+mod backends;
+mod candidate;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,61 +23,41 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Timestamp,
-    export::{EndpointCount, Export},
-    holders::ViewHolders,
-};
+use mcdns_model::{RecordId, Timestamp, export::Export, holders::ViewHolders};
 
-use super::{Context, LayerScope, chains::Route, hops::pool_paths};
+pub(crate) use self::candidate::has_backends;
+pub(super) use self::candidate::{has_addresses, shares_load_balancer};
+use self::{
+    addresses::Suppliers,
+    backends::Backends,
+    candidate::{Candidate, is_serving},
+};
+use super::{Context, LayerScope, chains::Route};
 use crate::{
     facts::Facts,
+    small::SmallSet,
     store::{Discovered, Exported, Model, SharedHost},
     traffic::Traffic,
 };
 
-/// The routes and discovered Ingresses that ask for each host.
+/// The discovered records that ask for each host.
 #[derive(Debug, Default)]
-pub(super) struct HostRequesters(BTreeMap<Arc<str>, BTreeSet<RecordId>>);
+pub(super) struct HostRequesters(BTreeMap<Arc<str>, SmallSet<RecordId>>);
 
-/// An admitted record that asks for the host.
-struct HostCandidate<'a> {
-    id: &'a RecordId,
-    discovered: &'a Discovered,
-    /// The effective export in each cluster of the view.
-    exports: BTreeMap<&'a ClusterName, &'a Exported>,
-    has_backends: bool,
-    policy: Option<&'a NamespacedName>,
-}
-
-impl<'a> HostCandidate<'a> {
-    fn exports(&self) -> impl Iterator<Item = &'a Exported> {
-        self.exports.values().copied()
-    }
-
-    /// Whether it may add its clusters to those of `first`, in the same namespace. Without a sign that both are for the
-    /// same clients, it could add an internal load balancer to a public name.
-    fn extends(&self, first: &Self) -> bool {
-        let pairs =
-            || self.exports().filter_map(|one| Some((&one.export, &first.exports.get(&one.export.cluster)?.export)));
-        let gateways = |one: &Self| -> BTreeSet<&'a NamespacedName> {
-            one.exports().flat_map(|one| &one.export.forwarding).flat_map(|forwarding| &forwarding.gateways).collect()
-        };
-        if pairs().any(|(own, other)| shares_load_balancer(own, other, true)) {
-            return true;
-        }
-        // They are in different clusters, or their common load balancer has lost its address.
-        pairs().all(|(own, other)| own.addresses.is_empty() || other.addresses.is_empty())
-            && (pairs().any(|(own, other)| own.addresses == other.addresses)
-                || self.policy.is_some() && self.policy == first.policy
-                || !gateways(self).is_disjoint(&gateways(first)))
-    }
+/// The objects that can serve one host in a view.
+struct Host<'a> {
+    /// In order of precedence.
+    candidates: Vec<Candidate<'a>>,
+    /// Also has the objects without an address in the view.
+    routes: Vec<Route<'a>>,
+    /// When the oldest object of the holder was created.
+    created: Option<Timestamp>,
 }
 
 impl HostRequesters {
     /// Adds those of the records that exist in the model, and removes the others.
     pub(super) fn update<'k>(&mut self, records: impl Iterator<Item = &'k RecordId>, model: &Model) {
-        for (id, host) in records.filter_map(|id| Some((id, id.shareable_host()?))) {
+        for (id, host) in records.filter_map(|id| Some((id, id.host()?))) {
             if model.discovered.contains_key(id) {
                 self.0.entry(host.clone()).or_default().insert(id.clone());
             } else if self.0.get_mut(host).is_some_and(|all| all.remove(id) && all.is_empty()) {
@@ -84,7 +77,7 @@ impl LayerScope {
         records: impl IntoIterator<Item = &'k RecordId>,
     ) -> Vec<RecordId> {
         let mut affected = Vec::new();
-        for host in records.into_iter().filter_map(RecordId::shareable_host).collect::<BTreeSet<_>>() {
+        for host in records.into_iter().filter_map(RecordId::host).collect::<BTreeSet<_>>() {
             let requesters = requesters.0.get(host);
             let shared =
                 requesters.and_then(|requesters| self.context(facts, traffic).share(host, requesters, &self.holders));
@@ -101,183 +94,139 @@ impl LayerScope {
 
 impl Context<'_> {
     /// Decides how the requesters share `host`. Returns `None` if no export needs to be replaced.
-    fn share(&self, host: &str, requesters: &BTreeSet<RecordId>, holders: &ViewHolders) -> Option<SharedHost> {
-        let name = OwnerName::parse_host(host, true).ok()?;
-        let admitted = requesters.iter().filter(|id| self.zones.admit(&id.name.namespace, &name).is_ok());
-        let mut routes: Vec<Route<'_>> = admitted.filter_map(|id| Some((id, self.model.discovered.get(id)?))).collect();
-        let created = |route: &Route<'_>| route.1.oldest().and_then(|one| one.object.created);
-        let age = |route: &Route<'_>| (created(route).is_none(), created(route));
-        routes.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.0.compare_by_name(other.0)));
-        let in_view = || routes.iter().filter(|(_, one)| self.model.admits_workload(one));
-        let holder = holders.get(&name).and_then(|holder| in_view().find(|(id, _)| id.name.namespace == *holder));
-        let oldest = holder.or_else(|| in_view().next())?;
-        let (namespace, created) = (oldest.0.name.namespace.clone(), created(oldest));
-        let joined = if routes.len() > 1 { self.join_chains(&routes, &namespace) } else { BTreeMap::new() };
-        let candidates = in_view().map(|&(id, discovered)| {
-            let discovered = joined.get(id).unwrap_or(discovered);
-            let export = |cluster| Some((cluster, self.model.export_of(discovered, cluster)?));
-            let exports = discovered.clusters.keys().filter_map(export).collect();
-            let has_backends = discovered.exports().any(|one| has_backends(&one.export));
-            HostCandidate { id, discovered, exports, has_backends, policy: self.traffic.governing_policy(id) }
-        });
-        let mut all: Vec<HostCandidate<'_>> = candidates.collect();
-        if let [only] = &all[..]
-            && joined.is_empty()
-            && only.exports().all(|one| has_backends(&one.export) == only.has_backends)
-        {
+    fn share(&self, host: &str, requesters: &SmallSet<RecordId>, holders: &ViewHolders) -> Option<SharedHost> {
+        let requesters = requesters.into_iter().filter_map(|id| self.model.discovered.get_key_value(id));
+        let mut routes: Vec<Route<'_>> = requesters.collect();
+        if stands_alone(&routes) {
             return None;
         }
-        let routes: Vec<_> = routes.iter().map(|&(id, own)| joined.get(id).unwrap_or(own)).collect();
-        all.retain(|one| !one.exports.is_empty());
-        // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
-        let is_unresolved = |one: &HostCandidate<'_>| {
-            let exports = one.exports().map(|one| &one.export).filter(|export| !export.addresses.is_empty());
-            self.model.view.is_some()
-                && exports.map(|one| self.model.has_any(&one.cluster, &one.addresses)).max() == Some(None)
-        };
-        let is_hidden =
-            |one: &HostCandidate<'_>| joined.contains_key(one.id) && !one.exports().any(|one| one.export.is_placed);
-        all.sort_by_cached_key(|one| (is_hidden(one), is_unresolved(one), !one.has_backends));
+        let name = OwnerName::parse_host(host, true).ok()?;
+        routes.retain(|(id, _)| self.zones.admit(&id.name.namespace, &name).is_ok());
+        routes.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.0.compare_by_name(other.0)));
 
-        let mut owners = all.iter().filter(|one| one.id.name.namespace == namespace);
-        let first = owners.next()?;
-        let shared = group(first, &all, &routes, created);
-        // An idle group yields to another load balancer of its namespace, unless an external target or an unknown
-        // member may answer.
+        let challenges = self.set_challenges_aside(&mut routes);
+        let oldest = self.first_of_holder(&routes, holders.get(&name))?;
+        let holder = &oldest.0.name.namespace;
+        let chained = self.join_chains(&routes, holder);
+        let routes: Vec<_> = routes.iter().map(|&(id, own)| (id, chained.get(id).unwrap_or(own))).collect();
+        let in_view: Vec<_> = routes.iter().copied().filter(|(_, one)| self.model.admits_workload(one)).collect();
+        if stands_alone(&in_view) && chained.is_empty() && challenges.is_empty() {
+            return None;
+        }
+
+        let candidates = self.candidates(&in_view, |id| chained.contains_key(id));
+        let host = Host { candidates, routes, created: created(&oldest) };
+        let first = host.candidates.iter().find(|one| one.namespace() == holder)?;
+        let mut shared = self.serve(&host, first);
+        if let Some(successor) = self.successor(&host, first, &shared) {
+            shared = self.serve(&host, successor);
+        }
+        // As members, challenges neither lose a conflict nor block a drain.
+        shared.members.extend(challenges.into_iter().map(|id| (id.clone(), BTreeMap::new())));
+        Some(shared)
+    }
+
+    /// Removes and returns the ACME challenges, unless nothing else in the view asks for the host.
+    fn set_challenges_aside<'r>(&self, routes: &mut Vec<Route<'r>>) -> Vec<&'r RecordId> {
+        if !routes.iter().any(|(_, one)| !one.is_challenge() && self.model.admits_workload(one)) {
+            return Vec::new();
+        }
+        routes.extract_if(.., |(_, one)| one.is_challenge()).map(|(id, _)| id).collect()
+    }
+
+    /// Returns the oldest object of the namespace that has the host.
+    fn first_of_holder<'r>(&self, routes: &[Route<'r>], recorded: Option<&Arc<str>>) -> Option<Route<'r>> {
+        let mut in_view = routes.iter().copied().filter(|(_, one)| self.model.admits_workload(one));
+        let of_recorded = in_view.clone().find(|(id, _)| Some(&id.name.namespace) == recorded);
+        of_recorded.or_else(|| in_view.next())
+    }
+
+    /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
+    fn serve<'c>(&self, host: &Host<'c>, first: &Candidate<'c>) -> SharedHost {
+        let suppliers = Suppliers::new(&host.candidates, first);
+        let load_balancers = suppliers.choose_load_balancers(self.model);
+        let backends = Backends::new(&host.candidates, first, &load_balancers);
+
+        let members = host.candidates.iter().filter(|one| suppliers.has_joined(one) || backends.is_reached(one));
+        let members: Vec<_> = members.collect();
+        let lead = lead(&members, first);
+        let ttl = lowest_ttl(&members, [first.namespace(), lead.namespace()]);
+
+        let mut pooled = Discovered::default();
+        for exported in backends.pool(&host.routes) {
+            pooled.insert(Exported { export: Export { ttl, ..exported.export }, ..exported });
+        }
+        let members = members.iter().map(|one| (one.id.clone(), suppliers.unused_addresses(one, &load_balancers)));
+        SharedHost {
+            lead: lead.id.clone(),
+            namespace: first.namespace().clone(),
+            created: host.created,
+            members: members.collect(),
+            pooled,
+        }
+    }
+
+    /// Returns the holder's next route or Ingress that can serve, if `shared` can serve nowhere.
+    ///
+    /// A Service neither has nor is a successor, because it may lead to a database.
+    fn successor<'h, 'c>(
+        &self,
+        host: &'h Host<'c>,
+        first: &Candidate<'_>,
+        shared: &SharedHost,
+    ) -> Option<&'h Candidate<'c>> {
         let policy = self.traffic.governing_policy(&shared.lead).and_then(|name| self.facts.policy(name));
-        let is_idle = !shared.pooled.exports().any(|one| is_serving(&one.export))
-            && policy.is_none_or(|policy| policy.external_targets.is_empty())
-            && self.facts.unknown_lists().next().is_none();
-        let can_replace = |export: &Export| is_serving(export) && (has_backends(export) || !first.has_backends);
-        let other = owners.find(|one| {
-            is_idle && !shared.members.contains_key(one.id) && one.exports().any(|one| can_replace(&one.export))
+        let may_serve = shared.pooled.exports().any(|one| is_serving(&one.export))
+            || policy.is_some_and(|policy| !policy.external_targets.is_empty())
+            || self.facts.unknown_lists().next().is_some();
+        if may_serve || first.is_service() {
+            return None;
+        }
+        let mut others = host.candidates.iter().filter(|one| {
+            one.namespace() == first.namespace() && !one.is_service() && !shared.members.contains_key(one.id)
         });
-        Some(other.map_or(shared, |first| group(first, &all, &routes, created)))
+        others.find(|other| {
+            let mut serving = other.offers().filter(|offer| is_serving(offer.export()));
+            serving.any(|offer| {
+                let replaces_public = offer.addresses.are_private() && first.may_be_public();
+                (has_backends(offer.export()) || !first.has_backends) && !replaces_public
+            })
+        })
     }
 }
 
-/// Joins the candidates that reach the same Gateways or load balancers as `first`, which is in the owning namespace.
-/// `all` has those with backends first, and then the oldest. `routes` includes those without an address in the view.
-fn group(
-    first: &HostCandidate<'_>,
-    all: &[HostCandidate<'_>],
-    routes: &[&Discovered],
-    created: Option<Timestamp>,
-) -> SharedHost {
-    let namespace = &first.id.name.namespace;
-    let is_owner = |one: &HostCandidate<'_>| one.id.name.namespace == *namespace;
-    let suppliers = all.iter().filter(|one| one.id != first.id && is_owner(one) && one.extends(first));
-
-    // In each cluster: the export that supplies the addresses, and those that are behind them.
-    let mut clusters: BTreeMap<&ClusterName, (&Exported, Vec<&Export>)> = BTreeMap::new();
-    let mut members: BTreeMap<RecordId, BTreeSet<ClusterName>> = BTreeMap::new();
-    for supplier in [first].into_iter().chain(suppliers) {
-        members.entry(supplier.id.clone()).or_default();
-        for exported in supplier.exports() {
-            let (chosen, _) = clusters.entry(&exported.export.cluster).or_insert((exported, Vec::new()));
-            if !has_addresses(&chosen.export) && has_addresses(&exported.export) {
-                *chosen = exported;
-            }
-        }
-    }
-    for one in all {
-        let mut unused = BTreeSet::new();
-        for Exported { export, .. } in one.exports() {
-            let cluster = clusters.get_mut(&export.cluster);
-            let supplied = cluster.as_ref().map_or(&[][..], |(chosen, _)| &chosen.export.addresses);
-            if is_serving(export) && has_backends(export) && !export.addresses.iter().all(|one| supplied.contains(one))
-            {
-                unused.insert(export.cluster.clone());
-            }
-            if let Some((_, behind)) =
-                cluster.filter(|(chosen, _)| shares_load_balancer(&chosen.export, export, is_owner(one)))
-            {
-                behind.extend((export.is_placed && (has_backends(export) || is_unmatched(export))).then_some(export));
-                members.entry(one.id.clone()).or_default();
-            }
-        }
-        members.entry(one.id.clone()).and_modify(|clusters| *clusters = unused);
-    }
-
-    // An Ingress often lists the TLS hosts of others, and its backends must not hide that theirs are down.
-    if clusters.values().flat_map(|(_, behind)| behind).any(|one| has_backends(one)) {
-        for (_, behind) in clusters.values_mut() {
-            behind.retain(|one| has_backends(one));
-        }
-    }
-
-    // Another namespace leads only where the owner has neither backends nor a policy, as with a redirect to HTTPS.
-    let joined = || all.iter().filter(|one| members.contains_key(one.id));
-    let is_passive = !joined().any(|one| is_owner(one) && (one.has_backends || one.policy.is_some()));
-    let oldest = joined().find(|one| is_passive && one.has_backends).unwrap_or(first);
-    let is_leading = |one: &HostCandidate<'_>| one.id.name.namespace == oldest.id.name.namespace;
-    let lead = joined().find(|one| is_leading(one) && one.policy.is_some()).unwrap_or(oldest).id.clone();
-    let ttls = joined().filter(|one| is_owner(one) || is_leading(one)).map(|one| one.discovered.ttl());
-    let ttl = ttls.filter(|ttl| *ttl != 0).min().unwrap_or(0);
-
-    // The idle backends of another namespace cannot remove a host that its owner serves without any.
-    let needs_backends =
-        first.has_backends || clusters.values().flat_map(|(_, behind)| behind).any(|one| is_serving(one));
-    let mut pooled = Discovered::default();
-    for (chosen, behind) in clusters.into_values() {
-        let export = Export { ttl, ..chosen.export.clone() };
-        let mut export = if needs_backends { with_backends(export, &behind) } else { export };
-        let routes = routes.iter().filter_map(|one| one.in_cluster(&export.cluster)).map(|one| &one.export);
-        let routes: Vec<_> = routes.filter(|one| has_backends(one)).collect();
-        pool_paths(&mut export, &behind, &routes);
-        pooled.insert(Exported { key: chosen.key.clone(), object: chosen.object.clone(), export });
-    }
-    SharedHost { lead, namespace: namespace.clone(), created, members, pooled }
+/// Returns the member that has the name: the holder's first one with a policy, or else `first`. A holder with neither
+/// backends nor a policy, such as a redirect to HTTPS, leaves it to the namespace of the first guest with backends.
+fn lead<'h, 'c>(members: &[&'h Candidate<'c>], first: &'h Candidate<'c>) -> &'h Candidate<'c> {
+    let members = members.iter().copied();
+    let mut of_holder = members.clone().filter(|one| one.namespace() == first.namespace());
+    let default = if of_holder.any(|one| one.has_backends || one.policy.is_some()) {
+        first
+    } else {
+        members.clone().find(|one| one.has_backends).unwrap_or(first)
+    };
+    members.clone().find(|one| one.namespace() == default.namespace() && one.policy.is_some()).unwrap_or(default)
 }
 
-/// Sets the backends of `export` to the sum of the exports `behind` its addresses. Each Service counts once.
-fn with_backends(mut export: Export, behind: &[&Export]) -> Export {
-    let (mut services, mut totals) = (BTreeMap::new(), Vec::new());
-    for one in behind {
-        // Karmada counts replicas in place of the endpoints of Services.
-        match one.forwarding.as_ref().filter(|all| one.endpoints == Some(all.services.values().copied().sum())) {
-            Some(forwarding) => services.extend(forwarding.services.iter().map(|(name, count)| (name, *count))),
-            None => totals.extend(one.endpoints),
-        }
-    }
-    export.allows_unready = behind.iter().any(|one| one.allows_unready || one.endpoints.is_none());
-    let sum: EndpointCount = services.into_values().chain(totals).sum();
-    export.endpoints = (sum.ready > 0 || !export.allows_unready).then_some(sum);
-    // Of several Gateways, only some may lead to a ready backend.
-    let live: BTreeSet<_> = behind.iter().filter(|one| is_serving(one)).flat_map(|one| &one.addresses).collect();
-    if export.addresses.iter().any(|address| live.contains(address)) {
-        export.addresses.retain(|address| live.contains(address));
-    }
-    export
+/// Returns the lowest TTL that the members in these namespaces set, or 0.
+fn lowest_ttl(members: &[&Candidate<'_>], namespaces: [&Arc<str>; 2]) -> i64 {
+    let ttls = members.iter().filter(|one| namespaces.contains(&one.namespace())).map(|one| one.discovered.ttl());
+    ttls.filter(|ttl| *ttl != 0).min().unwrap_or(0)
 }
 
-/// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can annotate any target, so that
-/// counts only within a namespace.
-pub(super) fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
-    fn reported(export: &Export) -> impl Iterator<Item = &LoadBalancerItem> {
-        let plain = export.addresses.iter().filter(|_| export.target_annotation.is_none());
-        plain.chain(export.forwarding.iter().flat_map(|forwarding| &forwarding.load_balancers))
-    }
-    let both = one.forwarding.as_ref().zip(other.forwarding.as_ref());
-    std::ptr::eq(one, other)
-        || both.is_some_and(|(one, other)| !one.gateways.is_disjoint(&other.gateways))
-        || reported(one).any(|address| reported(other).any(|other| other == address))
-        || is_same_namespace && one.addresses.iter().any(|address| other.addresses.contains(address))
+/// Whether there is only one object, and it has backends either in all its clusters or in none.
+fn stands_alone(routes: &[Route<'_>]) -> bool {
+    let [(_, only)] = routes else { return false };
+    let mut exports = only.exports().map(|one| has_backends(&one.export));
+    let first = exports.next();
+    exports.all(|other| Some(other) == first)
 }
 
-/// False if the export has no rule that forwards the host, like a redirect.
-pub(super) fn has_backends(export: &Export) -> bool {
-    (export.endpoints.is_some() || export.allows_unready || export.forwarding.is_none()) && !is_unmatched(export)
+fn created(route: &Route<'_>) -> Option<Timestamp> {
+    route.1.oldest()?.object.created
 }
 
-fn is_unmatched(export: &Export) -> bool {
-    export.forwarding.as_ref().is_some_and(|forwarding| forwarding.path.is_unmatched)
-}
-
-pub(super) fn has_addresses(export: &Export) -> bool {
-    export.is_placed && !export.addresses.is_empty()
-}
-
-fn is_serving(export: &Export) -> bool {
-    has_addresses(export) && export.has_ready_backend()
+/// Sorts the oldest first, and an object without a creation time last.
+fn age(route: &Route<'_>) -> Timestamp {
+    created(route).unwrap_or(Timestamp(i64::MAX))
 }

@@ -1,9 +1,6 @@
 //! The exports that the adapters have derived for workloads.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, export::Export};
 
@@ -28,22 +25,40 @@ pub(crate) struct Discovered {
     pub(crate) clusters: SmallMap<ClusterName, Vec<Exported>>,
 }
 
-/// The routes and Ingresses that serve one host together.
+/// The Services, Ingresses and routes that serve one host together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SharedHost {
     /// The member that has the name, and whose policy applies.
     pub(crate) lead: RecordId,
-    /// The namespace of the oldest object. No other supplies addresses.
+    /// The namespace that has the host. No other supplies addresses.
     pub(crate) namespace: Arc<str>,
-    /// When that object was created.
+    /// When the oldest object of that namespace was created.
     pub(crate) created: Option<Timestamp>,
     /// Each with the clusters in which it has ready addresses that the host lacks.
-    pub(crate) members: BTreeMap<RecordId, BTreeSet<ClusterName>>,
+    pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the members.
     pub(crate) pooled: Discovered,
 }
 
+/// Why a shared host lacks the addresses that one of its members has in a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum UnusedAddresses {
+    /// The member is not in the namespace that has the host.
+    OfGuest,
+    /// An older object has another load balancer there.
+    Conflicting,
+    /// They are private, and the host has public ones.
+    Private,
+    /// An older object with the same policy has another load balancer there, as during a move.
+    Standby,
+}
+
 impl Discovered {
+    /// Whether its objects only answer ACME challenges.
+    pub(crate) fn is_challenge(&self) -> bool {
+        self.exports().all(|one| one.export.forwarding.as_ref().is_some_and(|one| one.path.is_challenge))
+    }
+
     pub(crate) fn exports(&self) -> impl Iterator<Item = &Exported> {
         self.clusters.values().flatten()
     }

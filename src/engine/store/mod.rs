@@ -20,6 +20,7 @@ pub(crate) use self::{
     exports::Discovered,
     exports::Exported,
     exports::SharedHost,
+    exports::UnusedAddresses,
     lists::Lookup,
     lists::stale_kinds,
     own_targets::{IfDown, OwnTarget, OwnTargets, Resolved, host_names},

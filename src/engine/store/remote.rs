@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
-    holders::NameHolders,
+    holders::{FormerNameHolders, NameHolders},
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -34,6 +34,8 @@ pub struct Remote {
     pub holds: Vec<RemoteHold>,
     /// The holders of contested names at each other server.
     pub holders: Vec<NameHolders>,
+    /// The former holders at each other server; `None` if its release gives no name back.
+    pub former_holders: Vec<Option<FormerNameHolders>>,
 }
 
 /// A cluster that another site reads.

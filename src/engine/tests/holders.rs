@@ -1,5 +1,7 @@
 //! A name stays with its namespace. Namespace `teamN` asks for the address 10.0.0.N.
 
+mod returns;
+
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, HolderRole, Options, Remote, Scenario, SharedHolds, Simulator};
 use mcdns_model::{

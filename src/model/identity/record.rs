@@ -69,8 +69,8 @@ impl RecordId {
         Some(Self::object(kind, key.namespaced_name()))
     }
 
-    /// Returns the host of a route or a discovered Ingress. These kinds can divide a host by path.
-    pub fn shareable_host(&self) -> Option<&Arc<str>> {
+    /// Returns the host of a route or a discovered Ingress. A proxy serves these kinds, and can divide a host by path.
+    pub fn routed_host(&self) -> Option<&Arc<str>> {
         self.host().filter(|_| self.workload_kind() != WorkloadKind::Service)
     }
 

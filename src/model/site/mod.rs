@@ -134,6 +134,9 @@ pub struct SiteHeader {
     /// The namespaces that keep contested names there.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
     pub holders: crate::holders::NameHolders,
+    /// The namespaces that may take a name back there; `None` for 660c9e76 and before, which give no name back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_holders: Option<crate::holders::FormerNameHolders>,
     /// Its self-check has found that resolvers cannot use its name server.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_name_server_broken: bool,

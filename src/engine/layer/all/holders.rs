@@ -8,19 +8,25 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
-    holders::NameHolders,
+    holders::{FormerNameHolders, Holder, NameHolders},
 };
 
 use super::Layers;
 use crate::{
     guard::GuardReader,
     layer::{HolderRole, claims::Claimant},
+    store::Remote,
 };
 
 impl Layers {
     /// Returns the recorded holders as of the last step.
     pub(crate) fn holders(&self) -> &NameHolders {
         &self.exported_holders
+    }
+
+    /// Returns the former holders as of the last step.
+    pub(crate) fn former_holders(&self) -> &FormerNameHolders {
+        &self.exported_former_holders
     }
 
     /// Warns each namespace whose holders do not all fit into the exported form.
@@ -51,13 +57,18 @@ impl Layers {
         self.holder_inputs.was_complete && self.all().all(|layer| layer.holders.unconfirmed.is_empty())
     }
 
-    /// Restores the results of [`Layers::holders`] and [`Layers::are_owners_confirmed`] before the first step.
-    pub(crate) fn recover_holders(&mut self, holders: NameHolders, are_confirmed: bool) {
+    /// Restores the holders and the result of [`Layers::are_owners_confirmed`] before the first step.
+    pub(crate) fn recover_holders(&mut self, holders: NameHolders, former: FormerNameHolders, are_confirmed: bool) {
         for layer in self.all_mut() {
             layer.holders.recorded = holders.in_view(layer.view_name());
             layer.scope.holders.clone_from(&layer.holders.recorded);
+            for (name, entry) in former.in_view(layer.view_name()) {
+                layer.holders.former.set(&name, Some(&entry));
+            }
         }
-        (self.exported_holders, self.holder_inputs.was_complete) = (holders, are_confirmed);
+        self.exported_holders = holders;
+        self.exported_former_holders = former;
+        self.holder_inputs.was_complete = are_confirmed;
     }
 
     /// Whether a DNSEndpoint may keep a name from a record.
@@ -85,17 +96,28 @@ impl Layers {
         has_changed
     }
 
-    pub(crate) fn set_stored_holders(&mut self, stored: NameHolders) {
-        let names = stored.difference(&self.holder_inputs.stored).map(|(_, name, _)| name.clone());
-        self.mark_due(&names.collect::<Vec<_>>());
-        self.holder_inputs.stored = stored;
+    pub(crate) fn set_stored_holders(&mut self, holders: NameHolders, former: FormerNameHolders) {
+        let inputs = &self.holder_inputs;
+        let mut names = names_of(holders.difference(&inputs.stored));
+        names.extend(names_of(former.difference(&inputs.stored_former)));
+        self.mark_due(&names);
+        self.holder_inputs.stored = holders;
+        self.holder_inputs.stored_former = former;
     }
 
-    pub(crate) fn set_reported_holders(&mut self, reported: Vec<NameHolders>) {
-        if reported != self.holder_inputs.reported {
-            let entries = reported.iter().chain(&self.holder_inputs.reported).flat_map(NameHolders::entries);
-            self.mark_due(&entries.map(|(_, name, _)| name.clone()).collect::<Vec<_>>());
-            self.holder_inputs.reported = reported;
+    pub(crate) fn set_reported_holders(&mut self, remote: &Remote) {
+        let inputs = &self.holder_inputs;
+        if remote.holders == inputs.reported && remote.former_holders == inputs.reported_former {
+            return;
+        }
+        let mut names = names_of(remote.holders.iter().chain(&inputs.reported).flat_map(NameHolders::entries));
+        names.extend(names_of(remote.former_holders.iter().flatten().flat_map(NameHolders::entries)));
+        let had_older_site = inputs.has_older_site();
+        self.mark_due(&names);
+        self.holder_inputs.reported.clone_from(&remote.holders);
+        self.holder_inputs.reported_former.clone_from(&remote.former_holders);
+        if had_older_site != self.holder_inputs.has_older_site() {
+            self.mark_recorded_due();
         }
     }
 
@@ -111,6 +133,9 @@ impl Layers {
             self.exported_holders = NameHolders::new(self.all().flat_map(|layer| {
                 layer.holders.recorded.iter().map(|(name, namespace)| (layer.view_name(), name, namespace))
             }));
+            self.exported_former_holders = NameHolders::new(self.all().flat_map(|layer| {
+                layer.holders.former.entries().iter().map(|(name, entry)| (layer.view_name(), name, entry))
+            }));
         }
     }
 
@@ -118,7 +143,15 @@ impl Layers {
         self.all_mut().for_each(|layer| layer.holders.due.extend(names.iter().cloned()));
     }
 
-    fn mark_recorded_due(&mut self) {
-        self.all_mut().for_each(|layer| layer.holders.due.extend(layer.holders.recorded.keys().cloned()));
+    /// Has all current and former holders decided again.
+    pub(super) fn mark_recorded_due(&mut self) {
+        for layer in self.all_mut() {
+            let names = layer.holders.recorded.keys().chain(layer.holders.former.entries().keys());
+            layer.holders.due.extend(names.cloned());
+        }
     }
+}
+
+fn names_of<'a, H: Holder + 'a>(entries: impl Iterator<Item = (&'a str, &'a OwnerName, &'a H)>) -> Vec<OwnerName> {
+    entries.map(|(_, name, _)| name.clone()).collect()
 }

@@ -20,7 +20,7 @@ use mcdns_model::{
 use mcdns_plan::RoutedSet;
 
 use self::merge::MergedEntries;
-use super::{Context, LayerReader, compose::Slot, compute::Refusal};
+use super::{Context, LayerReader, compose::Slot, compute::Refusal, former_holders::INTERIM_TTL};
 use crate::wire::NameMap;
 
 /// The admitted entries of all DNSEndpoints.
@@ -149,6 +149,15 @@ impl ForeignEndpoints {
         self.objects.get(key).map_or(&[], |object| &object.names)
     }
 
+    /// Returns the names at which a DNSEndpoint has an entry that cannot be read.
+    pub(super) fn names_of_invalid_entries(&self, key: &EndpointId) -> BTreeSet<&OwnerName> {
+        let findings = self.objects.get(key).into_iter().flat_map(|object| &object.findings);
+        findings
+            .filter(|(_, finding)| finding.reason == Reason::InvalidEntry)
+            .filter_map(|(name, _)| name.as_ref())
+            .collect()
+    }
+
     /// Returns the object and the slot of each entry at a name, oldest first.
     pub(super) fn slots(&self, name: &OwnerName) -> impl Iterator<Item = (&EndpointId, Slot)> + use<'_> {
         self.entries(name).map(|declared| (&declared.object, slot_of(&declared.entry)))
@@ -184,16 +193,22 @@ impl ForeignEndpoints {
     }
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
     /// Whether a DNSEndpoint is neither in the system namespace nor from the webhook.
     pub(super) fn is_tenant(&self, key: &EndpointId) -> bool {
         let system = &self.facts.options().system_namespace;
         key.name.namespace != *system && !key.is_from_webhook(system)
     }
 
+    /// Returns a DNSEndpoint if a tenant has written it.
+    pub(super) fn tenant_endpoint(&self, key: &EndpointId) -> Option<&'a Object> {
+        let object = self.model.foreign.get(key)?;
+        (self.is_tenant(key) && !self.model.is_output(key)).then_some(object)
+    }
+
     /// Returns the names that a DNSEndpoint will have once it is read, if it belongs to a tenant.
     pub(super) fn written_names(&self, key: &EndpointId) -> Vec<OwnerName> {
-        let object = self.model.foreign.get(key).filter(|_| self.is_tenant(key) && !self.model.is_output(key));
+        let object = self.tenant_endpoint(key);
         object.map(|object| ForeignEndpoints::default().insert(*self, key, object).to_vec()).unwrap_or_default()
     }
 
@@ -252,14 +267,23 @@ impl<'a> LayerReader<'a> {
             let is_rival = |key: &EndpointId| {
                 holder.is_some_and(|holder| *holder != key.name.namespace) && self.context.is_tenant(key)
             };
-            merge::merge(
+            let mut merged = merge::merge(
                 |rrset| self.context.zones.fits(name, rrset),
                 entries().filter(|one| !is_rival(&one.object)).chain(entries().filter(|one| is_rival(&one.object))),
                 &self.taken(name),
                 is_rival,
-            )
+            );
+            let pools = merged.pools.iter_mut().flat_map(|pool| &mut pool.rrsets);
+            self.limit_interim_ttls(name, merged.served.iter_mut().chain(pools));
+            merged
         } else {
             MergedEntries::default()
+        }
+    }
+
+    fn limit_interim_ttls<'r>(self, name: &OwnerName, rrsets: impl Iterator<Item = &'r mut Rrset>) {
+        if self.context.interim_names.contains(name) {
+            rrsets.for_each(|rrset| rrset.ttl = rrset.ttl.min(INTERIM_TTL));
         }
     }
 
@@ -277,7 +301,9 @@ impl<'a> LayerReader<'a> {
             record_type: entry.written_type,
             routing: entry.routing.clone(),
         };
-        entries().filter(|entry| routed.contains(&entry.written_type)).map(set).collect()
+        let mut sets: Vec<_> = entries().filter(|entry| routed.contains(&entry.written_type)).map(set).collect();
+        self.limit_interim_ttls(owner, sets.iter_mut().map(|set| &mut set.rrset));
+        sets
     }
 }
 

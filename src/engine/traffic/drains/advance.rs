@@ -49,7 +49,7 @@ impl Traffic {
                     let concerned = self.records_in(inputs.records, scope).into_iter().filter(|key| {
                         self.governing_policy(key).is_some()
                             || inputs.model.shared_host_of(key).is_some()
-                            || !self.views.is_empty() && key.shareable_host().is_some()
+                            || !self.views.is_empty() && key.host().is_some()
                             || inputs.model.workload(key).is_some_and(|workload| workload.is_in(&spec.cluster))
                     });
                     records.extend(concerned.cloned().map(Touched::Record));

@@ -265,7 +265,8 @@ fn endpoints_shared_hosts_policies_and_drains_apply(#[case] kind: &str, #[case] 
     assert_eq!(octets(&files), "2");
     let second = objects.split("---").next().unwrap().replace("web", "wiki");
     files.put("members/ohio/wiki.yaml", &format!("{second}\n---\n{}", slice("wiki", true)).replace("shop", "team"));
-    assert_eq!(octets(&files), "1 2");
+    assert_eq!((&*octets(&files), &*files.findings()), ("2", ""));
+    files.put("members/ohio/slice.yaml", &slice("web", true));
     let policy = format!(
         "{{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {{name: web, namespace: shop}},
           spec: {{targetRefs: [{{kind: {kind}, name: web}}], failover: {{tiers: [{{clusters: [ohio]}}]}}}}}}"
@@ -279,6 +280,18 @@ fn endpoints_shared_hosts_policies_and_drains_apply(#[case] kind: &str, #[case] 
     files.put("host/drain.yaml", &drain);
     files.wait(3600);
     assert_eq!(octets(&files), "2", "{}", files.findings());
+}
+
+#[rstest]
+#[case::istio(ISTIO.replace("http: [{", "http: [{match: [{uri: {prefix: /.well-known/acme-challenge/}}], "))]
+#[case::openshift(OPENSHIFT.replace("spec: {", "spec: {path: /.well-known/acme-challenge/token, "))]
+#[case::traefik(TRAEFIK.replace("`)", "`) && PathPrefix(`/.well-known/acme-challenge/`)"))]
+fn a_route_for_acme_challenges_holds_no_host(#[case] objects: String) {
+    let mut files = files(&objects);
+    assert_eq!(octets(&files), "1");
+    let younger = OPENSHIFT.replace("192.0.2.1", "192.0.2.2");
+    files.put("members/paris/team.yaml", &format!("{younger}\n---\n{}", slice("web", true)).replace("shop", "team"));
+    assert_eq!((&*octets(&files), &*files.findings()), ("2", ""));
 }
 
 #[rstest]

@@ -1,8 +1,11 @@
-//! Tests routes and Ingresses that share one host name, and the endpoints behind it.
+//! Tests Services, Ingresses and routes that share one host name, and the endpoints behind it.
+
+mod moves;
 
 use std::collections::BTreeMap;
 
 use mcdns_core::discovery::SourceKind;
+use mcdns_engine::HolderRole;
 use mcdns_model::{
     ResourceKind, Scope,
     report::{ListId, Substitution},
@@ -12,7 +15,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use super::fixture::{Files, answers};
+use super::fixture::{Files, answers, slice};
 
 const HOST: &str = "www.example.com";
 const MEMBERS: [&str; 2] = ["ohio", "paris"];
@@ -122,6 +125,12 @@ impl SharedHost {
         self.files.wait(200);
     }
 
+    /// The errors and warnings of a running server.
+    fn problems(&self) -> Vec<String> {
+        let problems = self.files.engine.inspect().problems().into_iter();
+        problems.map(|one| format!("{} {}", one.reason.as_str(), one.object.as_deref().unwrap_or_default())).collect()
+    }
+
     /// Asserts the last octets of the answer's addresses, and that the findings contain `finding`. If that is empty,
     /// there must be no findings.
     #[track_caller]
@@ -163,7 +172,7 @@ fn backends_are_pooled_and_each_service_counts_once(#[values("HTTPRoute", "Ingre
     shared.expect("1: 10%, 2: 90%", "");
     shared.pods("blog/web", [8, 0]);
     shared.add(&MEMBERS, "blog/web", 4, "edge", Some("web"));
-    shared.expect("1: 50%, 2: 50%", "cannot fail over from paris");
+    shared.expect("1: 10%, 2: 90%", "");
 
     let drain = Drain { namespaces: vec!["blog".into()], ..Drain::new("ohio".into()) };
     assert_eq!(shared.files.engine.simulator().simulate_drain(&"ohio".into(), &drain).names.len(), 1);
@@ -212,7 +221,10 @@ fn only_admitted_objects_behind_the_same_load_balancer_count() {
     shared.put("ohio", "blog/web", &pretender);
     shared.expect("2", "belongs to");
     shared.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
-    shared.expect("1 2", "cannot fail over from ohio");
+    shared.pods("shop/web", [0, 0]);
+    shared.pods("blog/web", [1, 0]);
+    shared.expect("1", "");
+    shared.pods("shop/web", [0, 1]);
     shared.files.put(
         "host/domain.yaml",
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, nameServer: 192.0.2.53,
@@ -261,14 +273,91 @@ fn an_ingress_leaves_the_cluster_that_lacks_its_service() {
 }
 
 #[rstest]
-fn an_acme_solver_is_not_a_backend(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
+fn a_guest_counts_only_while_the_holder_has_no_ready_pod(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
+    let mut shared = SharedHost::new(kind);
+    let about = |reason: &str, namespace: &str| format!("{reason} {kind} {namespace}/web ({HOST})");
+    shared.pods("shop/web", [0, 1]);
+    shared.pods("blog/web", [1, 1]);
+    shared.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
+    shared.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
+    shared.expect("2", "");
+    assert_eq!(shared.problems(), [about("pool-down", "shop")]);
+
+    shared.pods("shop/web", [1, 1]);
+    shared.pods("blog/web", [1, 0]);
+    shared.expect("1 2", "");
+    assert_eq!(shared.problems(), [about("pool-down", "blog")]);
+
+    shared.pods("shop/web", [1, 2]);
+    shared.pods("blog/web", [5, 1]);
+    shared.policy("shop/web", "readiness: {minEndpoints: 2}");
+    shared.expect("2", "");
+
+    shared.pods("shop/web", [0, 0]);
+    shared.pods("blog/web", [2, 2]);
+    shared.expect("1 2", "");
+    assert_eq!(shared.problems(), [about("scaled-to-zero", "shop")]);
+    let unready = slice("web", false);
+    shared.files.put("members/ohio/shop/unready.yaml", &unready);
+    assert_eq!(shared.problems(), [about("no-ready-endpoints", "shop")]);
+}
+
+/// A rule for the path of an ACME challenge, which forwards to the Service `solver`.
+fn challenge_rule(kind: &str) -> Value {
+    let path = "/.well-known/acme-challenge/token";
+    match kind {
+        "Ingress" => {
+            json!({"host": HOST, "http": {"paths": [{"path": path, "backend": {"service": {"name": "solver"}}}]}})
+        }
+        _ => json!({"matches": [{"path": {"type": "Exact", "value": path}}], "backendRefs": [{"name": "solver"}]}),
+    }
+}
+
+#[rstest]
+fn an_acme_solver_has_a_host_only_while_nothing_else_asks_for_it(
+    #[values("HTTPRoute", "Ingress")] kind: &'static str,
+    #[values("shop", "infra")] namespace: &str,
+    #[values(true, false)] is_labelled: bool,
+) {
+    let mut shared = SharedHost::new(kind);
+    shared.files.engine.set_holder_role(HolderRole::Leader);
+    let name = format!("{namespace}/solver");
+    shared.pods(&name, [1, 0]);
+    let mut solver = shared.object("ohio", &name, 1, "edge", Some("solver"));
+    if is_labelled {
+        solver["metadata"]["labels"]["acme.cert-manager.io/http01-solver"] = json!("true");
+    } else {
+        solver["spec"]["rules"] = json!([challenge_rule(kind)]);
+    }
+    shared.put("ohio", &name, &solver);
+    shared.expect("1", "");
+
+    shared.files.put(
+        "host/alias.yaml",
+        &format!(
+            "{{apiVersion: externaldns.k8s.io/v1alpha1, kind: DNSEndpoint, metadata: {{name: vm, namespace: wiki}},
+              spec: {{endpoints: [{{dnsName: {HOST}, recordType: A, targets: [192.0.2.9]}}]}}}}"
+        ),
+    );
+    shared.expect("9", "");
+    shared.files.remove("host/alias.yaml");
+
+    shared.pods("shop/web", [0, 1]);
+    shared.add(&MEMBERS, "shop/web", 2, "edge", Some("web"));
+    shared.expect("2", "");
+    assert_eq!(shared.problems(), [format!("pool-down {kind} shop/web ({HOST})")]);
+    assert!(shared.files.engine.holders().is_empty());
+}
+
+#[rstest]
+fn the_path_of_an_acme_challenge_is_no_backend(#[values("HTTPRoute", "Ingress")] kind: &'static str) {
     let mut shared = SharedHost::new(kind);
     shared.pods("shop/web", [0, 1]);
     shared.pods("shop/solver", [1, 0]);
     shared.add(&MEMBERS, "shop/web", 1, "edge", Some("web"));
-    let mut solver = shared.object("ohio", "shop/solver", 2, "edge", Some("solver"));
-    solver["metadata"]["labels"]["acme.cert-manager.io/http01-solver"] = json!("true");
-    shared.put("ohio", "shop/solver", &solver);
+    let mut edited = shared.object("ohio", "shop/web", 1, "edge", Some("web"));
+    edited["spec"]["rules"].as_array_mut().expect("a list").push(challenge_rule(kind));
+    shared.put("ohio", "shop/web", &edited);
     shared.expect("2", "");
 }
 

@@ -1,0 +1,148 @@
+//! Findings about the objects that share a host: addresses that it does not use, and Pods that it does not follow.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, RecordId,
+    check::{Diagnostic, Reason, Severity},
+    view::VIEW_ANNOTATION,
+};
+
+use super::{Inspector, findings::origin_of};
+use crate::{
+    layer::has_backends,
+    store::{SharedHost, UnusedAddresses},
+};
+
+/// The backends of one namespace behind a shared host.
+struct TeamBackends<'a> {
+    /// The first of its objects that has backends.
+    subject: &'a RecordId,
+    /// The clusters in which one is ready.
+    ready: BTreeSet<&'a ClusterName>,
+    has_pods: bool,
+}
+
+impl<'a> Inspector<'a> {
+    /// Returns the shared hosts whose lead has the name.
+    fn served_shared_hosts(&self) -> impl Iterator<Item = (OwnerName, &'a SharedHost)> {
+        self.layer.model().shared_hosts.iter().filter_map(|(host, shared)| {
+            let name = OwnerName::parse_host(host, true).ok()?;
+            (self.owner_of(&name).as_ref() == Some(&shared.lead)).then_some((name, shared))
+        })
+    }
+
+    /// Reports the objects that share a host, but have ready addresses that are not published there.
+    pub(super) fn unused_address_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for (name, shared) in self.served_shared_hosts() {
+            for (key, unused) in shared.members.iter().filter(|(key, _)| self.layer.is_present(key)) {
+                let mut by_reason: BTreeMap<UnusedAddresses, Vec<&str>> = BTreeMap::new();
+                for (cluster, why) in unused {
+                    by_reason.entry(*why).or_default().push(cluster);
+                }
+                for (why, clusters) in by_reason {
+                    findings.push(self.about(key, unused_addresses(&name, shared, why, &clusters.join(", "))));
+                }
+            }
+        }
+        findings
+    }
+
+    /// Tells each namespace where it has no ready Pod, while those of another one keep a shared host in the answer.
+    pub(super) fn hidden_outage_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for (name, shared) in self.served_shared_hosts() {
+            let teams = self.backends_by_namespace(shared);
+            let Some(lead) = self.layer.records().get(&shared.lead) else { continue };
+            // If the host has no ready Pod at all, each of its records reports that.
+            if teams.len() < 2 || lead.no_targets.is_some() {
+                continue;
+            }
+            let used = lead.usage.pools.iter().filter(|pool| pool.parts > 0).map(|pool| &pool.name);
+            let used: Vec<_> = used.filter(|cluster| shared.pooled.clusters.contains_key(cluster)).collect();
+            for team in teams.values() {
+                let finding = team.outage(&name, &shared.namespace, &used);
+                findings.extend(finding.map(|finding| self.about(team.subject, finding)));
+            }
+        }
+        findings
+    }
+
+    fn backends_by_namespace(&self, shared: &'a SharedHost) -> BTreeMap<&'a Arc<str>, TeamBackends<'a>> {
+        let discovered = &self.facts.model().discovered;
+        let mut teams = BTreeMap::new();
+        for (key, member) in shared.members.keys().filter_map(|key| discovered.get_key_value(key)) {
+            for export in member.exports().map(|one| &one.export).filter(|export| has_backends(export)) {
+                let new = TeamBackends { subject: key, ready: BTreeSet::new(), has_pods: false };
+                let team = teams.entry(&key.name.namespace).or_insert(new);
+                team.has_pods |= export.endpoints.is_some_and(|count| count.total > 0);
+                if export.has_ready_backend() {
+                    team.ready.insert(&export.cluster);
+                }
+            }
+        }
+        teams
+    }
+
+    /// Whether a record is a guest on a shared host, and its own backends are not down in a cluster.
+    pub(super) fn is_unaffected_guest(&self, key: &RecordId, cluster: &ClusterName) -> bool {
+        let is_guest = |shared: &SharedHost| shared.namespace != key.name.namespace && shared.lead != *key;
+        let own = || self.facts.model().discovered.get(key)?.in_cluster(cluster);
+        self.layer.model().shared_host_of(key).is_some_and(is_guest)
+            && own().is_none_or(|own| own.export.has_ready_backend())
+    }
+
+    fn about(&self, key: &RecordId, finding: Diagnostic) -> Diagnostic {
+        finding.at_origin(origin_of(self.facts.record_object(key))).with_subject(key)
+    }
+}
+
+impl TeamBackends<'_> {
+    /// Describes what is down, given the clusters that are `used` in the answer.
+    fn outage(&self, name: &OwnerName, holder: &str, used: &[&ClusterName]) -> Option<Diagnostic> {
+        if self.ready.is_empty() {
+            let (reason, severity, what) = if self.has_pods {
+                (Reason::NoReadyEndpoints, Severity::Error, "no endpoint is ready in any cluster")
+            } else {
+                (Reason::ScaledToZero, Severity::Warning, "its backends have no Pod in any cluster")
+            };
+            let message = format!("{what}; {name} keeps its addresses, because another namespace has ready Pods there");
+            let finding = Diagnostic::new(reason, message).with_severity(severity);
+            return Some(finding.help("check the Pods of its backend Services"));
+        }
+        let lacking: Vec<&str> = used.iter().filter(|one| !self.ready.contains(*one)).map(|one| &***one).collect();
+        if lacking.is_empty() {
+            return None;
+        }
+        let message = format!("{name} leads to {}, where this namespace has no ready Pod", lacking.join(", "));
+        let help =
+            format!("the host follows the Pods of namespace {holder} first; run Pods there, or use another host");
+        Some(Diagnostic::new(Reason::PoolDown, message).with_severity(Severity::Warning).help(help))
+    }
+}
+
+fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses, clusters: &str) -> Diagnostic {
+    let message = format!("{name} is shared, and does not get the addresses of this object in {clusters}");
+    let finding = Diagnostic::new(Reason::NameClaimed, message);
+    match why {
+        UnusedAddresses::OfGuest => finding.help(format!(
+            "the addresses come from namespace {}; give this object the same load balancer and target there",
+            shared.namespace
+        )),
+        UnusedAddresses::Conflicting => finding.help(
+            "the addresses come from an older object; give both the same load balancer and target there, or name both in \
+             one TrafficPolicy",
+        ),
+        UnusedAddresses::Private => finding.help(format!(
+            "a private address never joins a public one; use another host, or split-horizon views and {VIEW_ANNOTATION}"
+        )),
+        UnusedAddresses::Standby => finding
+            .with_severity(Severity::Info)
+            .help("an older object with the same TrafficPolicy is used there until it is deleted or cannot serve"),
+    }
+}

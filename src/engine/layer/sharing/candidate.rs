@@ -1,0 +1,221 @@
+//! What the rules for shared hosts need to know about one object.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, WorkloadKind, export::Export, steering::Target,
+    view::is_private,
+};
+
+use crate::{
+    layer::{Context, chains::Route},
+    store::{Discovered, Exported, IfDown, ViewedModel},
+};
+
+/// An admitted object that asks for the host, across all clusters.
+pub(super) struct Candidate<'a> {
+    pub(super) id: &'a RecordId,
+    pub(super) discovered: &'a Discovered,
+    pub(super) has_backends: bool,
+    pub(super) policy: Option<&'a NamespacedName>,
+    offers: BTreeMap<&'a ClusterName, Offer<'a>>,
+}
+
+/// The export of a candidate that counts in one cluster.
+pub(super) struct Offer<'a> {
+    pub(super) id: &'a RecordId,
+    pub(super) exported: &'a Exported,
+    pub(super) addresses: AddressKinds,
+}
+
+/// The kinds of addresses that a load balancer has in the view.
+#[derive(Clone, Copy, Default)]
+pub(super) struct AddressKinds {
+    pub(super) families: Families,
+    /// The families in which it has a public address.
+    public: Families,
+    /// Whether it has a host name that no resolver has answered for.
+    is_unread: bool,
+}
+
+/// A set of address families.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Families {
+    ipv4: bool,
+    ipv6: bool,
+}
+
+impl<'a> Context<'a> {
+    /// Returns the objects that have an export in the view, in order of precedence. `routes` has the oldest first.
+    pub(super) fn candidates(self, routes: &[Route<'a>], is_chained: impl Fn(&RecordId) -> bool) -> Vec<Candidate<'a>> {
+        let mut all: Vec<_> = routes.iter().map(|route| self.candidate(*route)).collect();
+        all.retain(|one| !one.offers.is_empty());
+        all.sort_by_cached_key(|one| {
+            let is_hidden = is_chained(one.id) && !one.offers().any(|offer| offer.export().is_placed);
+            // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
+            let is_unresolved = self.model.view.is_some() && one.is_unresolved(self.model);
+            (is_hidden, is_unresolved, !one.has_backends)
+        });
+        all
+    }
+
+    fn candidate(self, (id, discovered): Route<'a>) -> Candidate<'a> {
+        let offer = |cluster| {
+            let exported = self.model.export_of(discovered, cluster)?;
+            let items = if exported.export.is_placed { &exported.export.addresses[..] } else { &[] };
+            Some((cluster, Offer { id, exported, addresses: AddressKinds::of(self.model, cluster, items) }))
+        };
+        Candidate {
+            id,
+            discovered,
+            has_backends: discovered.exports().any(|one| has_backends(&one.export)),
+            policy: self.traffic.governing_policy(id),
+            offers: discovered.clusters.keys().filter_map(offer).collect(),
+        }
+    }
+}
+
+impl<'a> Candidate<'a> {
+    pub(super) fn namespace(&self) -> &'a Arc<str> {
+        &self.id.name.namespace
+    }
+
+    pub(super) fn is_service(&self) -> bool {
+        self.id.workload_kind() == WorkloadKind::Service
+    }
+
+    pub(super) fn offers(&self) -> impl Iterator<Item = &Offer<'a>> + Clone {
+        self.offers.values()
+    }
+
+    pub(super) fn offer_in(&self, cluster: &ClusterName) -> Option<&Offer<'a>> {
+        self.offers.get(cluster)
+    }
+
+    /// Returns the Gateways that have accepted it in any cluster.
+    pub(super) fn gateways(&self) -> BTreeSet<&'a NamespacedName> {
+        self.offers().flat_map(|offer| &offer.export().forwarding).flat_map(|one| &one.gateways).collect()
+    }
+
+    /// Returns the families in which it has a public address in any cluster.
+    pub(super) fn public_families(&self) -> Families {
+        self.offers().map(|offer| offer.addresses.public).collect()
+    }
+
+    pub(super) fn may_be_public(&self) -> bool {
+        self.offers().any(|offer| offer.addresses.is_unread || !offer.addresses.public.is_empty())
+    }
+
+    /// Whether it has load balancers, but only with host names that have no addresses.
+    fn is_unresolved(&self, model: ViewedModel<'_>) -> bool {
+        let exports = self.offers().map(Offer::export).filter(|export| !export.addresses.is_empty());
+        exports.map(|export| model.has_any(&export.cluster, &export.addresses)).max() == Some(None)
+    }
+}
+
+impl<'a> Offer<'a> {
+    pub(super) fn export(&self) -> &'a Export {
+        &self.exported.export
+    }
+
+    pub(super) fn cluster(&self) -> &'a ClusterName {
+        &self.export().cluster
+    }
+
+    /// Whether requests to the addresses of `other` can reach this offer. No other object is behind a Service, because
+    /// only a proxy divides a host by path.
+    pub(super) fn is_behind(&self, other: &Offer<'_>) -> bool {
+        let are_routes = self.id.routed_host().is_some() && other.id.routed_host().is_some();
+        let is_same_namespace = self.id.name.namespace == other.id.name.namespace;
+        self.id == other.id || are_routes && shares_load_balancer(self.export(), other.export(), is_same_namespace)
+    }
+}
+
+impl AddressKinds {
+    pub(super) fn of(model: ViewedModel<'_>, cluster: &ClusterName, items: &[LoadBalancerItem]) -> Self {
+        let mut kinds = Self::default();
+        for target in Target::all_in(&model.resolve(cluster, items, IfDown::Local).items) {
+            kinds.is_unread |= model.is_unread(&target);
+            for &address in target.addresses(&model.host_addresses).iter().filter(|one| model.has_address(**one)) {
+                kinds.families.add(address);
+                if !is_private(address) {
+                    kinds.public.add(address);
+                }
+            }
+        }
+        kinds
+    }
+
+    /// Whether there are addresses, and none is public.
+    pub(super) fn are_private(self) -> bool {
+        !self.families.is_empty() && self.public.is_empty()
+    }
+
+    /// Whether there are addresses, or a resolver may still supply some.
+    pub(super) fn may_exist(self) -> bool {
+        !self.families.is_empty() || self.is_unread
+    }
+}
+
+impl Families {
+    fn add(&mut self, address: IpAddr) {
+        self.ipv4 |= address.is_ipv4();
+        self.ipv6 |= address.is_ipv6();
+    }
+
+    fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+
+    pub(super) fn overlaps(self, other: Self) -> bool {
+        self.ipv4 && other.ipv4 || self.ipv6 && other.ipv6
+    }
+
+    /// Whether one of the two has only IPv4, and the other only IPv6.
+    pub(super) fn complements(self, other: Self) -> bool {
+        !self.is_empty() && !other.is_empty() && !self.overlaps(other)
+    }
+}
+
+impl FromIterator<Self> for Families {
+    fn from_iter<I: IntoIterator<Item = Self>>(sets: I) -> Self {
+        let union = |all: Self, one: Self| Self { ipv4: all.ipv4 || one.ipv4, ipv6: all.ipv6 || one.ipv6 };
+        sets.into_iter().fold(Self::default(), union)
+    }
+}
+
+/// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can annotate any target, so that
+/// counts only within a namespace.
+pub(in crate::layer) fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
+    fn reported(export: &Export) -> impl Iterator<Item = &LoadBalancerItem> {
+        let plain = if export.target_annotation.is_none() { &export.addresses[..] } else { &[] };
+        plain.iter().chain(export.forwarding.iter().flat_map(|forwarding| &forwarding.load_balancers))
+    }
+    let both = one.forwarding.as_ref().zip(other.forwarding.as_ref());
+    std::ptr::eq(one, other)
+        || both.is_some_and(|(one, other)| !one.gateways.is_disjoint(&other.gateways))
+        || reported(one).any(|address| reported(other).any(|other| other == address))
+        || is_same_namespace && one.addresses.iter().any(|address| other.addresses.contains(address))
+}
+
+/// False if the export has no rule that forwards the host, like a redirect.
+pub(crate) fn has_backends(export: &Export) -> bool {
+    (export.endpoints.is_some() || export.allows_unready || export.forwarding.is_none()) && !is_unmatched(export)
+}
+
+/// Whether an Ingress has backends, but no rule for the host. It usually lists such a host only for TLS.
+pub(super) fn is_unmatched(export: &Export) -> bool {
+    export.forwarding.as_ref().is_some_and(|forwarding| forwarding.path.is_unmatched)
+}
+
+pub(in crate::layer) fn has_addresses(export: &Export) -> bool {
+    export.is_placed && !export.addresses.is_empty()
+}
+
+pub(super) fn is_serving(export: &Export) -> bool {
+    has_addresses(export) && export.has_ready_backend()
+}
