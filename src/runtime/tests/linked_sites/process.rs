@@ -96,8 +96,10 @@ impl Process {
         let report = reader.read(&saved_report(state.as_ref())).ok().flatten();
         let report = report.inspect(|saved| _ = link_memory.note_report(&saved.report));
         let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
+        let of_teams = [SourceKind::Annotations, SourceKind::GatewayRoutes];
         let sources =
-            [SourceKind::Labels].into_iter().chain(world.simulates_teams.then_some(SourceKind::Annotations)).collect();
+            [SourceKind::Labels].into_iter().chain(world.simulates_teams.then_some(of_teams).into_iter().flatten());
+        let sources = sources.collect();
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
         let saved_keys = saved_keys.collect();
         let Values { join, domain, copies } = world.values[site];
@@ -228,16 +230,18 @@ impl Process {
         inventory.unwatched.extend(gone.contains(&cluster).then_some(cluster.name));
         objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
         objects.extend(gone.into_iter().map(|key| Observation { key, object: None }));
-        let states = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress].map(|kind| {
+        let mut kinds = vec![ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress];
+        if world.simulates_teams {
+            kinds.extend([ResourceKind::DiscoveredIngress, ResourceKind::HttpRoute]);
+        }
+        let states = kinds.into_iter().map(|kind| {
             let list = ListId { scope: member.clone(), kind };
             let is_known = self.is_saved || self.lists.states.get(&list).is_some_and(|one| *one != ListState::Unread);
             let unreadable = if is_known { ListState::Stale } else { ListState::Unread };
             (list, if reads(kind) { ListState::Current } else { unreadable })
         });
-        self.lists = Lists {
-            states: states.into_iter().filter(|(list, _)| watches(list.kind)).collect(),
-            is_host_only: self.is_host_only,
-        };
+        self.lists =
+            Lists { states: states.filter(|(list, _)| watches(list.kind)).collect(), is_host_only: self.is_host_only };
         let objects = (!objects.is_empty()).then(|| Change::Objects(objects, Some(inventory)));
         [Change::Lists(self.lists.clone())].into_iter().chain(objects).collect()
     }

@@ -10,6 +10,8 @@
 //!
 //! A *pool* is a team's Service in one cluster. Its *class* ranks its health, from healthy to having no Pods.
 
+mod host;
+mod sharing;
 mod team;
 
 use std::{
@@ -93,9 +95,7 @@ impl Run {
         for team in &teams {
             team.apply(&mut world);
         }
-        (0..SITES.len()).for_each(|site| world.link(site));
-        let mut sites = Federation::stopped(world);
-        (0..SITES.len()).for_each(|site| sites.start(site, true));
+        let sites = Federation::linked(world);
         let (actor, restarts, stateless) = Default::default();
         let mut this = Self { sites, before: teams.clone(), teams, actor, restarts, stateless };
         this.settle();
@@ -197,7 +197,7 @@ impl Run {
             let [former, expected] = [&self.before, &self.teams].map(|teams| teams[number].expected_answer(family));
             let first = self.teams[number].first_answer(&self.before[number], family);
             for name in self.teams[number].names() {
-                let answer = self.answer(server, &name, family);
+                let answer = self.sites.answer(server, &name, family);
                 // A server that has never seen the previous load balancer can only answer SERVFAIL.
                 if answer.is_none() && is_stateless && self.teams[number].is_unresolved() {
                     continue;
@@ -226,13 +226,23 @@ impl Run {
         }
         wrong
     }
+}
 
-    /// `None` for SERVFAIL.
+impl Federation {
+    /// Links all sites, and starts them with state directories.
+    fn linked(mut world: World) -> Self {
+        (0..SITES.len()).for_each(|site| world.link(site));
+        let mut sites = Self::stopped(world);
+        (0..SITES.len()).for_each(|site| sites.start(site, true));
+        sites
+    }
+
+    /// The answer of a server, or else of the provider; `None` for SERVFAIL.
     fn answer(&mut self, server: Option<usize>, name: &OwnerName, family: Family) -> Option<BTreeSet<IpAddr>> {
         let record_type = if family == Family::V4 { RecordType::A } else { RecordType::AAAA };
-        let Some(server) = server else { return Some(self.sites.published_at(name, record_type)) };
-        let process = self.sites.processes[server].as_ref().unwrap();
-        replica::query_family(&process.store, &mut self.sites.responder, name, family == Family::V6)
+        let Some(server) = server else { return Some(self.published_at(name, record_type)) };
+        let process = self.processes[server].as_ref().unwrap();
+        replica::query_family(&process.store, &mut self.responder, name, family == Family::V6)
     }
 }
 
