@@ -14,8 +14,8 @@ use crate::{
     IngressRecordFact, LoadBalancerItem, NodeFact, ObjectKey, Origin, PlacementFact, ResourceKind, Restored, Scope,
     ServiceRecordFact, Timestamp,
     discovery::{
-        FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeAddresses,
-        RouterObject, ServiceObject, SliceFact,
+        FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeObject, RouterObject,
+        ServiceObject, SliceFact,
     },
     traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
     view::ViewNames,
@@ -74,7 +74,7 @@ pub enum Resource {
     /// For [`ResourceKind::DiscoveredIngress`], and for [`ResourceKind::IngressBackends`] of a template in Karmada.
     Ingress(Arc<Ingress>),
     /// For [`ResourceKind::NodeAddresses`].
-    NodeAddresses(Arc<NodeAddresses>),
+    NodeAddresses(Arc<NodeObject>),
     /// For the kinds of the Gateway API, and [`ResourceKind::Namespace`].
     Gateway(Arc<GatewayObject>),
     /// For the kinds of the MCS API.

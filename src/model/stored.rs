@@ -22,7 +22,7 @@ use self::policy::PolicyAdditions;
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
     compat,
-    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, ServiceDetails, ServiceObject},
+    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
     traffic::{PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
     view::ViewNames,
@@ -101,6 +101,8 @@ pub struct StoredObject {
     policy_additions: Option<PolicyAdditions>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     status_pins: Vec<PinStatus>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_excluded_node: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -166,6 +168,7 @@ impl StoredObject {
             ref service_details,
             ref policy_additions,
             ref status_pins,
+            is_excluded_node,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
@@ -205,6 +208,10 @@ impl StoredObject {
             Resource::Service(mut service) => {
                 Arc::make_mut(&mut service).details = service_details.clone().unwrap_or_default();
                 Resource::Service(service)
+            }
+            Resource::NodeAddresses(mut node) => {
+                Arc::make_mut(&mut node).is_excluded = is_excluded_node;
+                Resource::NodeAddresses(node)
             }
             other => other,
         };
@@ -250,6 +257,7 @@ impl From<&Object> for StoredObject {
             service_details: None,
             policy_additions: None,
             status_pins: Vec::new(),
+            is_excluded_node: false,
         };
         // Whatever these arms do not copy is in `fact`.
         match resource {
@@ -287,6 +295,10 @@ impl From<&Object> for StoredObject {
             Resource::Service(service) => {
                 let ServiceObject { fact: _, details } = &**service;
                 Self { service_details: (*details != ServiceDetails::default()).then(|| details.clone()), ..common }
+            }
+            Resource::NodeAddresses(node) => {
+                let NodeObject { fact: _, is_excluded } = **node;
+                Self { is_excluded_node: is_excluded, ..common }
             }
             _ => common,
         }

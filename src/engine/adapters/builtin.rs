@@ -1,6 +1,7 @@
 //! The adapters of Services and Ingresses, for the sources `labels` and `annotations`.
 
 mod annotated;
+mod nodes;
 
 use std::collections::BTreeMap;
 

@@ -33,6 +33,12 @@ impl Annotations {
         PREFIXES.into_iter().find_map(under).or_else(custom).map(|(full, value)| (full.as_str(), value.trim()))
     }
 
+    /// Returns the prefix under which a key is written, so that advice can use the same one.
+    #[doc(hidden)]
+    pub fn prefix_of(&self, key: &str) -> &str {
+        self.entry(key).and_then(|(full, _)| full.strip_suffix(key)).unwrap_or_default()
+    }
+
     /// Returns the items of a comma-separated list.
     fn list(&self, key: &str) -> impl Iterator<Item = &str> {
         let value = self.entry(key).map_or("", |(_, value)| value);

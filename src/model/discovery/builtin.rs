@@ -213,7 +213,7 @@ pub struct SliceFact {
     /// Whether its address type is IPv6.
     #[serde(skip_serializing_if = "is_default")]
     pub is_ipv6: bool,
-    /// The nodes of its ready endpoints, sorted. Only read for `annotations`.
+    /// The nodes of its ready endpoints, or of all if none is ready. Sorted, and only read for `annotations`.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes: Vec<Arc<str>>,
     /// Its ready endpoints, if its Service is headless. Only read for `annotations`.
@@ -233,6 +233,21 @@ pub struct HeadlessPod {
     /// `nodeName`.
     #[serde(skip_serializing_if = "is_default")]
     pub node: Option<Arc<str>>,
+}
+
+/// A Node with its details.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NodeObject {
+    /// The fields of its released form.
+    pub fact: NodeAddresses,
+    /// Whether it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
+    pub is_excluded: bool,
+}
+
+impl From<NodeAddresses> for Arc<NodeObject> {
+    fn from(fact: NodeAddresses) -> Self {
+        Self::new(NodeObject { fact, is_excluded: false })
+    }
 }
 
 /// A Node.

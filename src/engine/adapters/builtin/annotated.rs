@@ -6,27 +6,21 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, Resource, ResourceKind, WorkloadKind,
+    ClusterName, LoadBalancerItem, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{
-        AnnotatedService, Annotations, HeadlessPod, NodeAddresses, ServiceFact, ServiceType, SourceKind, targets,
-    },
+    discovery::{AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceType, SourceKind, targets},
     export::{EndpointCount, Export},
     shared::Shared,
 };
 
-use super::report_no_address;
+use super::{
+    nodes::{self, Access, PublishedNodes},
+    report_no_address,
+};
 use crate::adapters::{annotations::with_targets, view::View};
 
 /// The most names of single Pods that one headless Service gets in a cluster. Each host has one for each Pod.
 const MAX_POD_NAMES: usize = 50_000;
-
-/// Which addresses of a node are published.
-#[derive(Clone, Copy)]
-enum Access {
-    Public,
-    Private,
-}
 
 pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceFact, details: &AnnotatedService) {
     let annotations = &details.annotations;
@@ -71,12 +65,11 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
             if public.is_empty() {
                 return;
             }
-            let addresses = if kind == ServiceType::NodePort {
+            if kind == ServiceType::NodePort {
                 report_unused_address(view, service, annotations);
-                node_port(view, details)
-            } else {
-                service.external_addresses()
-            };
+                return node_port(view, details, &public, &template);
+            }
+            let addresses = service.external_addresses();
             if kind == ServiceType::ClusterIp && addresses.is_empty() {
                 let help = "use type LoadBalancer or NodePort, set spec.externalIPs, or annotate internal-hostname \
                             instead of hostname";
@@ -93,7 +86,7 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
 fn report_unused_address(view: &mut View<'_>, service: &ServiceFact, annotations: &Annotations) {
     let address = service.external_addresses().into_iter().find_map(|item| item.hostname.or(item.ip));
     let Some(address) = address.filter(|_| annotations.entry("access").is_none()) else { return };
-    let prefix = annotations.entry("hostname").and_then(|(key, _)| key.strip_suffix("hostname")).unwrap_or_default();
+    let prefix = annotations.prefix_of("hostname");
     let what = if service.external_ips.is_empty() { "load balancer" } else { "external IP" };
     let message =
         format!("the annotated names of a NodePort Service get its nodes, not its {what} {}", shorten(&address));
@@ -105,29 +98,17 @@ fn report_unused_address(view: &mut View<'_>, service: &ServiceFact, annotations
     view.report(finding.field("spec.type").help(help));
 }
 
-/// Returns the addresses of the nodes that accept the traffic of a `NodePort` Service.
-fn node_port(view: &mut View<'_>, details: &AnnotatedService) -> Vec<LoadBalancerItem> {
-    let mut nodes: Vec<&NodeAddresses> = if details.is_local {
-        let slices = view.slices(&view.key.scope, &view.name());
-        let names: BTreeSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
-        names.into_iter().filter_map(|name| node(view, name)).collect()
-    } else {
-        let facts = view.all(ResourceKind::NodeAddresses, &view.key.scope);
-        facts.into_iter().filter_map(|(_, fact)| as_node(fact)).collect()
-    };
-    // Nodes that are all unready have probably only lost the control plane.
-    if nodes.iter().any(|node| !node.is_unavailable) {
-        nodes.retain(|node| !node.is_unavailable);
+/// Exports the nodes of a `NodePort` Service at each host.
+fn node_port(view: &mut View<'_>, details: &AnnotatedService, hosts: &BTreeSet<String>, template: &Export) {
+    let PublishedNodes { addresses, is_fallback } = nodes::of_node_port(view, details);
+    let mut export = Export { addresses: addresses.into(), ..template.clone() };
+    if is_fallback {
+        export.endpoints.get_or_insert_default().ready = 0;
     }
-    let has_external = nodes.iter().any(|node| !node.external.is_empty());
-    let access =
-        view.choice(&details.annotations, "access", [("public", Access::Public), ("private", Access::Private)]);
-    let access = access.unwrap_or(if has_external { Access::Public } else { Access::Private });
-    if matches!(access, Access::Public) && !has_external && !nodes.is_empty() {
-        let finding = Diagnostic::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
-        view.report(finding.field("metadata.annotations").help("remove the annotation, or annotate a target"));
+    let workload = view.workload(WorkloadKind::Service);
+    for host in hosts {
+        view.export_host(&workload, host, export.clone());
     }
-    targets(nodes.into_iter().flat_map(|node| access.addresses(node)))
 }
 
 /// Exports the ready pods of a headless Service at each host, and below it a name for each pod that has a host name.
@@ -191,24 +172,7 @@ fn parents_of_pod_names(hosts: &BTreeSet<String>, pods: usize) -> (Vec<&String>,
 /// Returns the address of a pod or, with `access`, those of its node.
 fn pod_addresses<'a>(view: &mut View<'a>, pod: &'a HeadlessPod, access: Option<Access>) -> &'a [Arc<str>] {
     let Some(access) = access else { return std::slice::from_ref(&pod.address) };
-    pod.node.as_ref().and_then(|name| node(view, name)).map_or(&[], |node| access.addresses(node))
-}
-
-impl Access {
-    fn addresses(self, node: &NodeAddresses) -> &[Arc<str>] {
-        match self {
-            Self::Public => &node.external,
-            Self::Private => &node.internal,
-        }
-    }
-}
-
-fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeAddresses> {
-    as_node(view.get(ResourceKind::NodeAddresses, &view.key.scope, &NamespacedName::new("", name))?)
-}
-
-fn as_node(fact: &Resource) -> Option<&NodeAddresses> {
-    if let Resource::NodeAddresses(node) = fact { Some(node) } else { None }
+    pod.node.as_ref().and_then(|name| nodes::node(view, name)).map_or(&[], |node| access.addresses(node))
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use mcdns_model::{
     check::{Reason, shorten},
     discovery::{
         AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HeadlessPod, HostBackends, Ingress,
-        IngressFact, NodeAddresses, PUBLISH_LABEL, ServiceDetails, ServiceFact, ServiceObject, ServiceType, SliceFact,
-        SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
+        IngressFact, NodeAddresses, NodeObject, PUBLISH_LABEL, ServiceDetails, ServiceFact, ServiceObject, ServiceType,
+        SliceFact, SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
     },
     view::VIEW_ANNOTATION,
 };
@@ -321,7 +321,8 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
         };
         fact.pods = ready().filter_map(pod).collect();
     } else if needs_details {
-        let nodes: BTreeSet<&str> = ready().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect();
+        let listed: Vec<_> = if ready().next().is_some() { ready().collect() } else { endpoints.iter().collect() };
+        let nodes: BTreeSet<&str> = listed.iter().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect();
         fact.nodes = nodes.into_iter().map(Arc::from).collect();
     }
     Ok(Some(Resource::Slice(fact.into())))
@@ -443,5 +444,7 @@ fn node(input: &mut Input<'_>) -> Parsed {
     let is_unavailable = is_unready || spec.is_some_and(|spec| spec.unschedulable == Some(true));
     let fact = NodeAddresses { external: of_type("ExternalIP"), internal: of_type("InternalIP"), is_unavailable };
     let has_addresses = !fact.external.is_empty() || !fact.internal.is_empty();
-    Ok(has_addresses.then(|| Resource::NodeAddresses(fact.into())))
+    let is_excluded =
+        input.label("node.kubernetes.io/exclude-from-external-load-balancers").is_some_and(|value| value != "false");
+    Ok(has_addresses.then(|| Resource::NodeAddresses(NodeObject { fact, is_excluded }.into())))
 }

@@ -117,6 +117,8 @@ fn a_headless_service_has_a_name_for_each_ready_pod(#[case] annotation: &str, #[
     assert_eq!(found(&files), [&one, &one, ""]);
     files.put("members/ohio/slice.yaml", &pods(true, [true, true]));
     assert_eq!(found(&files), [format!("{one} {two}"), one, two]);
+    files.put("members/ohio/slice.yaml", &pods(true, [false, false]));
+    assert_eq!(found(&files), ["", "", ""]);
     files.put("members/ohio/slice.yaml", &pods(false, [true, true]));
     assert!(files.findings().contains("is not labelled as headless"), "{}", files.findings());
 }

@@ -15,6 +15,7 @@ mod inventories;
 mod karmada;
 mod labels;
 mod nacos;
+mod node_ports;
 mod own_targets;
 mod policies;
 mod proxies;

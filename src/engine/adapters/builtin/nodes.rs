@@ -1,0 +1,113 @@
+//! Chooses the nodes whose addresses stand for a Service.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    LoadBalancerItem, NamespacedName, Resource, ResourceKind,
+    check::{Diagnostic, Reason, Severity},
+    discovery::{AnnotatedService, Annotations, NodeObject, targets},
+};
+
+use crate::adapters::view::View;
+
+/// Which addresses of a node are published.
+#[derive(Clone, Copy)]
+pub(super) enum Access {
+    Public,
+    Private,
+}
+
+/// The nodes that a `NodePort` Service publishes.
+pub(super) struct PublishedNodes {
+    pub(super) addresses: Vec<LoadBalancerItem>,
+    /// Whether the nodes only keep the name in existence, so that any other cluster is preferred.
+    pub(super) is_fallback: bool,
+}
+
+/// Returns the available nodes that accept the traffic of a `NodePort` Service. If none of them has a suitable address,
+/// other nodes stand in, so that a restart of Pods or nodes deletes no name.
+pub(super) fn of_node_port(view: &mut View<'_>, details: &AnnotatedService) -> PublishedNodes {
+    let facts = view.all(ResourceKind::NodeAddresses, &view.key.scope);
+    let all: Vec<_> = facts.into_iter().filter_map(|(_, fact)| as_node(fact)).collect();
+    let access = choose_access(view, &details.annotations, &all);
+    let accepting = if details.is_local { nodes_with_pods(view) } else { all.clone() };
+    // Nodes that are all unready have probably only lost the control plane.
+    let serving = prefer(accepting.clone(), is_available);
+    let has_address = |node: &&NodeObject| !access.addresses(node).is_empty();
+    let is_fallback = !serving.iter().any(has_address);
+    let mut candidates: Vec<_> = accepting.into_iter().filter(has_address).collect();
+    if candidates.is_empty() {
+        candidates = all.into_iter().filter(has_address).collect();
+    }
+    if is_fallback && !serving.is_empty() && !candidates.is_empty() {
+        report_fallback(view, &details.annotations, access);
+    }
+    let chosen = prefer(prefer(candidates, is_available), |node| !node.is_excluded);
+    PublishedNodes { addresses: targets(chosen.into_iter().flat_map(|node| access.addresses(node))), is_fallback }
+}
+
+/// Returns the annotated kind of address, or else the one that the cluster has. All nodes count, so that the kind does not
+/// change when a node is cordoned or a Pod moves.
+fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeObject]) -> Access {
+    let has_external = all.iter().any(|node| !node.fact.external.is_empty());
+    let access = view.choice(annotations, "access", [("public", Access::Public), ("private", Access::Private)]);
+    if matches!(access, Some(Access::Public)) && !has_external && !all.is_empty() {
+        let finding = Diagnostic::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
+        view.report(finding.field("metadata.annotations").help("remove the annotation, or annotate a target"));
+    }
+    access.unwrap_or(if has_external { Access::Public } else { Access::Private })
+}
+
+/// Returns the nodes of the Service's ready Pods, or else those of its unready ones.
+fn nodes_with_pods<'a>(view: &mut View<'a>) -> Vec<&'a NodeObject> {
+    let slices = prefer(view.slices(&view.key.scope, &view.name()), |slice| slice.ready > 0);
+    let names: BTreeSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
+    names.into_iter().filter_map(|name| node(view, name)).collect()
+}
+
+fn report_fallback(view: &mut View<'_>, annotations: &Annotations, access: Access) {
+    let (kind, other) = match access {
+        Access::Public => ("ExternalIP", "private"),
+        Access::Private => ("InternalIP", "public"),
+    };
+    let message = format!(
+        "no available node that accepts the Service's traffic has an {kind}, so the cluster counts as not ready"
+    );
+    let help = format!(
+        "check the nodes that have one, and with externalTrafficPolicy Local run a Pod there; to publish the {other} \
+         addresses instead, annotate {}access with {other}",
+        annotations.prefix_of("hostname")
+    );
+    let finding = Diagnostic::new(Reason::NoExternalAddress, message).with_severity(Severity::Warning);
+    view.report(finding.field("metadata.annotations").help(help));
+}
+
+/// Keeps the preferred items, or all if none is preferred.
+fn prefer<T>(mut items: Vec<&T>, is_preferred: impl Fn(&T) -> bool) -> Vec<&T> {
+    if items.iter().any(|item| is_preferred(item)) {
+        items.retain(|item| is_preferred(item));
+    }
+    items
+}
+
+fn is_available(node: &NodeObject) -> bool {
+    !node.fact.is_unavailable
+}
+
+impl Access {
+    pub(super) fn addresses(self, node: &NodeObject) -> &[Arc<str>] {
+        match self {
+            Self::Public => &node.fact.external,
+            Self::Private => &node.fact.internal,
+        }
+    }
+}
+
+/// Reads a node in the cluster of the Service.
+pub(super) fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeObject> {
+    as_node(view.get(ResourceKind::NodeAddresses, &view.key.scope, &NamespacedName::new("", name))?)
+}
+
+fn as_node(fact: &Resource) -> Option<&NodeObject> {
+    if let Resource::NodeAddresses(node) = fact { Some(node) } else { None }
+}
