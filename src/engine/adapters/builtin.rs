@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{HostBackends, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
+    discovery::{HostBackends, Ingress, IngressFact, ServiceObject, ServiceType, SourceKind},
     export::{Export, Forwarding},
     shared::Shared,
 };
@@ -18,7 +18,7 @@ use super::{annotations::with_targets, backends::Backends, view::View};
 /// The annotations that apply to an Ingress.
 const INGRESS_KEYS: &[&str] = &["hostname", "target", "ttl", "controller", "ingress-hostname-source"];
 
-pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
+pub(super) fn service(view: &mut View<'_>, service: &ServiceObject) {
     let Some(cluster) = view.member() else { return };
     let is_labelled = service.is_labelled && view.options.has(SourceKind::Labels);
     if is_labelled {
@@ -33,14 +33,13 @@ pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
 }
 
 /// Gives a Service its three-level names.
-pub(super) fn export_levels(view: &mut View<'_>, source: SourceKind, cluster: &ClusterName, service: &ServiceFact) {
+pub(super) fn export_levels(view: &mut View<'_>, source: SourceKind, cluster: &ClusterName, service: &ServiceObject) {
     let workload = view.workload(WorkloadKind::Service);
     let export = Export::new(source, cluster.clone(), Shared::from(service.external_addresses()));
     if export.addresses.is_empty() {
         report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
     }
-    let has_pods = service.kind != ServiceType::ExternalName;
-    let endpoints = has_pods.then(|| view.endpoints(&view.key.scope, &workload.name));
+    let endpoints = view.own_endpoints(service);
     view.export(&workload, Export { endpoints, ..export });
 }
 

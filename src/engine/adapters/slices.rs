@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     NamespacedName, Resource, ResourceKind, Scope,
-    discovery::{ServiceType, SliceFact},
+    discovery::{ServiceObject, ServiceType, SliceFact},
     export::EndpointCount,
 };
 
@@ -20,6 +20,15 @@ impl<'a> View<'a> {
         }
         let (ready, total) = families[0].max(families[1]);
         EndpointCount { ready, total }
+    }
+
+    /// Counts the endpoints behind the names of the Service that has the object's name. Returns `None` if nothing shows
+    /// whether it can serve: its type is `ExternalName`, or it has neither a selector nor an EndpointSlice.
+    pub(super) fn own_endpoints(&mut self, service: &ServiceObject) -> Option<EndpointCount> {
+        let name = self.name();
+        let is_uncounted = service.kind == ServiceType::ExternalName
+            || service.details.lacks_selector && self.slices(&self.key.scope, &name).is_empty();
+        (!is_uncounted).then(|| self.endpoints(&self.key.scope, &name))
     }
 
     /// Whether a Service beside the object is of type `ExternalName`, which works without endpoints.

@@ -89,7 +89,11 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
     let when_none = Some(crate::traffic::WhenNone::Deny);
     let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
-    let details = crate::discovery::ServiceDetails { ports: Some([].into()), cluster_ips: ["10.96.0.1".into()].into() };
+    let details = crate::discovery::ServiceDetails {
+        ports: Some([].into()),
+        cluster_ips: ["10.96.0.1".into()].into(),
+        lacks_selector: true,
+    };
     let service = crate::discovery::ServiceObject { details, ..Default::default() };
     for (kind, resource, ttl) in [
         (

@@ -29,7 +29,7 @@ pub struct ServiceObject {
     pub details: ServiceDetails,
 }
 
-/// The fields that identify a Service as the proxy of a route.
+/// The fields that [`ServiceFact`] lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServiceDetails {
@@ -39,6 +39,9 @@ pub struct ServiceDetails {
     /// `spec.clusterIPs`, if its type is `ClusterIP` or `NodePort`.
     #[serde(skip_serializing_if = "is_default")]
     pub cluster_ips: Box<[Arc<str>]>,
+    /// Whether it is known to have no `spec.selector`, so that Kubernetes writes no EndpointSlice for it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lacks_selector: bool,
 }
 
 impl ServiceDetails {

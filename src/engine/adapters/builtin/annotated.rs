@@ -8,7 +8,9 @@ use std::{
 use mcdns_model::{
     ClusterName, LoadBalancerItem, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceType, SourceKind, targets},
+    discovery::{
+        AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceObject, ServiceType, SourceKind, targets,
+    },
     export::{EndpointCount, Export},
     shared::Shared,
 };
@@ -22,7 +24,7 @@ use crate::adapters::{annotations::with_targets, view::View};
 /// The most names of single Pods that one headless Service gets in a cluster. Each host has one for each Pod.
 const MAX_POD_NAMES: usize = 50_000;
 
-pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceFact, details: &AnnotatedService) {
+pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceObject, details: &AnnotatedService) {
     let annotations = &details.annotations;
     let (public, internal) = (annotations.hosts("hostname"), annotations.hosts("internal-hostname"));
     let mut keys = vec!["hostname", "internal-hostname", "target", "ttl", "controller"];
@@ -41,10 +43,10 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
     }
     let target = annotations.targets();
     // A Service without a selector can exist only to carry a target.
-    let has_pods = service.kind != ServiceType::ExternalName && (target.is_none() || details.has_selector);
+    let has_pods = target.is_none() || details.has_selector;
     let workload = view.workload(WorkloadKind::Service);
     let template = Export {
-        endpoints: has_pods.then(|| view.endpoints(&view.key.scope, &workload.name)),
+        endpoints: if has_pods { view.own_endpoints(service) } else { None },
         ttl: view.ttl(annotations),
         field: "metadata.annotations",
         ..with_targets(Export::new(SourceKind::Annotations, cluster.clone(), Shared::default()), annotations)

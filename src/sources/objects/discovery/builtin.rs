@@ -250,12 +250,17 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         tcp.map(|one| u32::try_from(one.port?.as_u64()?).ok()).collect()
     });
     let is_internal = matches!(kind, ServiceType::ClusterIp | ServiceType::NodePort);
-    let details = ServiceDetails { ports, cluster_ips: cluster_ips.iter().filter(|_| is_internal).cloned().collect() };
+    let has_selector = spec.selector.is_some_and(|selector| !selector.is_empty());
+    let details = ServiceDetails {
+        ports,
+        cluster_ips: if is_internal { cluster_ips.as_slice().into() } else { Box::default() },
+        lacks_selector: !has_selector,
+    };
     let annotated = (!annotations.0.is_empty() || needs_labels).then(|| AnnotatedService {
         annotations,
         labels: labels(input),
         cluster_ips,
-        has_selector: spec.selector.is_some_and(|selector| !selector.is_empty()),
+        has_selector,
         is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
     });
     let fact = ServiceFact {

@@ -50,6 +50,22 @@ fn a_target_resolves_to_its_load_balancer_in_the_same_cluster(#[case] route: Str
     assert_eq!(octets(&files), "1");
 }
 
+#[rstest]
+fn a_target_without_a_selector_or_a_slice_keeps_its_cluster(
+    #[values(TARGET, "proxy.shop.galactic.svc.example.com")] target: &str,
+) {
+    let route = annotate(GATEWAY, "edge", &format!("dns/target: {target}"));
+    let mut files = federation(&(route.clone() + &proxy("").replace("selector: {istio: edge}", "")), &[]);
+    files.remove("members/ohio/proxy.yaml");
+    assert_eq!(files.addresses(target), ["192.0.2.1", "192.0.2.2"]);
+    assert_eq!(octets(&files), "1 2");
+    set_ready(&mut files, "ohio", "proxy", false);
+    assert_eq!(octets(&files), "2");
+    files.remove("members/ohio/proxy.yaml");
+    files.put("members/ohio/objects.yaml", &(route + &proxy("")));
+    assert_eq!(octets(&files), "2");
+}
+
 #[test]
 fn a_drain_of_the_target_moves_its_routes() {
     let mut files = federation(&(route(TARGET) + &proxy("")), &[]);

@@ -37,8 +37,10 @@ fn put_ingress(files: &mut Files, member: &str, name: &str, hosts: &[&str], addr
 
 fn put_service(files: &mut Files, member: &str, address: &str) {
     let metadata = format!("metadata: {{name: web, namespace: shop, {LABELS}}}");
-    let text =
-        format!("{{apiVersion: v1, kind: Service, {metadata}, spec: {{type: LoadBalancer}}, {}}}", status(address));
+    let text = format!(
+        "{{apiVersion: v1, kind: Service, {metadata}, spec: {{type: LoadBalancer, selector: {{app: web}}}}, {}}}",
+        status(address)
+    );
     files.put(&format!("members/{member}/service.yaml"), &text);
 }
 
