@@ -24,6 +24,7 @@ struct Address {
     #[serde(rename = "type")]
     kind: Option<String>,
     value: String,
+    routability: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -74,6 +75,7 @@ impl ListenersStatus {
     pub(super) fn addresses(&self) -> Vec<LoadBalancerItem> {
         let is_usable = |address: &&Address| {
             matches!(address.kind.as_deref(), None | Some("IPAddress" | "Hostname"))
+                && address.routability.as_deref() != Some("Cluster")
                 && !address.value.ends_with(".svc.cluster.local")
         };
         targets(self.addresses.iter().flatten().filter(is_usable).map(|address| &address.value))

@@ -404,3 +404,17 @@ fn unrelated_routes_are_not_reported(#[case] host: &str, #[case] parent: &str) {
     files.put("members/ohio/next.yaml", &object("Gateway", "next", &listener("hostname: example.org"), ""));
     assert_eq!(files.findings(), "");
 }
+
+#[rstest]
+#[case::mixed("{value: 192.0.2.1, routability: ''}", ADDRESS)]
+#[case::other_scope("{value: 192.0.2.1, routability: example.com/VPC}", ADDRESS)]
+#[case::alone("", "")]
+fn an_address_that_is_routable_only_in_its_cluster_is_not_published(#[case] other: &str, #[case] expected: &str) {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes]);
+    let addresses = format!("{{value: 10.96.0.1, routability: Cluster}}, {other}");
+    files.put(GATEWAY, &gateway("edge", ADDRESS, "").replace("{value: 192.0.2.1}", &addresses));
+    files.put(ROUTE, &attached(EDGE, ""));
+    assert_eq!(files.addresses(HOST).join(" "), expected);
+    let findings = files.findings();
+    assert_eq!(findings.contains("has no address outside its cluster"), expected.is_empty(), "{findings}");
+}
