@@ -50,7 +50,7 @@ pub(crate) const MAX_SHARDS: usize = 1024;
 const ROUTER_KINDS: [ResourceKind; 3] =
     [ResourceKind::VirtualService, ResourceKind::OpenShiftRoute, ResourceKind::IngressRoute];
 /// The values of [`Export::field`]. The first is the default.
-const FIELDS: [&str; 7] = [
+const FIELDS: [&str; 8] = [
     "metadata.name",
     "metadata.annotations",
     "spec.hostnames",
@@ -58,6 +58,7 @@ const FIELDS: [&str; 7] = [
     "spec.hosts",
     "spec.host",
     "spec.routes[].match",
+    mcdns_model::discovery::HOSTNAME_FIELD,
 ];
 const STATES: [(ListState, &str); 3] =
     [(ListState::Current, "current"), (ListState::Stale, "stale"), (ListState::Unread, "unread")];

@@ -6,7 +6,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     LabelSelector, WorkloadKind, WorkloadRef,
     check::{nearest, shorten},
-    discovery::{DiscoveryOptions, PUBLISH_LABEL, SourceKind},
+    discovery::{DiscoveryOptions, HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
 };
 use mcdns_sources::internal::MemberObjects;
 use serde_json::Value;
@@ -77,7 +77,7 @@ impl Selection {
                 return "its labels do not match memberSelector (by default kubefed.io/managed=true)".to_owned();
             }
             None if has_record => return NO_NAME.to_owned(),
-            None if annotations.keys().any(|key| key.contains("dns") && key.ends_with("hostname")) => {
+            None if annotations.keys().any(|key| is_external_dns_hostname(key)) => {
                 return by_selector(SourceKind::Annotations);
             }
             None => format!("it has no label {PUBLISH_LABEL}"),
@@ -92,6 +92,10 @@ impl Selection {
     fn disabled(&self, source: SourceKind) -> Option<String> {
         (!self.discovery.has(source)).then(|| format!("sources.discovery.from does not list {}", source.as_str()))
     }
+}
+
+fn is_external_dns_hostname(key: &str) -> bool {
+    key.contains("dns") && key.ends_with("hostname") && key != HOSTNAME_ANNOTATION
 }
 
 fn route_source(kind: WorkloadKind) -> Option<SourceKind> {

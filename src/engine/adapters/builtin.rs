@@ -3,12 +3,14 @@
 mod annotated;
 mod nodes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{HostBackends, Ingress, IngressFact, ServiceObject, ServiceType, SourceKind},
+    discovery::{
+        HOSTNAME_FIELD, HostBackends, Ingress, IngressFact, PUBLISH_LABEL, ServiceObject, ServiceType, SourceKind,
+    },
     export::{Export, Forwarding},
     shared::Shared,
 };
@@ -21,26 +23,67 @@ const INGRESS_KEYS: &[&str] = &["hostname", "target", "ttl", "controller", "ingr
 pub(super) fn service(view: &mut View<'_>, service: &ServiceObject) {
     let Some(cluster) = view.member() else { return };
     let is_labelled = service.is_labelled && view.options.has(SourceKind::Labels);
-    if is_labelled {
-        export_levels(view, SourceKind::Labels, cluster, service);
+    let levels = is_labelled.then(|| export_levels(view, SourceKind::Labels, cluster, service));
+    if let Some(details) = &service.annotated {
+        if view.reads_annotations(&details.labels, &details.annotations) {
+            annotated::service(view, cluster, service, details);
+        } else if is_labelled {
+            view.report_unread(&details.annotations, &["hostname", "internal-hostname"]);
+        }
     }
-    let Some(details) = &service.annotated else { return };
-    if view.reads_annotations(&details.labels, &details.annotations) {
-        annotated::service(view, cluster, service, details);
-    } else if is_labelled {
-        view.report_unread(&details.annotations, &["hostname", "internal-hostname"]);
+    if service.details.hostnames.is_empty() {
+        return;
+    }
+    match levels {
+        Some(export) => export_hostnames(view, &service.details.hostnames, &export),
+        None => report_unused_hostnames(view, service),
     }
 }
 
-/// Gives a Service its three-level names.
-pub(super) fn export_levels(view: &mut View<'_>, source: SourceKind, cluster: &ClusterName, service: &ServiceObject) {
-    let workload = view.workload(WorkloadKind::Service);
-    let export = Export::new(source, cluster.clone(), Shared::from(service.external_addresses()));
-    if export.addresses.is_empty() {
+/// Gives a Service its three-level names, and returns their export.
+pub(super) fn export_levels(
+    view: &mut View<'_>,
+    source: SourceKind,
+    cluster: &ClusterName,
+    service: &ServiceObject,
+) -> Export {
+    let addresses = Shared::from(service.external_addresses());
+    if addresses.is_empty() {
         report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
     }
-    let endpoints = view.own_endpoints(service);
-    view.export(&workload, Export { endpoints, ..export });
+    let export = Export { endpoints: view.own_endpoints(service), ..Export::new(source, cluster.clone(), addresses) };
+    view.export(&view.workload(WorkloadKind::Service), export.clone());
+    export
+}
+
+/// Gives the hosts in `mcdns.io/hostname` the export of the three-level names. Where the annotations of external-dns
+/// have already given a host, they apply.
+fn export_hostnames(view: &mut View<'_>, hosts: &[String], levels: &Export) {
+    let annotated: BTreeSet<_> = view.output.exports.iter().filter_map(|(record, _)| record.host().cloned()).collect();
+    let workload = view.workload(WorkloadKind::Service);
+    for host in hosts.iter().filter(|host| !annotated.contains(host.as_str())) {
+        view.export_host(&workload, host, Export { field: HOSTNAME_FIELD, ..levels.clone() });
+    }
+}
+
+/// Reports `mcdns.io/hostname` on a Service that the source `labels` does not publish.
+fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceObject) {
+    let (why, help) = if service.is_labelled {
+        (
+            "the source `labels` is off".to_owned(),
+            "add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`".to_owned(),
+        )
+    } else {
+        let NamespacedName { namespace, name } = view.name();
+        (
+            format!("the Service lacks the label {PUBLISH_LABEL}=true"),
+            format!(
+                "run `kubectl -n {namespace} label --overwrite service {name} {PUBLISH_LABEL}=true` in that cluster"
+            ),
+        )
+    };
+    let finding = Diagnostic::new(Reason::IneffectiveField, format!("has no effect, because {why}"));
+    view.report(finding.with_severity(Severity::Warning).field(HOSTNAME_FIELD).help(help));
 }
 
 pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {

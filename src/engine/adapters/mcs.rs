@@ -35,7 +35,8 @@ fn export(view: &mut View<'_>, invalid: Option<&str>) {
             "the condition's message says why the MCS controller refuses the export",
         ),
         (None, Some(Resource::Service(service))) if service.kind != ServiceType::ExternalName => {
-            return builtin::export_levels(view, SourceKind::ServiceExports, cluster, service);
+            builtin::export_levels(view, SourceKind::ServiceExports, cluster, service);
+            return;
         }
         (None, Some(_)) => (
             "the MCS API excludes Services of type ExternalName".to_owned(),

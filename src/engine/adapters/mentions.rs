@@ -24,6 +24,7 @@ impl Host<'_> {
             Resource::Service(service) => {
                 self.is_among(&service.external_name)
                     || self.is_target(&service.load_balancer)
+                    || service.details.has_hostname(self.0)
                     || service.annotated.as_ref().is_some_and(|details| self.is_annotated(&details.annotations))
             }
             Resource::Ingress(ingress) => {

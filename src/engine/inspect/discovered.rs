@@ -4,7 +4,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ObjectRef, RecordId, Requester, WorkloadRef,
     check::Diagnostic,
-    discovery::{PUBLISH_LABEL, SourceKind},
+    discovery::{HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
     stored,
 };
 
@@ -78,7 +78,9 @@ fn requirement(source: SourceKind, has_levels: bool) -> Option<String> {
     let labelled = |kind| format!("{kind} with the label {PUBLISH_LABEL}=true");
     let what = match (source, has_levels) {
         (SourceKind::Labels, true) => &labelled("a Service"),
-        (SourceKind::Labels, false) => &labelled("an Ingress"),
+        (SourceKind::Labels, false) => {
+            &format!("{}, or such a Service with {HOSTNAME_ANNOTATION}", labelled("an Ingress"))
+        }
         (SourceKind::Annotations, false) => "an object with the annotations of external-dns",
         (SourceKind::GatewayRoutes, false) => "a route that a programmed Gateway has accepted",
         (SourceKind::Istio, false) => "a VirtualService whose Gateway has an address",

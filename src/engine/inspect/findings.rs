@@ -72,7 +72,7 @@ impl Inspector<'_> {
         let mut findings = state.findings.to_vec();
         if let [only] = &mut findings[..]
             && only.reason == Reason::HostOutsideDomains
-            && self.is_labelled_in_vain(&state.claimant.key())
+            && self.is_requested_host(&state.claimant.key())
         {
             only.finding.severity = Severity::Warning;
         }

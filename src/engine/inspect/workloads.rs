@@ -31,17 +31,20 @@ impl Inspector<'_> {
         state.claims.iter().map(|claim| claim.name.clone()).filter(|name| !is_level(name)).collect()
     }
 
-    /// Whether this is the first host of a labelled Ingress, and none of its hosts gets a name.
-    pub(super) fn is_labelled_in_vain(&self, key: &RecordId) -> bool {
+    /// Whether a host without a name was clearly meant for mcdns: it is in `mcdns.io/hostname`, or it is the first host of
+    /// a labelled Ingress whose hosts all get no name.
+    pub(super) fn is_requested_host(&self, key: &RecordId) -> bool {
         let all = &self.facts.model().discovered;
+        if !all.get(key).is_some_and(|one| one.exports().any(|one| one.export.source == SourceKind::Labels)) {
+            return false;
+        }
+        if key.workload_kind() == WorkloadKind::Service {
+            return true;
+        }
         let is_sibling = |other: &&RecordId| other.workload() == key.workload();
-        all.get(key).is_some_and(|one| one.exports().any(|one| one.export.source == SourceKind::Labels))
-            && !all.range(..key).next_back().is_some_and(|(other, _)| is_sibling(&other))
-            && all
-                .range(key..)
-                .map(|(other, _)| other)
-                .take_while(is_sibling)
-                .all(|other| self.claimed_names(other).is_empty())
+        let is_first = !all.range(..key).next_back().is_some_and(|(other, _)| is_sibling(&other));
+        let mut siblings = all.range(key..).map(|(other, _)| other).take_while(is_sibling);
+        is_first && siblings.all(|other| self.claimed_names(other).is_empty())
     }
 
     /// Returns the clusters in which a record has selected its Service, Ingress or route.

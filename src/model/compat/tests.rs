@@ -93,6 +93,7 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
         ports: Some([].into()),
         cluster_ips: ["10.96.0.1".into()].into(),
         lacks_selector: true,
+        hostnames: ["www.example.com".to_owned()].into(),
     };
     let service = crate::discovery::ServiceObject { details, ..Default::default() };
     for (kind, resource, ttl) in [

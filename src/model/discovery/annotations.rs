@@ -10,6 +10,12 @@ use crate::LoadBalancerItem;
 /// The annotation that sets the TTL of the names that an object gives.
 pub const TTL_ANNOTATION: &str = "mcdns.io/ttl";
 
+/// The annotation that gives a labelled Service host names besides its three-level names.
+pub const HOSTNAME_ANNOTATION: &str = "mcdns.io/hostname";
+
+/// The field of [`HOSTNAME_ANNOTATION`], for findings.
+pub const HOSTNAME_FIELD: &str = "metadata.annotations[mcdns.io/hostname]";
+
 /// The annotation that publishes an Ingress or a route although its Services have no ready endpoint.
 pub const UNREADY_ANNOTATION: &str = "mcdns.io/allow-without-endpoints";
 
@@ -39,10 +45,9 @@ impl Annotations {
         self.entry(key).and_then(|(full, _)| full.strip_suffix(key)).unwrap_or_default()
     }
 
-    /// Returns the items of a comma-separated list.
-    fn list(&self, key: &str) -> impl Iterator<Item = &str> {
-        let value = self.entry(key).map_or("", |(_, value)| value);
-        value.split(',').map(str::trim).filter(|item| !item.is_empty())
+    /// Returns the value that applies, or an empty one.
+    fn value(&self, key: &str) -> &str {
+        self.entry(key).map_or("", |(_, value)| value)
     }
 
     /// Whether the object is meant for another DNS controller.
@@ -52,11 +57,21 @@ impl Annotations {
 
     /// Returns the names under `hostname` or `internal-hostname`.
     pub fn hosts(&self, key: &str) -> BTreeSet<String> {
-        self.list(key).map(normal_host).collect()
+        host_list(self.value(key))
     }
 
     /// Returns the targets that replace the discovered ones.
     pub fn targets(&self) -> Option<Vec<LoadBalancerItem>> {
-        Some(targets(self.list("target"))).filter(|targets| !targets.is_empty())
+        Some(targets(items(self.value("target")))).filter(|targets| !targets.is_empty())
     }
+}
+
+/// Returns the normalised hosts in the value of an annotation.
+pub fn host_list(value: &str) -> BTreeSet<String> {
+    items(value).map(normal_host).collect()
+}
+
+/// Returns the items of a comma-separated list.
+fn items(value: &str) -> impl Iterator<Item = &str> {
+    value.split(',').map(str::trim).filter(|item| !item.is_empty())
 }

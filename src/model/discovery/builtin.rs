@@ -42,9 +42,17 @@ pub struct ServiceDetails {
     /// Whether it is known to have no `spec.selector`, so that Kubernetes writes no EndpointSlice for it.
     #[serde(skip_serializing_if = "is_default")]
     pub lacks_selector: bool,
+    /// The hosts in [`HOSTNAME_ANNOTATION`](super::HOSTNAME_ANNOTATION). Normalised, sorted and not yet validated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hostnames: Box<[String]>,
 }
 
 impl ServiceDetails {
+    /// Whether a normalised host is one of [`Self::hostnames`].
+    pub fn has_hostname(&self, host: &str) -> bool {
+        self.hostnames.binary_search_by(|other| other.as_str().cmp(host)).is_ok()
+    }
+
     /// False if the Service is known to have none of these TCP ports.
     pub fn may_listen_on(&self, ports: &[u32]) -> bool {
         self.ports.as_ref().is_none_or(|own| own.iter().any(|port| ports.contains(port)))

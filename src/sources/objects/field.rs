@@ -51,6 +51,12 @@ impl FieldError {
         Self { reason: Reason::MissingField, field, message: "is missing".to_owned(), help }
     }
 
+    /// A label that has the key of an annotation.
+    pub(super) fn mislabelled(key: &str) -> Self {
+        Self::new(Reason::IneffectiveField, format!("metadata.labels[{key}]"), "has no effect")
+            .help("move it under `annotations`")
+    }
+
     /// Adds advice on how to fix the field.
     pub(super) fn help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());

@@ -400,6 +400,7 @@ impl ResourceType {
         annotation_prefix: Option<&str>,
         warnings: &mut Vec<FieldError>,
     ) -> Parsed {
+        super::hostname::report_misplaced(key.kind, meta, warnings);
         let mut input = Input { namespace: &key.namespace, name: &key.name, meta, body, annotation_prefix, warnings };
         let resource = (self.parser)(&mut input)?;
         resource.iter().try_for_each(super::discovery::limits::check)?;

@@ -19,6 +19,7 @@ mod builtin;
 mod discovery;
 mod domain_rules;
 mod field;
+mod hostname;
 mod ingress;
 mod json;
 mod kinds;

@@ -26,10 +26,7 @@ pub(super) fn annotated(
     // Warn if the annotation was written as a label. EndpointSlices are exempt, because they inherit the labels of
     // their Service.
     if is_label && kind.is_discovered() && kind.reported_name().is_some() {
-        let field = format!("metadata.labels[{TTL_ANNOTATION}]");
-        warnings.push(
-            FieldError::new(Reason::IneffectiveField, field, "has no effect").help("move it under `annotations`"),
-        );
+        warnings.push(FieldError::mislabelled(TTL_ANNOTATION));
     }
     let text = meta.annotations.as_ref()?.ttl.as_deref()?;
     let field = format!("metadata.annotations[{TTL_ANNOTATION}]");

@@ -18,10 +18,7 @@ pub(super) fn annotated(
     let applies =
         kind.asks_for_names() || matches!(kind, Kind::ServiceRecord | Kind::IngressRecord | Kind::DnsEndpoint(_));
     if applies && meta.labels.as_ref().is_some_and(|labels| labels.value(VIEW_ANNOTATION).is_some()) {
-        let field = format!("metadata.labels[{VIEW_ANNOTATION}]");
-        warnings.push(
-            FieldError::new(Reason::IneffectiveField, field, "has no effect").help("move it under `annotations`"),
-        );
+        warnings.push(FieldError::mislabelled(VIEW_ANNOTATION));
     }
     let text = meta.annotations.as_ref()?.view.as_deref()?;
     let help = match kind {

@@ -7,7 +7,7 @@ use std::{borrow::Cow, fmt, net::IpAddr};
 
 use mcdns_model::{
     ResourceKind,
-    discovery::{TTL_ANNOTATION, UNREADY_ANNOTATION},
+    discovery::{HOSTNAME_ANNOTATION, TTL_ANNOTATION, UNREADY_ANNOTATION},
     site::config::STAMP_ANNOTATION,
     view::VIEW_ANNOTATION,
 };
@@ -139,6 +139,8 @@ pub(super) struct Annotations {
     pub(super) cordon: Option<String>,
     /// `mcdns.io/ttl`.
     pub(super) ttl: Option<String>,
+    /// `mcdns.io/hostname`.
+    pub(super) hostname: Option<String>,
     /// `mcdns.io/allow-without-endpoints`.
     allows_unready: bool,
     /// `mcdns.io/view`.
@@ -176,6 +178,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         "mcdns.io/cordon" => &mut annotations.cordon,
                         TTL_ANNOTATION => {
                             annotations.ttl = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        HOSTNAME_ANNOTATION => {
+                            annotations.hostname = Some(any_as_text(map.next_value()?).unwrap_or_default());
                             continue;
                         }
                         UNREADY_ANNOTATION => {

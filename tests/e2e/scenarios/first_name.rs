@@ -1,4 +1,4 @@
-//! From the chart to a first name in three commands, and the rights that the chart and `mcdns join` grant.
+//! From the chart to a first name in four commands, and the rights that the chart and `mcdns join` grant.
 
 use std::{collections::BTreeSet, fs};
 
@@ -18,11 +18,13 @@ const NAME: &str = "web.shop.galactic.svc.example.com";
 
 /// Runs the commands of the README, unchanged. mcdns has only the rights that they grant.
 #[test]
-fn three_commands_give_a_first_name() {
+fn four_commands_give_a_first_name() {
     let readme = fs::read_to_string(programs::repository().join("README.md")).expect("the README");
     let script = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
     let script = script.expect("commands for Kubernetes").replace("\\\n", "");
-    let [install, join, label] = script.lines().collect::<Vec<_>>()[..] else { panic!("not three commands: {script}") };
+    let [install, join, label, annotate] = script.lines().collect::<Vec<_>>()[..] else {
+        panic!("not four commands: {script}")
+    };
     let world = World::empty(1);
     let (host, member) = (world.host(), world.api(1));
     let mut application = service("shop/web");
@@ -44,6 +46,8 @@ fn three_commands_give_a_first_name() {
     mcdns.until_code(NAME, "NXDOMAIN");
     shell.run(label);
     mcdns.until_data(NAME, &["192.0.2.11"]);
+    shell.run(annotate);
+    mcdns.until_data("hello.example.com", &["192.0.2.11"]);
 
     // The host is a member too, without a Secret.
     shell.run(&label.replace("ohio-1", "host"));

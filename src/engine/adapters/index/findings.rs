@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     ObjectKey, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
-    discovery::{Annotations, GatewayFact, Listener, SourceKind},
+    discovery::{Annotations, GatewayFact, HOSTNAME_FIELD, Listener, SourceKind},
 };
 
 use super::{Dependency, Discovery};
@@ -24,7 +24,11 @@ impl Discovery {
             let is_ours = hosts.peek().is_none() || !hosts.all(|host| is_foreign(&host));
             // Three-level names are always ours, but the annotations of external-dns are about hosts.
             let has_levels = derived.records.iter().any(|(record, _)| record.host().is_none());
-            let is_relevant = |one: &&Diagnostic| is_ours || has_levels && one.reason != Reason::IgnoredAnnotation;
+            let is_relevant = |one: &&Diagnostic| {
+                is_ours
+                    || has_levels && one.reason != Reason::IgnoredAnnotation
+                    || one.field.as_deref() == Some(HOSTNAME_FIELD)
+            };
             findings.extend(derived.findings.iter().filter(is_relevant).map(|one| one.clone().with_subject(key)));
         }
         findings
@@ -37,6 +41,8 @@ impl Discovery {
         let of_listeners = |all: &[Listener]| all.iter().filter_map(|one| one.hostname.clone()).collect::<Vec<_>>();
         let (annotations, labels) = match model.resource_at(key) {
             Some((_, Resource::Service(service))) if let Some(one) = &service.annotated => {
+                // The annotations of external-dns do not apply to the hosts in `mcdns.io/hostname`.
+                hosts.retain(|host| !service.details.has_hostname(host));
                 (&one.annotations, &one.labels)
             }
             Some((_, Resource::Ingress(ingress))) => (&ingress.fact.annotations, &ingress.fact.labels),

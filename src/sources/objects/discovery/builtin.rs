@@ -9,9 +9,9 @@ use mcdns_model::{
     LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
     check::{Reason, shorten},
     discovery::{
-        AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HeadlessPod, HostBackends, Ingress,
-        IngressFact, NodeAddresses, NodeObject, PUBLISH_LABEL, ServiceDetails, ServiceFact, ServiceObject, ServiceType,
-        SliceFact, SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
+        AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HOSTNAME_ANNOTATION, HeadlessPod,
+        HostBackends, Ingress, IngressFact, NodeAddresses, NodeObject, PUBLISH_LABEL, ServiceDetails, ServiceFact,
+        ServiceObject, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
     },
     view::VIEW_ANNOTATION,
 };
@@ -21,6 +21,7 @@ use serde_json::value::RawValue;
 use crate::objects::{
     Location, ResourceType, acme,
     field::{FieldError, Node},
+    hostname,
     kinds::{INGRESS_VERSIONS, SLICE_VERSIONS, discovery_row},
     parser::{Input, Parsed, load_balancer, optional_text},
     wire::{self, Text},
@@ -125,14 +126,16 @@ impl Metadata<'_> {
         })
     }
 
-    /// Warns of `mcdns.io/` annotations other than `keys`. The TTL and view annotations are checked elsewhere.
+    /// Warns of `mcdns.io/` annotations other than `keys`. The TTL, view and hostname annotations are checked elsewhere.
     pub(super) fn report_unknown(&self, keys: &[&str], warnings: &mut Vec<FieldError>) {
         let all = self.annotations.iter().flatten().map(|(key, _)| key.as_str());
-        let is_known = |key: &str| [TTL_ANNOTATION, VIEW_ANNOTATION].contains(&key) || keys.contains(&key);
+        let is_known =
+            |key: &str| [TTL_ANNOTATION, VIEW_ANNOTATION, HOSTNAME_ANNOTATION].contains(&key) || keys.contains(&key);
         for key in all.filter(|key| key.starts_with("mcdns.io/") && !is_known(key)) {
             let field = format!("metadata.annotations[{}]", shorten(key));
             let help = format!(
-                "Services, Ingresses and routes take {TTL_ANNOTATION}, {VIEW_ANNOTATION} and {UNREADY_ANNOTATION}"
+                "Services, Ingresses and routes take {TTL_ANNOTATION}, {VIEW_ANNOTATION} and {UNREADY_ANNOTATION}; \
+                 Services also take {HOSTNAME_ANNOTATION}"
             );
             warnings.push(FieldError::new(Reason::IgnoredAnnotation, field, "has no effect on this kind").help(help));
         }
@@ -182,6 +185,7 @@ fn relevant_service(input: &mut Input<'_>) -> Parsed {
     let is_relevant = |one: &ServiceObject| {
         one.is_labelled
             || one.annotated.is_some()
+            || !one.details.hostnames.is_empty()
             || one.external_name.is_some()
             || !one.load_balancer.is_empty()
             || !one.details.cluster_ips.is_empty() && one.details.may_listen_on(&WEB_PORTS)
@@ -255,6 +259,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         ports,
         cluster_ips: if is_internal { cluster_ips.as_slice().into() } else { Box::default() },
         lacks_selector: !has_selector,
+        hostnames: hostname::annotated(input),
     };
     let annotated = (!annotations.0.is_empty() || needs_labels).then(|| AnnotatedService {
         annotations,

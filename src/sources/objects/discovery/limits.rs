@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     Resource,
-    discovery::{Annotations, GatewayFact, RouterFact},
+    discovery::{GatewayFact, RouterFact, ServiceObject},
 };
 
 use crate::objects::field::FieldError;
@@ -41,9 +41,7 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
             };
             (&object.annotations, object.fact.hosts().len(), backends, parents)
         }
-        Resource::Service(service) if let Some(details) = &service.annotated => {
-            return check_service(&details.annotations);
-        }
+        Resource::Service(service) => return check_service(service),
         _ => return Ok(()),
     };
     let hosts = hosts + annotations.hosts("hostname").len();
@@ -57,9 +55,14 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
     check_sizes("spec", &sizes)
 }
 
-fn check_service(annotations: &Annotations) -> Result<(), FieldError> {
-    let hosts = (&annotations.hosts("hostname") | &annotations.hosts("internal-hostname")).len();
-    let pairs = hosts.saturating_mul(annotations.targets().map_or(0, |all| all.len()));
+fn check_service(service: &ServiceObject) -> Result<(), FieldError> {
+    let mut hosts = service.details.hostnames.len();
+    let mut pairs = 0;
+    if let Some(annotations) = service.annotated.as_ref().map(|details| &details.annotations) {
+        let annotated = &annotations.hosts("hostname") | &annotations.hosts("internal-hostname");
+        hosts += annotated.iter().filter(|host| !service.details.has_hostname(host)).count();
+        pairs = annotated.len().saturating_mul(annotations.targets().map_or(0, |all| all.len()));
+    }
     let sizes = [(hosts, MAX_SERVICE_HOSTS, "hosts"), (pairs, MAX_SERVICE_PAIRS, "pairs of a host and a target")];
     check_sizes("metadata.annotations", &sizes)
 }

@@ -69,7 +69,7 @@ fn cluster(is_headless: bool) -> Files {
     files
 }
 
-fn ttl(files: &Files, name: &str) -> Option<u32> {
+pub(super) fn ttl(files: &Files, name: &str) -> Option<u32> {
     let name = OwnerName::parse(name).expect("a name");
     Some(files.engine.snapshot().zones().find_map(|zone| zone.entry(&name))?.rrsets.first()?.ttl)
 }

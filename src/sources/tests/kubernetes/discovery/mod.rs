@@ -10,6 +10,7 @@ mod flomesh;
 mod gateway;
 mod holds;
 mod hops;
+mod hostnames;
 mod ingresses;
 mod inventories;
 mod karmada;

@@ -95,7 +95,7 @@ fn a_target_is_resolved_in_each_view(#[case] annotation: &str, #[case] expected:
     assert_eq!((files.engine.host_names().count(), &*files.findings()), (0, ""));
 }
 
-fn in_each_view(files: &Files) -> Vec<String> {
+pub(super) fn in_each_view(files: &Files) -> Vec<String> {
     let [apex, host] = ["example.com", HOST].map(|name| OwnerName::parse(name).expect("a name"));
     let answers = files.engine.served().map(|view| {
         let rrsets = view.wanted_name(&apex, &host).map(|name| name.rrsets).unwrap_or_default();

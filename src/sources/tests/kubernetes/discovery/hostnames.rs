@@ -1,0 +1,188 @@
+//! Tests the annotation `mcdns.io/hostname`, which gives a labelled Service names besides its three-level names.
+
+use std::collections::BTreeSet;
+
+use mcdns_core::{
+    discovery::{SourceKind, WorkloadKind, WorkloadRef},
+    model::NamespacedName,
+};
+use mcdns_model::{
+    ResourceKind, Scope,
+    report::{ListId, Shard, SiteReport, Substitution},
+};
+use rstest::rstest;
+
+use super::{
+    annotations::{service, ttl},
+    fixture::{Files, slice},
+    hops::{GATEWAY, INGRESS, annotate, explanation, federation, set_ready},
+    own_targets::in_each_view,
+    routers::{HOST, TRAEFIK, octets},
+};
+
+const GLOBAL: &str = "web.shop.galactic.svc.example.com";
+const WEB: &str = "members/ohio/objects.yaml";
+const ANNOTATION: &str = "mcdns.io/hostname: www.example.com";
+
+/// The labelled Service `shop/web`, whose load balancer has the address 192.0.2.1.
+fn labelled(annotations: &str) -> String {
+    let service = service(annotations, "type: LoadBalancer, selector: {app: web}");
+    service.replace("annotations:", "labels: {mcdns.io/publish: 'true'}, annotations:")
+}
+
+fn in_ohio(sources: &[SourceKind], objects: &str) -> Files {
+    let mut files = Files::new(sources);
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    files.put(WEB, objects);
+    files
+}
+
+#[track_caller]
+fn assert_finding(files: &Files, expected: &str) {
+    assert!(files.findings().contains(expected), "{}", files.findings());
+}
+
+#[rstest]
+#[case(&[SourceKind::Labels])]
+#[case(&[SourceKind::Labels, SourceKind::Annotations])]
+fn a_service_gets_each_listed_name_as_well(#[case] sources: &[SourceKind]) {
+    let mut files = in_ohio(sources, &labelled("mcdns.io/hostname: 'WWW.example.com., example.com,*.eu.example.com,'"));
+    for name in [GLOBAL, HOST, "example.com", "*.eu.example.com"] {
+        assert_eq!(files.addresses(name), ["192.0.2.1"], "{name}");
+    }
+    assert_eq!(files.findings(), "");
+    files.put(WEB, &labelled(""));
+    assert!(files.addresses(HOST).is_empty());
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
+}
+
+#[test]
+fn the_name_follows_the_pods_and_the_policy_of_its_service() {
+    let mut files = federation(&labelled(ANNOTATION), &[]);
+    assert_eq!(octets(&files), "1 2");
+    files.put(
+        "host/policy.yaml",
+        "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
+          spec: {targetRefs: [{kind: Service, name: web}], failover: {tiers: [{clusters: [paris]}]}}}",
+    );
+    assert_eq!(octets(&files), "2");
+    set_ready(&mut files, "paris", "web", false);
+    assert_eq!(octets(&files), "1");
+    set_ready(&mut files, "ohio", "web", false);
+    assert!(!files.addresses(HOST).is_empty() && files.is_idle(), "{}", files.findings());
+}
+
+#[test]
+fn the_ttl_and_the_view_of_the_service_apply() {
+    let mut files = federation(&labelled(&format!("{ANNOTATION}, mcdns.io/ttl: '7'")), &[]);
+    assert_eq!(ttl(&files, HOST), Some(7));
+    files = federation(&labelled(ANNOTATION), &["office", "partners"]);
+    files.put(WEB, &labelled(&format!("{ANNOTATION}, mcdns.io/view: office")));
+    assert_eq!(in_each_view(&files), ["192.0.2.1 192.0.2.2", "192.0.2.2"]);
+}
+
+#[test]
+fn the_annotations_of_external_dns_apply_only_to_their_own_hosts() {
+    let annotations =
+        "mcdns.io/hostname: 'www.example.com,both.example.com', new/hostname: both.example.com, new/target: 192.0.2.9";
+    let files = federation(&labelled(annotations), &[]);
+    assert_eq!(octets(&files), "1 2");
+    assert_eq!(files.addresses("both.example.com"), ["192.0.2.9"]);
+    let foreign = labelled(&format!("{ANNOTATION}, new/hostname: www.example.org"));
+    assert_eq!(in_ohio(&[SourceKind::Labels], &foreign).findings(), "");
+}
+
+#[test]
+fn another_namespace_cannot_take_the_name() {
+    let mut files = in_ohio(&[SourceKind::Labels], &labelled(ANNOTATION));
+    files.put("members/paris/other.yaml", &labelled(ANNOTATION).replace("shop", "zoo").replace("2.1", "2.9"));
+    assert_eq!(octets(&files), "1");
+    assert_finding(&files, "www.example.com belongs to Service shop/web");
+}
+
+#[test]
+fn one_dnsendpoint_has_the_name_and_the_levels() {
+    let files = in_ohio(&[SourceKind::Labels], &labelled(ANNOTATION));
+    let workload = WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", "web") };
+    let records = files.engine.records_in_endpoint(&workload.endpoint_name());
+    assert_eq!(BTreeSet::from_iter(records), [workload.record(Some(HOST)), workload.record(None)].into());
+}
+
+#[test]
+fn the_name_is_taken_from_a_report() {
+    let mut reader = federation(&labelled(ANNOTATION), &[]);
+    reader.restart_without_origins();
+    let entry = |key| reader.engine.report_entry(&key).map(|entry| (key, entry));
+    let shard: Shard = reader.engine.exporters().into_iter().filter_map(entry).collect();
+    let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
+    let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService };
+    let lists = ["ohio", "paris"].map(list).into();
+    let mut files = Files::new(&[SourceKind::Labels]);
+    files.engine.substitute(Substitution { report, lists, ..Substitution::default() });
+    files.wait(0);
+    assert_eq!(octets(&files), "1 2");
+}
+
+#[rstest]
+#[case::no_label(SourceKind::Labels, service(ANNOTATION, ""), "the Service lacks the label mcdns.io/publish=true")]
+#[case::beside_a_foreign_host(
+    SourceKind::Annotations,
+    service(&format!("{ANNOTATION}, new/hostname: www.example.org"), "type: LoadBalancer"),
+    "the Service lacks the label"
+)]
+#[case::source_off(SourceKind::Annotations, labelled(ANNOTATION), "the source `labels` is off")]
+fn an_unused_annotation_is_reported_and_explained(
+    #[case] source: SourceKind,
+    #[case] service: String,
+    #[case] why: &str,
+) {
+    let files = in_ohio(&[source], &service);
+    assert!(files.addresses(HOST).is_empty());
+    assert_finding(&files, &format!("metadata.annotations[mcdns.io/hostname]: has no effect, because {why}"));
+    assert!(explanation(&files).contains(why), "{}", explanation(&files));
+}
+
+#[rstest]
+#[case::space("a.example.com b.example.com", "a.example.com b.example.com")]
+#[case::url("https://a.example.com", "https://a.example.com")]
+#[case::inner_wildcard("a.*.example.com", "a.*.example.com")]
+#[case::relative("hello", "warning[outside-zones]: Service shop/web (hello)")]
+#[case::other_zone("www.example.org", "warning[outside-zones]: Service shop/web (www.example.org)")]
+fn a_bad_name_is_reported_and_removes_no_other(#[case] name: &str, #[case] expected: &str) {
+    let files = in_ohio(&[SourceKind::Labels], &labelled(&format!("mcdns.io/hostname: '{name},{HOST}'")));
+    assert_eq!(octets(&files), "1");
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
+    assert_finding(&files, expected);
+    assert_finding(&files, "metadata.annotations[mcdns.io/hostname]: ");
+}
+
+#[rstest]
+#[case::empty(labelled("mcdns.io/hostname: ' , '"), "annotations[mcdns.io/hostname]: lists no name")]
+#[case::label(
+    labelled("").replace("labels: {", "labels: {mcdns.io/hostname: a.example.com, "),
+    "labels[mcdns.io/hostname]: has no effect\n  help: move it under `annotations`"
+)]
+#[case::misspelt(labelled("mcdns.io/hostnames: a.example.com"), "Services also take mcdns.io/hostname")]
+#[case::ingress(annotate(INGRESS, "web", "mcdns.io/hostname: a.example.com"), "only a Service takes it")]
+#[case::route(annotate(GATEWAY, "web", "mcdns.io/hostname: a.example.com"), "only a Service takes it")]
+#[case::gateway(annotate(GATEWAY, "edge", "mcdns.io/hostname: a.example.com"), "as hosts of the routes")]
+#[case::traefik(
+    TRAEFIK.replace("annotations: {", "annotations: {mcdns.io/hostname: a.example.com, "),
+    "only a Service takes it"
+)]
+fn a_misplaced_annotation_gets_one_warning(#[case] objects: String, #[case] expected: &str) {
+    let sources = [SourceKind::ROUTES, &[SourceKind::Annotations, SourceKind::Labels]].concat();
+    let files = in_ohio(&sources, &objects);
+    assert!(files.addresses("a.example.com").is_empty());
+    assert_finding(&files, expected);
+    assert_eq!(files.findings().matches("warning[").count(), 1, "{}", files.findings());
+}
+
+#[test]
+fn the_names_count_towards_the_limit_of_a_service() {
+    let hosts = |prefix: &str| (0..=10_000).map(|n| format!("{prefix}{n}.example.com")).collect::<Vec<_>>().join(",");
+    let mut files = in_ohio(&[SourceKind::Labels], &labelled(ANNOTATION));
+    files.put(WEB, &labelled(&format!("mcdns.io/hostname: '{}', new/hostname: '{}'", hosts("a"), hosts("b"))));
+    assert_finding(&files, "has 20002 hosts, and the limit is 20000");
+    assert_eq!(octets(&files), "1");
+}
