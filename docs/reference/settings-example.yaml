@@ -29,6 +29,7 @@ sources:
     from: [labels, annotations, gatewayRoutes, serviceExports, flomesh]
     selector: {matchLabels: {dns: public}}
     annotationPrefix: dns.example.com/
+    ttl: 30s
   clusterSet: {zone: clusterset.local, cluster: ohio-1}
   karmada: {kubeconfig: /etc/mcdns/karmada, members: auto}
   argocd: {namespace: argocd}

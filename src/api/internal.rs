@@ -36,7 +36,7 @@ pub struct PolicySpec {
     pub readiness: Option<ReadinessSpec>,
     /// The records that the policy applies to, in its own namespace. If several policies name a record, the oldest wins.
     pub target_refs: Vec<TargetRef>,
-    /// TTL of the records' names in seconds, unless a record or a workload sets a lower one. Without any, it is 180.
+    /// TTL of the records' names in seconds, unless a record or a workload sets a lower one. Without any, the default applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl: Option<i64>,
     /// Picks one pool per answer, in proportion to the weights.

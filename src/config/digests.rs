@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::clients::stable_hash;
-use mcdns_engine::EmptyLevels;
+use mcdns_engine::{DEFAULT_TTL, EmptyLevels};
 use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, view::definitions};
 
 use super::{Grant, Settings, ZoneSettings};
@@ -40,19 +40,26 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
     let updates = settings.updates.iter().flat_map(|(apex, grants)| {
         grants.iter().map(move |Grant { key, names, types }| format!("{apex} {key} {} {}", set(names), set(types)))
     });
-    let answers = [
+    let mut answers = Lines::from([
         format!("climb {}", settings.empty_levels.value == EmptyLevels::Climb),
         format!("grace {}", settings.grace.value.as_millis()),
         format!("loopback {}", settings.allow_loopback_targets.value),
-    ];
+    ]);
+    // An older release does not compare the topic `views`. Using views also changes `answers`, so that such a site still
+    // notices the difference.
+    if !settings.views().is_empty() {
+        answers.insert("views".to_owned());
+    }
+    // Only servers apply this TTL, so it is not in the topic `discovery`, which agents have too.
+    if settings.discovery_ttl() != DEFAULT_TTL {
+        answers.insert(format!("discovery ttl {}", settings.discovery_ttl()));
+    }
     vec![
         ("discovery", discovery(settings)),
         ("zones", settings.zones.iter().flat_map(zone).collect()),
         ("signing", signing.collect()),
         ("updates", updates.collect()),
-        // An older release does not compare the topic `views`. Using views also changes `answers`, so that such a site
-        // still notices the difference.
-        ("answers", answers.into_iter().chain(settings.views().first().map(|_| "views".to_owned())).collect()),
+        ("answers", answers),
         ("views", definitions(settings.views()).collect()),
     ]
 }
@@ -117,6 +124,8 @@ mod tests {
     #[case("serve: {zones: [{apex: example.com, soa: {negativeTtl: 5}}]}", Some("zones"))]
     #[case("serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}", Some("signing"))]
     #[case("sources: {discovery: {from: [annotations]}}", Some("discovery"))]
+    #[case("sources: {discovery: {ttl: 3m}}", None)]
+    #[case("sources: {discovery: {ttl: 30}}", Some("answers"))]
     #[case("emptyLevels: omit", Some("answers"))]
     fn only_settings_that_change_answers_differ(#[case] text: &str, #[case] expected: Option<&str>) {
         let (default, changed) = (settings("").site_options().settings, settings(text).site_options().settings);

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     LabelSelector,
     discovery::{ClusterSetOptions, DiscoveryOptions, InventoryOptions, SourceKind},
@@ -13,7 +13,7 @@ use super::{
     field::Field,
     layers::{Layers, Origin, Row, Setting},
     nacos::{self, NacosSettings},
-    parse::ParseError,
+    parse::{self, ParseError},
     schema, selector,
 };
 
@@ -48,6 +48,17 @@ impl Settings {
     pub fn annotation_prefix(&self) -> Option<&str> {
         self.annotation_prefix.value.as_deref()
     }
+
+    /// `sources.discovery.ttl`.
+    pub fn discovery_ttl(&self) -> Ttl {
+        self.discovery_ttl.value
+    }
+}
+
+pub(super) fn ttl(text: &str) -> Result<Ttl, ParseError> {
+    let help = "write 1 to 2147483647 seconds, as 30 or with a unit: 1m";
+    let invalid = || ParseError::new(format!("`{text}` is not a valid TTL"), help);
+    parse::seconds(text).ok().filter(|ttl| *ttl > 0).ok_or_else(invalid)
 }
 
 pub(super) fn annotation_prefix(text: &str) -> Result<String, ParseError> {

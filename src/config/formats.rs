@@ -101,6 +101,7 @@ formats! {
     SettleTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(1)), Time::show;
     WindowTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(10)), Time::show;
     Seconds: u32 = seconds(), parse::seconds, display;
+    RecordTtl: u32 = seconds(), discovery::ttl, display;
     MinTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().least), MaxTtl::show;
     MaxTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().greatest),
         |ttl| parse::show_duration(Duration::from_secs((*ttl).into()));

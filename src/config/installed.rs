@@ -68,6 +68,7 @@ impl Settings {
             probes,
             dns_endpoint_groups,
             views,
+            discovery_ttl,
             ..
         } = installed;
         for zone in &mut zones {
@@ -84,6 +85,7 @@ impl Settings {
             probes,
             dns_endpoint_groups,
             views,
+            discovery_ttl,
             installed_provider_zones,
             ..self.clone()
         })

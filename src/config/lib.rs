@@ -58,8 +58,8 @@ use std::{
 use field::{Field, Location};
 use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
 use mcdns_answer::clients::ClientOptions;
-use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, StatusEntries, TrafficOptions};
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_engine::{DEFAULT_TTL, EmptyLevels, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
@@ -199,6 +199,7 @@ pub struct Settings {
     accepted_warnings: Vec<AcceptedWarning>,
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
+    discovery_ttl: Setting<Ttl>,
     publish_scopes: publish::DestinationScopes,
     /// The installation's `provider_zones`. [`Settings::with_installed`] stores them here, because it does not copy the
     /// `publish` section that they are computed from.
@@ -466,7 +467,7 @@ impl Settings {
         keep!(self.skydns, running.skydns, sources.skydns => username, password_file, ca, certificate, key);
         changed.extend(self.discovery.keep_fixed(&running.discovery, &self.rows));
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
-        keep!(self, running, sources.discovery => annotation_prefix);
+        keep!(self, running, sources.discovery => annotation_prefix, discovery_ttl = ttl);
         keep!(self, running, document.serve => listen);
         keep!(self.views, running.views, document.serve => list = views);
         keep!(self.views, running.views, document.dns_endpoints => dns_endpoints = view);
@@ -568,6 +569,7 @@ impl Settings {
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),
             annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
+            discovery_ttl: layers.value(&document.sources.discovery.ttl, DEFAULT_TTL),
             admin: layers.value_or_flag(
                 &document.admin.listen,
                 SocketAddr::from(([127, 0, 0, 1], 8080)),

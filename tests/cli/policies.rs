@@ -144,6 +144,30 @@ fn the_annotation_sets_the_ttl_of_every_discovered_kind() {
 }
 
 #[test]
+fn the_ttl_in_the_settings_applies_only_to_discovered_names_without_another() {
+    let scratch = Scratch::new();
+    let demo = scratch.copy_of("deploy/demo/sources/labels");
+    let settings = "version: 1\nsources: {discovery: {domain: galactic, from: [labels], ttl: 30s}}\n";
+    replace(&demo.join("settings.yaml"), settings);
+    assert_eq!([WEB, "blog.example.com"].map(|name| ttl_in(&demo, name)), ["30", "30"]);
+
+    edit(&demo.join("members/ohio/blog.yaml"), "  name: blog\n", "  name: blog\n  annotations: {mcdns.io/ttl: '90'}\n");
+    let policy = "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
+        spec: {targetRefs: [{kind: Service, name: web}], ttl: 60}}";
+    replace(&demo.join("host/ttl.yaml"), policy);
+    assert_eq!([WEB, "blog.example.com"].map(|name| ttl_in(&demo, name)), ["60", "90"]);
+
+    let record = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: ServiceDNSRecord,
+        metadata: {name: web, namespace: shop}, spec: {domainRef: galactic}}";
+    replace(&demo.join("host/ttl.yaml"), record);
+    replace(
+        &demo.join("settings.yaml"),
+        &format!("{settings}memberSelector: {{matchLabels: {{mcdns.io/publish: 'true'}}}}\n"),
+    );
+    assert_eq!(ttl_in(&demo, WEB), "180");
+}
+
+#[test]
 fn the_annotation_overrides_that_of_external_dns_unless_it_is_invalid() {
     for (value, ttl) in [("'500'", "500"), ("'0'", "20"), ("1500ms", "20"), ("5min", "20"), ("[]", "20")] {
         let scratch = Scratch::new();

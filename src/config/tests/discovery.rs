@@ -20,6 +20,8 @@ fn resolve(sources: &str, environment: &[(&str, &str)]) -> Result<Settings, Stri
 #[case("nacos: [{servers: 'a:1', targetNamespace: Shop}]", "is not the name of a namespace")]
 #[case("nacos: [{servers: 'a:1', username: me}]", "only one of username and passwordFile")]
 #[case("nacos: [{servers: 'a:1'}, {servers: 'b:1'}]", "sources.nacos[1]: repeats the namespace")]
+#[case("discovery: {ttl: 0}", "sources.discovery.ttl: `0` is not a valid TTL")]
+#[case("discovery: {ttl: 1500ms}", "write 1 to 2147483647 seconds")]
 #[case("discovery: {from: [label]}", "did you mean labels?")]
 #[case("clusterSet: {}", "sources.clusterSet: needs `sources.clusterSet.cluster`")]
 #[case("clusterSet: {cluster: ohio}, kubernetes: {hostOnly: true}", "`clusterSet` reads members")]
@@ -54,4 +56,15 @@ fn a_reload_changes_no_source() {
     let waiting: Vec<_> = again.keep_fixed(&running).into_iter().map(|fixed| fixed.path).collect();
     assert_eq!(waiting, ["sources.discovery.from", "sources.karmada"]);
     assert_eq!(again.discovery_options(), running.discovery_options());
+}
+
+#[test]
+fn the_ttl_is_that_of_the_installation_and_needs_a_restart() {
+    let running = resolve("", &[]).expect("settings");
+    let installed = running.with_installed("version: 1\nsources: {discovery: {ttl: 1m}}").expect("settings");
+    assert_eq!(installed.discovery_ttl(), 60);
+    let mut again = resolve("discovery: {ttl: 30}", &[]).expect("settings");
+    let waiting: Vec<_> = again.keep_fixed(&running).into_iter().map(|fixed| fixed.path).collect();
+    assert_eq!(waiting, ["sources.discovery.ttl"]);
+    assert_eq!(again.discovery_ttl(), 180);
 }

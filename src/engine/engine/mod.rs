@@ -13,7 +13,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     RecordId,
     discovery::DiscoveryOptions,
@@ -72,6 +72,14 @@ impl Engine {
     #[must_use]
     pub fn with_discovery(mut self, options: DiscoveryOptions) -> Self {
         self.facts.enable_discovery(options);
+        self
+    }
+
+    /// Sets the TTL of the discovered names for which no annotation or policy sets one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_discovery_ttl(mut self, ttl: Ttl) -> Self {
+        self.facts.set_discovery_ttl(ttl);
         self
     }
 

@@ -16,10 +16,10 @@ use std::{
 };
 
 use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
-    ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope,
-    Timestamp, WorkloadRef,
+    ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, ObjectRef, RecordId, Resource,
+    ResourceKind, Scope, Timestamp, WorkloadRef,
     discovery::DiscoveryOptions,
     traffic::{Location, Policy},
 };
@@ -30,7 +30,7 @@ use self::{cleared::ClearedStatuses, clusters::Clusters};
 pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
     adapters::Discovery,
-    options::Options,
+    options::{DEFAULT_TTL, Options},
     store::{Model, Touched},
 };
 
@@ -40,6 +40,8 @@ pub struct Facts {
     options: Options,
     /// The zones whose clients query a provider instead of mcdns.
     provider_zones: BTreeSet<OwnerName>,
+    /// `sources.discovery.ttl`.
+    discovery_ttl: Ttl,
     model: Model,
     discovery: Discovery,
     clusters: Clusters,
@@ -60,6 +62,7 @@ impl Facts {
         Self {
             options,
             provider_zones,
+            discovery_ttl: DEFAULT_TTL,
             model,
             discovery,
             clusters,
@@ -88,7 +91,7 @@ impl Facts {
             ordered_cordons: self.clusters.ordered_cordons.clone(),
             ..Clusters::default()
         };
-        Self { model, clusters, ..Self::new(self.options.clone()) }
+        Self { model, clusters, discovery_ttl: self.discovery_ttl, ..Self::new(self.options.clone()) }
     }
 
     pub(crate) fn set_provider_zones(&mut self, zones: BTreeSet<OwnerName>) {
@@ -97,6 +100,18 @@ impl Facts {
 
     pub(crate) fn is_provider_zone(&self, apex: &OwnerName) -> bool {
         self.provider_zones.contains(apex)
+    }
+
+    pub(crate) fn set_discovery_ttl(&mut self, ttl: Ttl) {
+        self.discovery_ttl = ttl;
+    }
+
+    /// Returns the TTL of a record for which neither its objects nor a policy set one.
+    pub(crate) fn default_ttl(&self, source: &ObjectRef) -> Ttl {
+        match source {
+            ObjectRef::Record(record) if record.object_key().is_none() => self.discovery_ttl,
+            _ => DEFAULT_TTL,
+        }
     }
 
     pub(crate) fn model(&self) -> &Model {

@@ -37,7 +37,7 @@ use super::{
 use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     names::LevelNames,
-    options::{DEFAULT_TTL, EmptyLevels},
+    options::EmptyLevels,
     traffic::Evaluation,
     wire::{address_rrsets, alias_rrset},
 };
@@ -172,14 +172,14 @@ impl ComputedRecord {
 
     /// Sets the TTL to the lower of the record's and the policy's. 0 means unset. A record whose TTL is out of range is
     /// refused.
-    fn set_ttl(&mut self, written: i64) {
+    fn set_ttl(&mut self, written: i64, default: Ttl) {
         let of_policy = self.traffic.policy.ttl;
         self.ttl = match Ttl::try_from(written) {
-            Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
+            Ok(0) => of_policy.unwrap_or(default),
             Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
             _ => {
                 self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
-                DEFAULT_TTL
+                default
             }
         };
         if let Some(limit) = self.traffic.ttl_limit() {
@@ -273,7 +273,7 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.set_ttl(claim.ttl);
+        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source));
         if computed.in_force() {
             admitting.for_each(|domain| self.add_level_names(claim, template, domain, &mut computed));
             self.admit_names(claim, &mut computed);
@@ -371,7 +371,7 @@ impl Context<'_> {
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
-        computed.set_ttl(claim.ttl);
+        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source));
         if !computed.in_force() {
             return computed;
         }

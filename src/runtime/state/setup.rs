@@ -6,8 +6,8 @@ use std::{
 };
 
 use mcdns_catalog::{Catalog, read_note};
-use mcdns_dns::OwnerName;
-use mcdns_engine::{DeletionGuard, DynamicRecords, Engine, FailbackRole, Options, TrafficOptions};
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_engine::{DEFAULT_TTL, DeletionGuard, DynamicRecords, Engine, FailbackRole, Options, TrafficOptions};
 use mcdns_model::{
     InventoryReport, Observation, ResourceKind, Timestamp, discovery::DiscoveryOptions, site::SiteOptions, view::View,
 };
@@ -60,6 +60,8 @@ pub struct Setup {
     pub views: Vec<View>,
     /// The zones whose clients query a provider; also from the settings.
     pub provider_zones: BTreeSet<OwnerName>,
+    /// `sources.discovery.ttl`, or `None` for its default; also from the settings.
+    pub discovery_ttl: Option<Ttl>,
 }
 
 impl State {
@@ -81,6 +83,7 @@ impl State {
             site,
             views,
             provider_zones,
+            discovery_ttl,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -98,6 +101,7 @@ impl State {
             engine: Engine::new(withhold_zones(options, defers))
                 .with_traffic_options(traffic)
                 .with_discovery(discovery)
+                .with_discovery_ttl(discovery_ttl.unwrap_or(DEFAULT_TTL))
                 .with_provider_zones(provider_zones)
                 .with_signed_zones(signed)
                 .with_dynamic_records(dynamic_records)

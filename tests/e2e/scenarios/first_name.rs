@@ -48,6 +48,9 @@ fn four_commands_give_a_first_name() {
     mcdns.until_data(NAME, &["192.0.2.11"]);
     shell.run(annotate);
     mcdns.until_data("hello.example.com", &["192.0.2.11"]);
+    let answer =
+        shell.run(&format!("dig @{} -p {} +noall +answer hello.example.com", mcdns.server.ip(), mcdns.server.port()));
+    assert_eq!(answer.split_whitespace().nth(1), Some("30"), "{answer}");
 
     // The host is a member too, without a Secret.
     shell.run(&label.replace("ohio-1", "host"));

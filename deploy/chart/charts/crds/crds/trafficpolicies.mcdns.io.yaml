@@ -396,7 +396,7 @@ spec:
               ttl:
                 description: >-
                   TTL of the records' names in seconds, unless a record or a workload sets a
-                  lower one. Without any, it is 180.
+                  lower one. Without any, the default applies.
                 format: int64
                 maximum: 2147483647
                 minimum: 1
