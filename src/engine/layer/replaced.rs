@@ -71,13 +71,9 @@ impl LayerScope {
         let were_kept = self.replacements.kept.remove(key).unwrap_or_default();
         let context = self.context(facts, traffic);
         let (model, states) = (context.model, &facts.clusters().states);
-        let Some(workload) =
-            model.workload(key).filter(|one| one.object().is_some() && !context.is_plain_service_record(key))
-        else {
-            return;
-        };
+        let Some(workload) = model.workload(key).filter(|one| one.object().is_some()) else { return };
         // All other cleared statuses get their grace period where they are read.
-        let keeps_cleared = is_service_record(key);
+        let keeps_cleared = key.requester == Requester::Object(RecordKind::Service);
         let (mut working, mut kept, mut can_serve) = (Vec::new(), Vec::new(), false);
         let placement = workload.placement();
         for cluster in workload.clusters() {
@@ -135,11 +131,6 @@ impl LayerScope {
 }
 
 impl Context<'_> {
-    /// Whether it is a ServiceDNSRecord without a policy, whose DNSEndpoint is emptied as in KubeFed.
-    pub(super) fn is_plain_service_record(&self, key: &RecordId) -> bool {
-        is_service_record(key) && self.traffic.governing_policy(key).is_none()
-    }
-
     pub(crate) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Diagnostic> {
         let finding = |one: &KeptLoadBalancer| {
             let why = one
@@ -152,8 +143,4 @@ impl Context<'_> {
         };
         key.and_then(|key| self.model.kept_load_balancers.get(key)).into_iter().flatten().map(finding).collect()
     }
-}
-
-fn is_service_record(key: &RecordId) -> bool {
-    key.requester == Requester::Object(RecordKind::Service)
 }

@@ -152,7 +152,7 @@ impl Context<'_> {
         // Only the wait for a resolver ends by itself.
         let may_end = !self.facts.may_lack_targets(key) || targets.can_ignore_unknown_members(self, key, computed);
         let (why, mut names, is_negative) = if may_end {
-            self.unresolved(key, computed)?
+            self.unresolved(computed)?
         } else {
             (UNKNOWN_LISTS.to_owned(), self.all_names_of(computed), false)
         };
@@ -171,10 +171,10 @@ impl Context<'_> {
 
     /// Says which host names lack addresses. Also returns the names that depend on them, and
     /// [`UnsettledNames::is_negative`].
-    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
+    fn unresolved(&self, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
         let is_unread =
             |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
-        let has_nothing = computed.used_pools().is_empty() && !self.is_plain_service_record(key);
+        let has_nothing = computed.used_pools().is_empty();
         let is_awaited =
             |host: &str| is_unread(host) || has_nothing && !matches!(self.model.addresses_of(host), Lookup::Found(_));
         let clusters = &computed.traffic.clusters;

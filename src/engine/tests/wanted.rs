@@ -10,10 +10,11 @@ use mcdns_model::{
     steering::{ClusterTarget, Target},
 };
 use mcdns_plan::{Infrastructure, WantedName};
+use rstest::rstest;
 
 use crate::federation::{
-    Federation, PREFIX, backends, base_objects, cluster_at, domain, gone, items, member_object, resolves, service,
-    service_record,
+    Federation, PREFIX, backends, base_objects, cluster_at, domain, gone, ingress, items, member_object, resolves,
+    service, service_alone, service_record,
 };
 
 fn name(text: &str) -> OwnerName {
@@ -346,6 +347,7 @@ fn an_unresolved_host_name_delays_changes_of_other_clusters_for_two_minutes() {
 fn a_record_that_has_nothing_else_left_goes_on_waiting() {
     let mut federation = waiting();
     move_at(&mut federation, 86_400, &[]);
+    move_at(&mut federation, 86_400 + Options::default().grace_seconds, &[]);
     assert_eq!(unsettled(&federation).len(), 5);
 }
 
@@ -354,4 +356,41 @@ fn a_clock_that_is_set_back_does_not_lengthen_the_wait() {
     let mut federation = waiting();
     move_at(&mut federation, -3600, &["10.20.30.9"]);
     assert_eq!(federation.engine.next_deadline(), Some(second(-3480)));
+}
+
+#[rstest]
+fn a_record_without_a_policy_keeps_its_addresses_until_a_new_load_balancer_resolves(
+    #[values(RecordKind::Service, RecordKind::Ingress)] kind: RecordKind,
+    #[values(false, true)] is_cleared_first: bool,
+) {
+    let start = Timestamp(1_800_000_000_000);
+    let base = Federation { now: Some(start), ..Federation::of("c1 us/us1: 10.20.30.1") };
+    let mut federation = base.service_record(ServiceRecordFact::default()).ingress_record(&["www.example.com"], 0);
+    let balance = |targets: &[&str]| vec![service_alone("c1", targets), ingress("c1", targets)];
+    let outputs = |federation: &Federation| {
+        let published: Vec<_> = wanted(federation).into_iter().map(|one| (one.owner, one.rrsets)).collect();
+        (federation.served(), federation.endpoints(kind), published)
+    };
+    let before = outputs(&federation);
+    if is_cleared_first {
+        federation.load(balance(&[]));
+    }
+    for change in [balance(&["new.lb.test"]), vec![resolves("new.lb.test", &[])]] {
+        federation.load(change);
+        assert_eq!(outputs(&federation), before);
+    }
+    federation.now = Some(start.plus_seconds(3600));
+    federation.load(Vec::new());
+    assert_eq!(outputs(&federation), before);
+
+    federation.load(vec![resolves("new.lb.test", &["10.20.30.9"])]);
+    let replaced: Vec<_> = before.1.iter().map(|line| line.replace("10.20.30.1", "10.20.30.9")).collect();
+    assert_eq!(federation.endpoints(kind), replaced);
+}
+
+#[test]
+fn a_server_that_never_saw_the_previous_load_balancer_deletes_no_name_of_a_service_record() {
+    let mut federation = federation("c1 us/us1: new.lb.test");
+    federation.load(vec![resolves("new.lb.test", &[])]);
+    assert_eq!(unsettled(&federation).len(), 3);
 }

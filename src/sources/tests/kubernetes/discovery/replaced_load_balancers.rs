@@ -83,7 +83,7 @@ fn a_service_that_stops_being_a_load_balancer_is_removed_at_once() {
 }
 
 #[rstest]
-fn a_service_record_is_emptied_unless_it_has_a_policy(#[values(false, true)] has_policy: bool) {
+fn a_service_record_keeps_its_addresses_with_or_without_a_policy(#[values(false, true)] has_policy: bool) {
     let (mut files, name) = (Files::new(&[]), "web.shop.galactic.svc.example.com");
     let record = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: ServiceDNSRecord,
         metadata: {name: web, namespace: shop}, spec: {domainRef: galactic}}";
@@ -96,11 +96,11 @@ fn a_service_record_is_emptied_unless_it_has_a_policy(#[values(false, true)] has
     }
     files.put("members/ohio/slice.yaml", &slice("web", true).replace("mcdns.io/publish", "kubefed.io/managed"));
     resolve(&mut files, NEW, &[]);
-    for (target, is_served) in [("192.0.2.1", true), (NEW, has_policy), ("", has_policy)] {
+    for target in ["192.0.2.1", NEW, ""] {
         put(&mut files, "ohio", &service, target);
-        assert_eq!(files.addresses(name) == ["192.0.2.1"], is_served, "{target}");
+        assert_eq!(files.addresses(name), ["192.0.2.1"], "{target}");
     }
     files.wait(3600);
     put(&mut files, "ohio", &service, NEW);
-    assert_eq!((files.addresses(name).len(), is_unsettled(&files, name)), (0, has_policy));
+    assert_eq!((files.addresses(name).len(), is_unsettled(&files, name)), (0, true));
 }
