@@ -9,7 +9,11 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 use super::Engine;
-use crate::{guard::Holds, layer::SavedReplacements, traffic::TrafficMemory};
+use crate::{
+    guard::Holds,
+    layer::{DenyingEdits, SavedReplacements},
+    traffic::TrafficMemory,
+};
 
 /// The state of clusters, held deletions and contested names that is saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +37,9 @@ pub struct Memory {
     /// The namespaces that may take a name back.
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
     former_holders: FormerNameHolders,
+    /// The recent edits of Domains that have denied served names.
+    #[serde(default, skip_serializing_if = "DenyingEdits::is_empty")]
+    denying_edits: DenyingEdits,
 }
 
 impl Engine {
@@ -47,12 +54,14 @@ impl Engine {
             owners_confirmed: self.layers.are_owners_confirmed() && self.facts.model().reported.lists.is_empty(),
             replaced: self.layers.save_replacements(),
             former_holders: self.former_holders().clone(),
+            denying_edits: self.layers.save_edits(),
         }
     }
 
     /// Restores what [`Engine::memory`] returned before a restart. Call it before the first observation.
     pub fn remember(&mut self, memory: Memory) {
         self.layers.restore_replacements(&memory.replaced);
+        self.layers.restore_edits(memory.denying_edits);
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
         self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);

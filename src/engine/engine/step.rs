@@ -40,6 +40,8 @@ impl Engine {
         let published = accepted.iter().find_map(|one| transitions::of_status(one, &self.facts));
         let (mut touched, events) = self.store(&mut accepted);
         let domains_changed = self.review_domains(&touched);
+        let edits = self.layers.begin_edits(self.guard.take_edits(), &self.facts, &self.traffic);
+        let has_expired_edits = self.layers.expire_edits(now);
         if self.facts.repack_if_grown() {
             self.layers.repack();
         }
@@ -60,17 +62,17 @@ impl Engine {
 
         let update = if is_first || zones_changed {
             self.rebuild();
+            if let Some((edits, now)) = edits.zip(now) {
+                self.layers.finish_edits(edits, &self.facts, &self.traffic, now);
+            }
             let update = self.patch(AffectedNames::All);
             // `all_records` does not cover deleted records.
             let records = touched.iter().filter_map(Touched::record).cloned();
             Update { records: records.collect(), all_records: true, ..update }
         } else {
-            // The status of every record has an entry for each cluster.
-            Update {
-                all_records: clusters_touched,
-                only_statuses: clusters_touched,
-                ..self.update(&touched, &clusters)
-            }
+            // The status of every record has an entry for each cluster. A finding that ends also needs a review.
+            let needs_review = clusters_touched || has_expired_edits;
+            Update { all_records: needs_review, only_statuses: needs_review, ..self.update(&touched, &clusters) }
         };
         let mut causes = events.into_causes(&clusters, self.served().map(|view| (view.layer, view.own_part(&update))));
         causes.transition = transitions::of_clusters(&clusters, &self.facts)

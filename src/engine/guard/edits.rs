@@ -21,6 +21,13 @@ pub(super) struct HeldVersion {
     pub(super) version: DomainVersion,
 }
 
+/// The creation of a Domain, or a change of it other than the return to a held version.
+#[derive(Debug)]
+pub(crate) struct DomainEdit {
+    pub(crate) previous: Option<DomainVersion>,
+    pub(crate) current: DomainVersion,
+}
+
 impl HeldVersion {
     pub(super) fn key(&self, system_namespace: &str) -> ObjectKey {
         ObjectKey::host(ResourceKind::Domain, system_namespace, &self.version.domain)
@@ -61,7 +68,13 @@ impl Guard {
         if domains_touched {
             let own = model.domains.keys().filter(|name| name.namespace == facts.options().system_namespace);
             let current = own.filter_map(|name| Some((name.name.clone(), model.domain_version(name)?))).collect();
-            for (name, old) in std::mem::replace(&mut self.domains, current) {
+            let previous = std::mem::replace(&mut self.domains, current);
+            let edited =
+                self.domains.iter().filter(|(name, new)| previous.get(*name) != Some(*new) && !holds.has_version(new));
+            self.edits.extend(
+                edited.map(|(name, new)| DomainEdit { previous: previous.get(name).cloned(), current: new.clone() }),
+            );
+            for (name, old) in previous {
                 match self.domains.get(&name) {
                     Some(new) if *new == old => {}
                     Some(new) => holds.note_edit(old, new, |version| names.lost_by_edit(version, new, facts)),
@@ -77,9 +90,18 @@ impl Guard {
             versions.cloned().collect()
         })
     }
+
+    /// Takes the edits that [`Guard::review_edits`] has found.
+    pub(crate) fn take_edits(&mut self) -> Vec<DomainEdit> {
+        take(&mut self.edits)
+    }
 }
 
 impl Holds {
+    fn has_version(&self, version: &DomainVersion) -> bool {
+        self.versions.iter().any(|held| held.version == *version)
+    }
+
     /// Takes over the versions that other replicas hold.
     pub(super) fn adopt_versions(&mut self, shared: Vec<HeldVersion>) {
         let is_over =
@@ -94,11 +116,11 @@ impl Holds {
 
     /// `loss` counts the names of a version that `new` does not have.
     fn note_edit(&mut self, old: DomainVersion, new: &DomainVersion, loss: impl Fn(&DomainVersion) -> NameLoss) {
-        let is_held = |version: &DomainVersion| self.versions.iter().any(|held| held.version == *version);
-        if is_held(new) {
+        if self.has_version(new) {
             return;
         }
-        let (threshold, was_held) = (self.transient.thresholds.threshold(), is_held(&old));
+        let threshold = self.transient.thresholds.threshold();
+        let was_held = self.has_version(&old);
         // A version without known names stays, because they may not have been read yet.
         let is_restored = |loss: NameLoss| loss.total > 0 && !loss.is_most(threshold);
         self.end_versions(|held| held.version.domain == new.domain && is_restored(loss(&held.version)));

@@ -51,7 +51,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::replicas::HeldRecords;
+pub(crate) use self::{edits::DomainEdit, replicas::HeldRecords};
 use self::{
     edits::HeldVersion, originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::DeletionSeries,
     stored::StoredHolds,
@@ -77,6 +77,8 @@ pub(crate) struct Guard {
     counts: GroupCounts,
     /// The valid Domains after the previous step, by name.
     domains: BTreeMap<Arc<str>, DomainVersion>,
+    /// The edits of Domains in this step.
+    edits: Vec<DomainEdit>,
 }
 
 /// Read access to the deletion guard.

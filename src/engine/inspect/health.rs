@@ -38,6 +38,7 @@ impl Inspector<'_> {
             found.collect()
         }));
         findings.extend(self.served_findings(Self::hidden_outage_findings));
+        findings.extend(self.layers.edit_findings(self.facts, self.traffic));
         findings.sort();
         findings.dedup();
         findings

@@ -1,5 +1,6 @@
 //! Runs each step in the union and in every view.
 
+mod denied;
 mod holders;
 
 use std::{
@@ -18,6 +19,7 @@ use mcdns_model::{
 use super::{
     AffectedNames, Layer, LayerReader, LayerScope,
     cluster_set::build_zones,
+    denied::DenyingEdits,
     dynamic::{DynamicRecords, DynamicZones},
     events::EventCollector,
     holders::HolderInputs,
@@ -51,6 +53,7 @@ pub(crate) struct Layers {
     exported_former_holders: FormerNameHolders,
     /// The revision of the guard's holds in the last step.
     holds_revision: u64,
+    denying_edits: DenyingEdits,
 }
 
 impl Layers {
@@ -122,7 +125,8 @@ impl Layers {
         records.filter(|key| was_held(key) && !guard.is_record_held(key)).collect()
     }
 
-    /// Returns when the next wait for a resolver, grace period of a load balancer or right of a former holder ends.
+    /// Returns when the next wait for a resolver, grace period of a load balancer, right of a former holder or error
+    /// about an edit of a Domain ends.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.views
             .iter()
@@ -134,6 +138,7 @@ impl Layers {
                     layer.holders.former.next_deadline(),
                 ]
             })
+            .chain([self.denying_edits.next_deadline()])
             .flatten()
             .min()
     }
@@ -149,6 +154,7 @@ impl Layers {
     pub(crate) fn shift(&mut self, millis: i64) {
         self.all_mut().for_each(|layer| layer.waits.shift(|time| time.0 = time.0.saturating_add(millis)));
         self.all_mut().for_each(|layer| layer.scope.replacements.shift(millis));
+        self.denying_edits.shift(millis);
         // Servers share the deadlines of former holders, so those are checked instead of moved.
         self.mark_recorded_due();
     }

@@ -19,7 +19,7 @@
 //! | `contest.rs`, `holders.rs` | the namespaces that compete for a name, and the one that keeps it |
 //! | `former_holders.rs`, `suspended.rs` | how a holder gets a name back, and keeps it despite an error |
 //! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
-//! | `loss.rs` | the names that an edit of a Domain would remove |
+//! | `loss.rs`, `denied.rs` | the names that an edit of a Domain would remove, and those that it has denied |
 //! | `compose.rs` | the content of one name, from all of these |
 //! | `difference.rs`, `accept.rs` | the patch of the snapshot |
 //! | `unsettled.rs`, `known_targets.rs` | names that wait for a resolver or an unread member |
@@ -32,6 +32,7 @@ mod cluster_set;
 mod compose;
 mod compute;
 mod contest;
+mod denied;
 mod difference;
 mod dynamic;
 mod events;
@@ -72,6 +73,7 @@ pub(crate) use self::{
     claims::Claimant,
     compose::{SlotOwner, Winner},
     compute::{ComputedRecord, Refusal, WantedContent},
+    denied::DenyingEdits,
     events::BatchEvents,
     findings::{no_names, why_no_targets},
     known_targets::RecordTargets,

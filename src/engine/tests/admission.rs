@@ -70,7 +70,7 @@ fn a_zone_without_a_domain_has_the_restriction_of_the_zone_above() {
     assert!(federation.conditions(RecordKind::Ingress).contains(" Degraded:NamespaceNotAllowed"));
 }
 
-fn rules(rules: Option<&[(&str, &str)]>, reserve_service_names: bool) -> Observation {
+pub(crate) fn rules(rules: Option<&[(&str, &str)]>, reserve_service_names: bool) -> Observation {
     let rule =
         |&(namespace, name): &(&str, &str)| NamespaceRule { namespace: namespace.into(), names: vec![name.into()] };
     let namespace_rules = rules.map(|rules| rules.iter().map(rule).collect());

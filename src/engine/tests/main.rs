@@ -9,6 +9,7 @@ mod admission;
 mod conflicts;
 mod cordons;
 mod costs;
+mod domain_edits;
 mod endpoint_table;
 mod federation;
 mod foreign;

@@ -297,6 +297,10 @@ reasons! {
         /// The ErieCanal or FSM Cluster of an export is missing or not managed.
         GatewayUnmanaged = "gateway-unmanaged",
     }
+    NamespaceNotAllowed {
+        /// An edit of a Domain within the last hour denies names that were served.
+        EditDeniesNames = "edit-denies-names",
+    }
     NameTaken {
         /// Another record, workload or DNSEndpoint has the name.
         NameClaimed = "name-claimed",

@@ -120,3 +120,11 @@ fn the_subject_decides_the_check_if_the_reason_has_no_topic() {
         assert_eq!(topic_of(&finding, SourceId("kubernetes")), expected, "{finding:?}");
     }
 }
+
+#[test]
+fn an_edit_that_denies_names_alerts_the_operators() {
+    let domain = ObjectKey::host(ResourceKind::Domain, "kube-federation-system", "galactic");
+    let list = list([Diagnostic::new(Reason::EditDeniesNames, "denies names").with_subject(domain)]);
+    assert_eq!(list.check_verdicts(&Audience::Installation), [("Domains".to_owned(), Verdict::Error)]);
+    assert!(list.iter().all(Problem::needs_alert));
+}

@@ -255,6 +255,11 @@ impl<'a> LayerReader<'a> {
         self.merge_foreign(name).served
     }
 
+    /// Returns the object and the slot of each entry that is served at a name.
+    pub(super) fn accepted_slots(self, name: &OwnerName) -> impl Iterator<Item = (&'a EndpointId, Slot)> + use<'a> {
+        self.merge_foreign(name).accepted.into_iter().map(|declared| (&declared.object, slot_of(&declared.entry)))
+    }
+
     /// The answers at a name where DNSEndpoints have weighted sets.
     pub(super) fn steered_by_endpoints(self, name: &OwnerName) -> Option<SteeredName> {
         let merged = self.layer.foreign.is_routed(name).then(|| self.merge_foreign(name))?;

@@ -16,6 +16,8 @@ use super::{DomainInfo, Zones};
 /// Why a Domain does not let a namespace claim a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Denial {
+    /// The name of the Domain.
+    pub(crate) domain: Arc<str>,
     /// The apex of the Domain.
     pub(crate) apex: OwnerName,
     rule: DeniedBy,
@@ -89,7 +91,7 @@ impl Zones {
 }
 
 fn deny(domain: Option<&DomainInfo>, rule: DeniedBy) -> Result<(), Denial> {
-    domain.map_or(Ok(()), |domain| Err(Denial { apex: domain.apex.clone(), rule }))
+    domain.map_or(Ok(()), |domain| Err(Denial { domain: domain.name.clone(), apex: domain.apex.clone(), rule }))
 }
 
 impl DomainInfo {

@@ -21,11 +21,11 @@ use mcdns_model::{
 };
 use mcdns_plan::Infrastructure;
 
-pub(crate) use self::admission::Denial;
 use self::{
     admission::Admission,
     domains::{read_domains, shared_apex},
 };
+pub(crate) use self::{admission::Denial, domains::locate};
 use crate::{
     options::{INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, ZoneOptions, default_soa},
     store::{SiteServers, ViewedModel},
