@@ -60,7 +60,11 @@ impl Inspector<'_> {
         if let Some(help) = self.layer.holder_help(name, &key.name.namespace) {
             return lost(Reason::NameClaimed, "").help(help);
         }
-        let older = "the older object takes precedence; use a different DNS name for this one";
+        let advice = match self.owner_of(name).filter(|winner| winner.name.namespace != key.name.namespace) {
+            Some(winner) => self.layer.zones().conflict_advice(name, &key.name.namespace, &winner.name.namespace),
+            None => "use a different DNS name for this one".to_owned(),
+        };
+        let older = &*format!("the older object takes precedence; {advice}");
         let rules = |key| self.layer.records().get(key).map(|state| state.rules);
         if self.layer.records().get(key).is_some_and(|state| state.claimant.is_unmatched)
             && self.owner_of(name).is_some_and(|winner| winner.object_key().is_none())

@@ -329,10 +329,8 @@ impl<'a> LayerReader<'a> {
     /// Returns the help for an object in `namespace`, if another namespace keeps the name.
     pub(crate) fn holder_help(&self, name: &OwnerName, namespace: &str) -> Option<String> {
         let holder = self.holder(name).filter(|holder| ***holder != *namespace)?;
-        Some(format!(
-            "namespace {holder} keeps the name until none of its objects claims it; use another name, or ask the \
-             operator to assign this one with namespaceRules in the Domain"
-        ))
+        let advice = self.zones().conflict_advice(name, namespace, holder);
+        Some(format!("namespace {holder} keeps the name until none of its objects claims it; {advice}"))
     }
 }
 

@@ -123,6 +123,20 @@ fn a_namespace_gets_the_names_of_its_rules(#[case] name: &str, #[case] expected:
 }
 
 #[rstest]
+#[case::assigned("pay.example.com", false)]
+#[case::below_an_assigned_name("a.pay.example.com", true)]
+#[case::assigned_to_both("www.example.com", true)]
+#[case::assigned_wildcard("*.shop.example.com", false)]
+#[case::below_an_assigned_wildcard("a.shop.example.com", true)]
+#[case::matched_with_the_placeholder("a.test.example.com", true)]
+fn a_pattern_for_all_namespaces_does_not_admit_an_assigned_name(#[case] name: &str, #[case] expected: bool) {
+    let common = [("*", "*.example.com"), ("*", "*.{namespace}.example.com"), ("test", "www.example.com")];
+    let of_shop = ["PAY.example.com.", "www.example.com", "*.shop.example.com", "a.test.example.com"];
+    let written = [&common[..], &of_shop.map(|name| ("shop", name))].concat();
+    assert_eq!(is_admitted(&[rules(Some(&written), false)], name), expected);
+}
+
+#[rstest]
 #[case("www.example.com", true)]
 #[case("*.shop.example.com", true)]
 #[case("a.test.galactic.svc.example.com", true)]
@@ -152,5 +166,6 @@ fn a_service_record_keeps_its_levels_and_needs_a_rule_for_its_prefix() {
     expected.retain(|line| !line.starts_with("www."));
     assert_eq!(federation.served(), expected);
     assert!(federation.conditions(RecordKind::Service).contains(" Degraded:NamespaceNotAllowed"));
-    assert!(federation.report().contains("add the name to the namespaceRules for test"), "{}", federation.report());
+    let help = r#"add `{namespace: "test", names: ["www.example.com"]}` to the namespaceRules of Domain galactic"#;
+    assert!(federation.report().contains(help), "{}", federation.report());
 }

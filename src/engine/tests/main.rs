@@ -6,6 +6,7 @@
 
 mod accounting;
 mod admission;
+mod assignments;
 mod conflicts;
 mod cordons;
 mod costs;

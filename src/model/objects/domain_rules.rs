@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DomainRules {
-    /// The valid parts of `namespaceRules`. Rules only allow, so leaving one out never opens the zone.
+    /// The valid parts of `namespaceRules`. Leaving one out allows no name that the others do not match.
     pub namespace_rules: Option<Vec<NamespaceRule>>,
     /// `reserveServiceNames`.
     pub reserve_service_names: bool,
@@ -48,12 +48,18 @@ impl NamespaceRule {
     /// Whether the rule lets `namespace` claim `name`. `*.` matches one or more labels, so a wildcard is allowed only
     /// if all names that it covers are.
     pub fn allows(&self, namespace: &str, name: &OwnerName) -> bool {
-        let matches = |pattern: &String| match Self::expand(pattern, namespace) {
+        [namespace, Self::ANY].contains(&&*self.namespace)
+            && self.names.iter().any(|pattern| Self::matches(pattern, namespace, name))
+    }
+
+    /// Whether one pattern matches a name that `namespace` claims.
+    #[doc(hidden)]
+    pub fn matches(pattern: &str, namespace: &str, name: &OwnerName) -> bool {
+        match Self::expand(pattern, namespace) {
             Some((base, true)) => name.is_below(&base),
             Some((base, false)) => *name == base,
             None => false,
-        };
-        [namespace, Self::ANY].contains(&&*self.namespace) && self.names.iter().any(matches)
+        }
     }
 
     /// Returns the name in a pattern, and whether the pattern means the names below it; `None` for an invalid pattern.

@@ -11,7 +11,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
 };
 
-use super::{DomainInfo, Zones};
+use super::{DomainInfo, Zones, advice::rule_entry, rules};
 
 /// Why a Domain does not let a namespace claim a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,10 +23,11 @@ pub(crate) struct Denial {
     rule: DeniedBy,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum DeniedBy {
     AllowedNamespaces,
-    NamespaceRules,
+    /// None of them allows this name.
+    NamespaceRules(OwnerName),
     Reservation,
 }
 
@@ -52,11 +53,18 @@ impl Zones {
                 && domain.reserves(name, namespace, &self.levels)
         };
         deny(enclosing.iter().find(is_reserved), DeniedBy::Reservation)?;
-        let is_own = || enclosing.iter().any(|domain| domain.is_service_name_of(name, namespace, &self.levels));
         let forbids = |domain: &&DomainInfo| {
-            !domain.versions_for(namespace).any(|version| version.has_rule_for(namespace, name)) && !is_own()
+            !domain.versions_for(namespace).any(|version| version.has_rule_for(namespace, name))
+                && !self.is_own_service_name(namespace, name)
         };
-        deny(governing.iter().find(forbids), DeniedBy::NamespaceRules)
+        let Some(domain) = governing.iter().find(forbids) else { return Ok(()) };
+        deny(Some(domain), DeniedBy::NamespaceRules(name.clone()))
+    }
+
+    /// Whether `name` is a service name of `namespace`, for which it needs no rule.
+    pub(super) fn is_own_service_name(&self, namespace: &str, name: &OwnerName) -> bool {
+        let mut enclosing = self.zone_of(name).into_iter().flat_map(|zone| &self.list[zone].admission.enclosing);
+        enclosing.any(|domain| domain.is_service_name_of(name, namespace, &self.levels))
     }
 
     /// Checks that objects in `namespace` may claim anything in the zone of `name`.
@@ -106,7 +114,7 @@ impl DomainInfo {
 
     /// Whether `namespaceRules` are absent, or allow a name.
     fn has_rule_for(&self, namespace: &str, name: &OwnerName) -> bool {
-        self.rules.namespace_rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| rule.allows(namespace, name)))
+        self.rules.namespace_rules.as_ref().is_none_or(|all| rules::allow(all, namespace, name))
     }
 
     /// Whether `name` is, or as a wildcard covers, a service name that does not belong to `namespace`. This includes
@@ -193,16 +201,20 @@ impl Denial {
     pub(crate) fn because(&self) -> &'static str {
         match self.rule {
             DeniedBy::AllowedNamespaces => "",
-            DeniedBy::NamespaceRules => ", which none of its namespaceRules allows",
+            DeniedBy::NamespaceRules(_) => ", which none of its namespaceRules allows",
             DeniedBy::Reservation => ", because it reserves service names for their own namespaces",
         }
     }
 
     /// How to get the name.
     pub(crate) fn help(&self, namespace: &str) -> String {
-        match self.rule {
+        match &self.rule {
             DeniedBy::AllowedNamespaces => format!("add {namespace} to allowedNamespaces of the Domain"),
-            DeniedBy::NamespaceRules => format!("add the name to the namespaceRules for {namespace} in the Domain"),
+            DeniedBy::NamespaceRules(name) => format!(
+                "add `{}` to the namespaceRules of Domain {}",
+                rule_entry(namespace, &[name.to_string()]),
+                self.domain
+            ),
             DeniedBy::Reservation => {
                 "choose a name that neither is nor covers a service name of another namespace (reserveServiceNames)"
                     .to_owned()

@@ -1,9 +1,12 @@
-//! Findings about where a name lies, which are the same for every kind of object.
+//! Advice about a name, which is the same for every kind of object: where it lies, and how to get it.
 
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, mistakes, nearest};
+use mcdns_model::{
+    NamespaceRule,
+    check::{Diagnostic, FindingCode, Reason, Severity, mistakes, nearest},
+};
 
-use super::Zones;
+use super::{DomainInfo, Zones, rules::own_patterns};
 
 /// With more zones or Domains than this, findings suggest no correction, because each search takes linear time.
 const SEARCH_LIMIT: usize = 100;
@@ -27,6 +30,18 @@ impl Zones {
             return Some(Diagnostic::new(FindingCode::ZoneOccluded, message));
         }
         Some(mistakes::repeated_zone(name, &zone.apex)?.diagnostic(Reason::RepeatedZone, Severity::Warning))
+    }
+
+    /// Says how `namespace` can get a name that `holder` has. An edit that it advises denies no other name.
+    pub(crate) fn conflict_advice(&self, name: &OwnerName, namespace: &str, holder: &str) -> String {
+        let mut governing = self.with_domains_above(name).take(1).flat_map(|zone| &zone.domains);
+        // All Domains of a zone must admit the holder, so an edit of one is enough.
+        match governing.find_map(|domain| domain.assignment(name, namespace, holder)) {
+            Some(edit) if !self.is_own_service_name(holder, name) => {
+                format!("use another name, or ask the operators to {edit}")
+            }
+            _ => format!("use another name, or ask namespace {holder} to give this one up"),
+        }
     }
 
     /// The Domain that an unknown `domainRef` probably means: one with that apex, or with a similar name.
@@ -56,4 +71,28 @@ impl Zones {
             _ => None,
         }
     }
+}
+
+impl DomainInfo {
+    /// Describes the edit that moves `name` from `holder` to `namespace`; `None` if the holder would lose other names.
+    fn assignment(&self, name: &OwnerName, namespace: &str, holder: &str) -> Option<String> {
+        let entry = rule_entry(namespace, &[name.to_string()]);
+        let Some(rules) = &self.rules.namespace_rules else {
+            let rest = rule_entry(NamespaceRule::ANY, &[self.apex.to_string(), format!("*.{}", self.apex)]);
+            return Some(format!("set `namespaceRules: [{entry}, {rest}]` in Domain {}", self.name));
+        };
+        let mut edit = format!("add `{entry}` to the namespaceRules of Domain {}", self.name);
+        for pattern in own_patterns(rules, holder).filter(|pattern| NamespaceRule::matches(pattern, holder, name)) {
+            if pattern.starts_with("*.") || pattern.contains(NamespaceRule::PLACEHOLDER) {
+                return None;
+            }
+            edit = format!("{edit}, and remove `{pattern}` from the entry for {holder}");
+        }
+        Some(edit)
+    }
+}
+
+/// Renders an entry of `namespaceRules`. Everything is quoted, because YAML reads `*`, `no` and `1` as other types.
+pub(super) fn rule_entry(namespace: &str, names: &[String]) -> String {
+    format!(r#"{{namespace: "{namespace}", names: ["{}"]}}"#, names.join(r#"", ""#))
 }

@@ -6,6 +6,7 @@
 mod admission;
 mod advice;
 mod domains;
+mod rules;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,0 +1,32 @@
+//! Evaluates `namespaceRules`.
+//!
+//! A name that is written in the entry of one namespace is *assigned*. A pattern that is the same for all namespaces
+//! does not allow an assigned name, so two entries can assign one name and leave the rest of the zone open.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::NamespaceRule;
+
+/// Whether the rules let `namespace` claim `name`.
+pub(super) fn allow(rules: &[NamespaceRule], namespace: &str, name: &OwnerName) -> bool {
+    if own_patterns(rules, namespace).any(|pattern| NamespaceRule::matches(pattern, namespace, name)) {
+        return true;
+    }
+    rules.iter().any(|rule| rule.allows(namespace, name)) && !rules.iter().any(|rule| assigns(rule, name))
+}
+
+/// Returns the patterns that apply to `namespace` in particular: those of its entries, and those with the placeholder.
+pub(super) fn own_patterns<'r>(rules: &'r [NamespaceRule], namespace: &'r str) -> impl Iterator<Item = &'r String> {
+    let listed = rules.iter().filter(move |rule| *rule.namespace == *namespace).flat_map(|rule| &rule.names);
+    let common = rules.iter().filter(|rule| *rule.namespace == *NamespaceRule::ANY).flat_map(|rule| &rule.names);
+    listed.chain(common.filter(|pattern| pattern.contains(NamespaceRule::PLACEHOLDER)))
+}
+
+/// Whether the entry is for one namespace, and spells out `name`. `*.` spells out only the wildcard itself.
+fn assigns(rule: &NamespaceRule, name: &OwnerName) -> bool {
+    let spells_out = |pattern: &String| match NamespaceRule::expand(pattern, &rule.namespace) {
+        Some((base, true)) => name.is_wildcard() && name.parent() == Some(base),
+        Some((base, false)) => *name == base,
+        None => false,
+    };
+    *rule.namespace != *NamespaceRule::ANY && rule.names.iter().any(spells_out)
+}
