@@ -1,6 +1,6 @@
 //! Lets a holder take a name back for an hour after it has left it to a waiting namespace.
 //!
-//! A GitOps prune deletes an object and recreates it seconds later. The waiting namespace gets the name at once, because
+//! A prune by Argo CD or Flux deletes an object and recreates it seconds later. The waiting namespace gets the name at once, because
 //! the deletion may also be a handover, but only with a short TTL.
 //!
 //! Each server starts the hour when it sees the holder leave, and adopts the deadlines of its leader and of other sites.

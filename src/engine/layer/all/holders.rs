@@ -44,7 +44,9 @@ impl Layers {
                                a restart";
                 let finding = Diagnostic::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
                 findings.push(
-                    finding.with_subject(&record).help("ask an operator to assign the names with `namespaceRules`"),
+                    finding
+                        .with_subject(&record)
+                        .help("ask the operators to resolve the other namespaces' `name-claimed` findings"),
                 );
                 warned.insert(namespace);
             }

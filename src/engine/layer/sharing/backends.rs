@@ -28,7 +28,8 @@ use crate::{
 /// The backends that decide which clusters serve a host.
 pub(super) struct Backends<'h, 'a> {
     holder: &'a Arc<str>,
-    holder_has_backends: bool,
+    /// False if the holder has no backends, as when it only redirects.
+    does_holder_forward: bool,
     are_guests_counted: bool,
     /// Each load balancer, with the offers that count behind it.
     behind: Vec<(&'h LoadBalancer<'h, 'a>, Vec<&'h Offer<'a>>)>,
@@ -44,7 +45,7 @@ impl<'h, 'a> Backends<'h, 'a> {
     ) -> Self {
         let mut all = Self {
             holder: first.namespace(),
-            holder_has_backends: first.has_backends,
+            does_holder_forward: first.has_backends,
             are_guests_counted: true,
             behind: Vec::new(),
             reached: BTreeSet::new(),
@@ -94,7 +95,7 @@ impl<'h, 'a> Backends<'h, 'a> {
     /// Returns one export for each cluster, with its load balancers and all that counts behind them.
     pub(super) fn pool(&self, routes: &[Route<'_>]) -> Vec<Exported> {
         // The idle backends of a guest cannot remove a host that its holder serves without any.
-        let needs_backends = self.holder_has_backends || self.offers().any(|offer| is_serving(offer.export()));
+        let needs_backends = self.does_holder_forward || self.offers().any(|offer| is_serving(offer.export()));
         let mut pooled: BTreeMap<&ClusterName, Exported> = BTreeMap::new();
         for (LoadBalancer { offer, addresses }, behind) in &self.behind {
             let behind: Vec<_> = behind.iter().map(|offer| offer.export()).collect();

@@ -122,7 +122,7 @@ fn the_right_reaches_a_server_that_missed_the_prune(#[values("memory", "leader",
     let (first, mut server) = (pruned(), Federation { now: Some(START), ..unstarted(&[]) });
     match source {
         "memory" => {
-            server.engine.remember(serde_json::from_value(serde_json::json!(first.engine.memory())).expect("JSON"))
+            server.engine.remember(serde_json::from_value(serde_json::json!(first.engine.memory())).expect("JSON"));
         }
         "leader" => server.engine.adopt_holds_with_next_batch(stored(&first)),
         _ => receive_report(&mut server, &first),

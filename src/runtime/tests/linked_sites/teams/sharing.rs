@@ -108,7 +108,7 @@ impl Run {
                 }
             }
             Action::ScaleGuest(site, ready) => {
-                self.change(Invariant::SameAnswer, |host, _| host.guest_ready[site] = ready)
+                self.change(Invariant::SameAnswer, |host, _| host.guest_ready[site] = ready);
             }
             Action::GuestPolicy(site) => self.change(Invariant::SameAnswer, |host, _| host.guest_prefers = Some(site)),
             Action::Challenge(site) => self.change(Invariant::SameAnswer, |host, _| {
@@ -129,10 +129,10 @@ impl Run {
         let new = Requester::Shop(self.moves);
         for &site in order {
             self.change(Invariant::SameClusters, |host, now| {
-                if host.objects.contains_key(&(site, new)) {
+                let has_new = host.objects.contains_key(&(site, new));
+                host.objects.entry((site, new)).or_insert(now);
+                if has_new {
                     host.objects.remove(&(site, old));
-                } else {
-                    host.objects.insert((site, new), now);
                 }
             });
         }
