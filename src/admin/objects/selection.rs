@@ -70,7 +70,7 @@ impl Selection {
             None if let Some(key) = labels.keys().find(is_similar) => {
                 format!("the label `{}` is misspelt", shorten(key))
             }
-            None if let Some(key) = annotations.keys().find(is_similar) => {
+            None if let Some(key) = annotations.keys().find(|key| is_similar(key) && key.contains("publish")) => {
                 format!("`{}` is an annotation, but must be a label", shorten(key))
             }
             None if has_record && !self.member_selector.matches(&labels) => {

@@ -111,7 +111,7 @@ impl TeamBackends<'_> {
             } else {
                 (Reason::ScaledToZero, Severity::Warning, "its backends have no Pod in any cluster")
             };
-            let message = format!("{what}; {name} keeps its addresses, because another namespace has ready Pods there");
+            let message = format!("{what}; {name} now follows the ready Pods of another namespace");
             let finding = Diagnostic::new(reason, message).with_severity(severity);
             return Some(finding.help("check the Pods of its backend Services"));
         }

@@ -8,7 +8,8 @@
 //! | `set_challenges_aside` | an ACME challenge counts only while nothing else asks for the host |
 //! | `first_of_holder` | the [recorded holder](super::holders) has the host, or else the oldest object's namespace |
 //! | `join_chains` | [proxies in series](super::chains) have the outer addresses and the inner backends |
-//! | [`addresses`] | the holder's objects supply the load balancers in each cluster |
+//! | `first_supplier` | the holder's oldest object supplies the addresses, unless that puts private ones before public ones |
+//! | [`addresses`] | the objects that join it add their load balancers |
 //! | [`backends`] | the holder's backends decide which of those clusters can serve |
 //! | `lead` | one object has the name and the policy |
 //! | `successor` | another load balancer of the holder replaces one that is idle everywhere |
@@ -116,7 +117,7 @@ impl Context<'_> {
 
         let candidates = self.candidates(&in_view, |id| chained.contains_key(id));
         let host = Host { candidates, routes, created: created(&oldest) };
-        let first = host.candidates.iter().find(|one| one.namespace() == holder)?;
+        let first = first_supplier(&host.candidates, holder)?;
         let mut shared = self.serve(&host, first);
         if let Some(successor) = self.successor(&host, first, &shared) {
             shared = self.serve(&host, successor);
@@ -193,6 +194,19 @@ impl Context<'_> {
             })
         })
     }
+}
+
+/// Returns the holder's object that the others may join. An old internal Ingress that gains a live public host must not
+/// replace its addresses, so an object with only private ones yields to a younger one with public ones.
+fn first_supplier<'h, 'c>(candidates: &'h [Candidate<'c>], holder: &Arc<str>) -> Option<&'h Candidate<'c>> {
+    let mut of_holder = candidates.iter().filter(|one| one.namespace() == holder);
+    let oldest = of_holder.next()?;
+    if oldest.may_be_public() {
+        return Some(oldest);
+    }
+    let public = of_holder
+        .find(|one| one.public_families().overlaps(oldest.families()) && (one.has_backends || !oldest.has_backends));
+    Some(public.unwrap_or(oldest))
 }
 
 /// Returns the member that has the name: the holder's first one with a policy, or else `first`. A holder with neither

@@ -57,7 +57,7 @@ impl<'h, 'a> Suppliers<'h, 'a> {
 
     pub(super) fn choose_load_balancers(&self, model: ViewedModel<'_>) -> LoadBalancers<'h, 'a> {
         let joined = self.all.iter().filter(|one| self.has_joined(one));
-        let families_of_host = joined.flat_map(|one| one.offers()).map(|offer| offer.addresses.families).collect();
+        let families_of_host = joined.map(|one| one.families()).collect();
         let clusters: BTreeSet<_> = self.all.iter().flat_map(|one| one.offers()).map(Offer::cluster).collect();
         let mut chosen = LoadBalancers::new();
         for cluster in clusters {

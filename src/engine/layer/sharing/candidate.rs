@@ -101,6 +101,11 @@ impl<'a> Candidate<'a> {
         self.offers().flat_map(|offer| &offer.export().forwarding).flat_map(|one| &one.gateways).collect()
     }
 
+    /// Returns the families in which it has an address in any cluster.
+    pub(super) fn families(&self) -> Families {
+        self.offers().map(|offer| offer.addresses.families).collect()
+    }
+
     /// Returns the families in which it has a public address in any cluster.
     pub(super) fn public_families(&self) -> Families {
         self.offers().map(|offer| offer.addresses.public).collect()

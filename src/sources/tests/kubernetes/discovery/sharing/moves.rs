@@ -159,3 +159,13 @@ fn a_private_address_needs_no_policy_to_be_kept_out(#[values("10.0.0.1", "fd00::
     set_ready(&mut files, "ohio", "former", false);
     expect(&files, "192.0.2.1", "belongs to");
 }
+
+#[rstest]
+fn an_older_private_object_does_not_replace_a_public_one(#[values("Service", "Ingress")] kind: &str) {
+    let mut files = federation();
+    put(&mut files, "ohio", (kind, "new"), "192.0.2.1");
+    put(&mut files, "ohio", (kind, "former"), "10.0.0.1");
+    expect(&files, "192.0.2.1", "belongs to");
+    set_ready(&mut files, "ohio", "new", false);
+    expect(&files, "192.0.2.1", "belongs to");
+}
