@@ -10,7 +10,8 @@
 //!
 //! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
-//! * `policy`, `nested`, `checks`: traffic policies as nested record sets, their helper names and their health checks.
+//! * `policy`, `geolocation`, `tree`: traffic policies and their client rules as nested record sets.
+//! * `nested`, `checks`: the helper names and the health checks of those sets.
 //! * `batch`, `rejection`, `access_denied`: builds requests, and handles those that are rejected or denied.
 //! * `access`, `client`, `limiter`, `quotas`, `error`: accounts, calls, their rate, and errors.
 //! * `zones`, `read`: the hosted zone to use, and its content.
@@ -36,6 +37,7 @@ mod client;
 #[doc(hidden)]
 pub mod direct;
 mod error;
+mod geolocation;
 mod lease;
 mod limiter;
 mod nested;
@@ -46,6 +48,7 @@ mod rejection;
 mod routing;
 mod settings;
 mod translate;
+mod tree;
 mod verify;
 mod wire;
 mod zones;
@@ -61,10 +64,11 @@ use std::{
 use aws_sdk_route53::types::{ChangeAction, ResourceRecordSet};
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::check::Severity;
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Budget, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName,
-    SettingError, Translation, Unpublishable, ZoneStore,
+    ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome, PublishError, Publisher, ReadName,
+    RoutedName, RulesAtName, SettingError, Translation, Unpublishable, ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -185,6 +189,25 @@ pub fn publisher(
     open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
+impl ClientRouter for Route53 {
+    fn translate_with_rules(&self, name: &RoutedName, rules: RulesAtName<'_>) -> Result<Translation, Unpublishable> {
+        self.check_not_delegated(&name.wanted.apex)?;
+        self.with_translator(&name.wanted.apex, |translator| {
+            translator.translate_with(name, translator.located(name, rules).sets)
+        })
+    }
+
+    fn limitations_with_rules(&self, name: &RoutedName, rules: RulesAtName<'_>) -> Vec<(String, Severity)> {
+        self.with_translator(&name.wanted.apex, |translator| {
+            translator.located(name, rules).limitations.into_iter().collect()
+        })
+    }
+
+    fn restore_strict_sets(&self, published: &Group, reduced: Group) -> Group {
+        geolocation::restore_strict_sets(published, reduced)
+    }
+}
+
 impl Publisher for Route53 {
     fn name(&self) -> &str {
         &self.name
@@ -199,13 +222,12 @@ impl Publisher for Route53 {
     }
 
     fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
-        let apex = &name.wanted.apex;
-        if let Some(SkipReason::Unpublishable(why)) =
-            self.cache().get(apex).and_then(|cache| cache.delegation.as_ref()).map(SkipReason::occluded)
-        {
-            return Err(Unpublishable(why));
-        }
-        self.with_translator(apex, |translator| translator.translate(name))
+        self.check_not_delegated(&name.wanted.apex)?;
+        self.with_translator(&name.wanted.apex, |translator| translator.translate(name))
+    }
+
+    fn client_router(&self) -> Option<&dyn ClientRouter> {
+        Some(self)
     }
 
     fn limitations(&self, name: &RoutedName) -> Vec<String> {
@@ -379,6 +401,14 @@ impl Publisher for Route53 {
 }
 
 impl Route53 {
+    /// Refuses the names of a zone that its hosted zone delegates elsewhere.
+    fn check_not_delegated(&self, apex: &OwnerName) -> Result<(), Unpublishable> {
+        match self.cache().get(apex).and_then(|cache| cache.delegation.as_ref()).map(SkipReason::occluded) {
+            Some(SkipReason::Unpublishable(why)) => Err(Unpublishable(why)),
+            _ => Ok(()),
+        }
+    }
+
     fn with_translator<T>(&self, apex: &OwnerName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
         let (cache, checks) = (self.cache(), self.checks());
         let (zone, checks) = (cache.get(apex).and_then(|cache| cache.zone.as_ref()), checks.get(apex));

@@ -53,17 +53,39 @@ pub(crate) fn fold_set(number: u32, mut set: RecordSet) -> RecordSet {
     set
 }
 
+/// Reverses [`fold_set`]. Any other set is returned unchanged.
+pub(crate) fn unfold_set(mut set: RecordSet) -> RecordSet {
+    if set.properties.remove(AT).is_some() {
+        let identifier = set.identifier.as_deref().and_then(|folded| Some(folded.split_once('/')?.1));
+        set.identifier = identifier.filter(|identifier| !identifier.is_empty()).map(str::to_owned);
+    }
+    set
+}
+
+/// Returns the number of the helper that holds a set of a group.
+fn helper_of(set: &RecordSet) -> Option<u32> {
+    number(set.properties.get(AT)?)
+}
+
+/// Returns the sets of the helper that a set of a group is an alias to. A reference to a helper with the same or a
+/// higher number is not followed, so that an edit by another writer cannot cause a cycle.
+pub(crate) fn sets_behind<'a>(group: &'a Group, set: &RecordSet) -> Vec<&'a RecordSet> {
+    let Content::Alias(target) = &set.content else { return Vec::new() };
+    let Some((_, wanted)) = base_name(target) else { return Vec::new() };
+    if helper_of(set).is_some_and(|own| own <= wanted) {
+        return Vec::new();
+    }
+    group.sets_of(set.record_type).filter(|other| helper_of(other) == Some(wanted)).collect()
+}
+
 /// Splits a group into one group per DNS name, in creation order: the helpers, then the name itself.
 pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
     let (mut helpers, mut own) = (BTreeMap::<u32, Vec<RecordSet>>::new(), Vec::new());
-    for mut set in group.sets().iter().cloned() {
-        let Some(number) = set.properties.remove(AT).and_then(|label| number(&label)) else {
-            own.push(set);
-            continue;
-        };
-        let identifier = set.identifier.as_deref().and_then(|folded| Some(folded.split_once('/')?.1));
-        set.identifier = identifier.filter(|identifier| !identifier.is_empty()).map(str::to_owned);
-        helpers.entry(number).or_default().push(set);
+    for set in group.sets().iter().cloned() {
+        match helper_of(&set) {
+            Some(number) => helpers.entry(number).or_default().push(unfold_set(set)),
+            None => own.push(set),
+        }
     }
     let helpers = helpers.into_iter().map(|(number, sets)| Ok(Group::new(helper(group.owner(), number)?, sets)));
     helpers.chain([Ok(Group::new(group.owner().clone(), own))]).collect()
@@ -73,7 +95,7 @@ pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
 pub(crate) fn without_dangling_aliases(group: Group) -> Group {
     let rest = group.filtered(|set| {
         let Content::Alias(target) = &set.content else { return true };
-        let mut helpers = group.sets_of(set.record_type).filter_map(|other| number(other.properties.get(AT)?));
+        let mut helpers = group.sets_of(set.record_type).filter_map(helper_of);
         base_name(target).is_none_or(|(_, wanted)| helpers.any(|helper| helper == wanted))
     });
     if rest == group { group } else { without_dangling_aliases(rest) }

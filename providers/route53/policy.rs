@@ -6,6 +6,7 @@
 //!
 //! A *pool* is the targets of one cluster or external target, and its *rank* is its position in the failover order.
 //! Inner levels of the tree are stored at helper names (see `nested`), and a level with one branch is left out.
+//! Client rules add a level above the tree (see `geolocation`).
 //!
 //! Routing is *native* if Route 53 performs it. If Route 53 cannot express one level, mcdns makes that choice itself
 //! and publishes the result, while the other levels stay native. For example, weights still apply when the quota of
@@ -14,6 +15,7 @@
 #![allow(deprecated, reason = "publishers receive the released spec")]
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
 };
@@ -32,10 +34,10 @@ use mcdns_publish::RoutedName;
 
 use crate::{
     alias::has_target_health,
-    checks::{self, CHECKED, MANAGED_CHECK},
-    nested,
-    translate::{MAX_IDENTIFIER, MAX_SETS, Translator, has_only_targets, host_name},
-    wire::{EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, REGION, TARGET_ZONE, WEIGHT},
+    checks::{self, MANAGED_CHECK},
+    translate::{Translator, has_only_targets, host_name},
+    tree::{Branch, Emitter, Node, choice},
+    wire::{EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, REGION, WEIGHT},
 };
 
 /// The largest weight (API reference, `ResourceRecordSet`).
@@ -51,21 +53,26 @@ pub(crate) struct Native {
     pub limitations: BTreeSet<String>,
 }
 
-/// A node in the routing tree of one address family.
-enum Node {
-    Leaf(RecordSet),
-    Choice(Vec<Branch>),
+/// Who notices that a pool has failed, the best first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Method {
+    /// Health checks that mcdns creates in Route 53.
+    Checks,
+    /// Route 53, by the target health of load balancers.
+    LoadBalancers,
+    /// mcdns, which then publishes other pools.
+    Mcdns,
 }
 
-struct Branch {
-    identifier: String,
-    /// The routing property and its value.
-    routing: (&'static str, String),
-    node: Node,
+/// The pools to publish by one [`Method`].
+pub(crate) struct PublishedPools<'a> {
+    pub pools: Cow<'a, [RoutedPool]>,
+    /// The check that Route 53 is to run.
+    pub check: Option<&'a HealthCheck>,
 }
 
 /// Builds the sets for one list of pools.
-struct Builder<'a> {
+pub(crate) struct Builder<'a> {
     translator: &'a Translator<'a>,
     wanted: &'a WantedName,
     policy: &'a NamePolicy,
@@ -74,7 +81,7 @@ struct Builder<'a> {
     record_type: RecordType,
     /// Whether the sets express routing that plain records cannot.
     is_routed: bool,
-    limitations: BTreeSet<String>,
+    pub limitations: BTreeSet<String>,
 }
 
 /// Describes what Route 53 does instead of following a field that it has no counterpart for.
@@ -82,63 +89,107 @@ pub(crate) fn added_field_limitation(field: AddedField) -> String {
     field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path))
 }
 
+impl Method {
+    const ALL: [Self; 3] = [Self::Checks, Self::LoadBalancers, Self::Mcdns];
+
+    /// Describes what happens because the method cannot be used.
+    pub(crate) fn limitation(self, why: &str) -> String {
+        match self {
+            Self::Checks => format!("spec.healthCheck: {why}; {NEEDS_MCDNS}"),
+            Self::LoadBalancers => format!("spec.failover: {why}; {NEEDS_MCDNS}"),
+            Self::Mcdns => format!("spec.weights and spec.proximity: {why}; plain records list all active pools"),
+        }
+    }
+}
+
+/// Whether a name's address records can be replaced by sets that are built from the pools of its policy.
+pub(crate) fn has_only_pools(name: &RoutedName) -> bool {
+    name.routed.iter().all(|set| type_family(set.record_type) != RecordType::A) && has_only_targets(&name.wanted)
+}
+
+/// Returns the fields of the failover that Route 53 has no counterpart for.
+fn unsupported_failover_fields(policy: &NamePolicy) -> Vec<&'static str> {
+    let failover = &policy.spec.failover;
+    if policy.is_level || failover.tiers.is_empty() {
+        return Vec::new();
+    }
+    let fields = [
+        (!failover.failback_delay.is_zero(), "spec.failover.failbackDelay"),
+        (failover.min_healthy_percent > 0, "spec.failover.minHealthyPercent"),
+    ];
+    fields.into_iter().filter_map(|(is_set, field)| is_set.then_some(field)).collect()
+}
+
+/// Describes the fields that Route 53 cannot express by any [`Method`].
+pub(crate) fn unsupported_fields(policy: &NamePolicy) -> BTreeSet<String> {
+    let of_failover = unsupported_failover_fields(policy).into_iter();
+    let mut limitations: BTreeSet<_> = of_failover.map(|field| format!("{field}: {NEEDS_MCDNS}")).collect();
+    if policy.spec.affinity != Affinity::None {
+        limitations.insert("spec.affinity: no pool is picked, and weights only remove pools of weight 0".to_owned());
+    }
+    if policy.spec.max_addresses.is_some() {
+        limitations.insert("spec.maxAddresses: answers are not shortened".to_owned());
+    }
+    limitations
+}
+
 impl Translator<'_> {
     /// Translates the policy of a name, as far as Route 53 can express it.
     pub(crate) fn native(&self, name: &RoutedName) -> Native {
         let mut native = Native::default();
         let Some(policy) = name.policy.as_deref() else { return native };
-        let spec = &policy.spec;
-        if name.routed.iter().any(|set| type_family(set.record_type) == RecordType::A)
-            || !has_only_targets(&name.wanted)
-        {
-            native.limitations.extend(spec.static_limitation());
+        if !has_only_pools(name) {
+            native.limitations.extend(policy.spec.static_limitation());
             return native;
         }
-        let has_tiers = !policy.is_level && !spec.failover.tiers.is_empty();
-        let (has_delay, has_minimum) =
-            (has_tiers && !spec.failover.failback_delay.is_zero(), has_tiers && spec.failover.min_healthy_percent > 0);
-        let unsupported = [
-            (has_delay, "spec.failover.failbackDelay", NEEDS_MCDNS),
-            (has_minimum, "spec.failover.minHealthyPercent", NEEDS_MCDNS),
-            (
-                spec.affinity != Affinity::None,
-                "spec.affinity",
-                "no pool is picked, and weights only remove pools of weight 0",
-            ),
-            (spec.max_addresses.is_some(), "spec.maxAddresses", "answers are not shortened"),
-        ];
-        let unsupported = unsupported.into_iter().filter(|(is_set, ..)| *is_set);
-        native.limitations.extend(unsupported.map(|(_, field, instead)| format!("{field}: {instead}")));
-
-        let may_fail_over = !(policy.is_level || has_delay || has_minimum);
-        let check = policy.check.as_deref().filter(|_| may_fail_over && self.settings.managed_health_checks);
-        let last_rank = policy.healthy.iter().map(|pool| pool.rank).max();
-        let follows_load_balancers = may_fail_over
-            && policy.healthy.iter().any(|pool| pool.rank != policy.healthy[0].rank)
-            && policy
-                .healthy
-                .iter()
-                .all(|pool| self.reports_health(&name.wanted.owner, pool, Some(pool.rank) == last_rank));
-        let candidates = check.map(|check| self.candidates(&name.wanted.owner, policy, check)).unwrap_or_default();
-        let attempts = [
-            check.map(|check| (&candidates, Some(check), "spec.healthCheck", NEEDS_MCDNS)),
-            follows_load_balancers.then_some((&policy.healthy, None, "spec.failover", NEEDS_MCDNS)),
-            Some((&policy.active, None, "spec.weights and spec.proximity", "plain records list all active pools")),
-        ];
-        for (pools, check, field, instead) in attempts.into_iter().flatten() {
-            let (wanted, record_type, limitations) = (&name.wanted, RecordType::A, BTreeSet::new());
-            let mut builder =
-                Builder { translator: self, wanted, policy, check, record_type, is_routed: false, limitations };
-            match builder.sets(pools) {
+        native.limitations = unsupported_fields(policy);
+        for method in Method::ALL {
+            let Some(published) = self.pools_for(method, &name.wanted.owner, policy) else { continue };
+            let mut builder = Builder::new(self, &name.wanted, policy, published.check);
+            match builder.sets(&published.pools) {
                 Ok(sets) => {
                     native.sets = sets;
                     native.limitations.extend(builder.limitations);
                     break;
                 }
-                Err(why) => _ = native.limitations.insert(format!("{field}: {why}; {instead}")),
+                Err(why) => _ = native.limitations.insert(method.limitation(&why)),
             }
         }
         native
+    }
+
+    /// Returns the pools to publish by a method; `None` if it does not apply to the policy.
+    pub(crate) fn pools_for<'p>(
+        &self,
+        method: Method,
+        owner: &OwnerName,
+        policy: &'p NamePolicy,
+    ) -> Option<PublishedPools<'p>> {
+        let may_fail_over = !policy.is_level && unsupported_failover_fields(policy).is_empty();
+        match method {
+            Method::Checks if may_fail_over && self.settings.managed_health_checks => {
+                let check = policy.check.as_deref()?;
+                Some(PublishedPools { pools: self.candidates(owner, policy, check).into(), check: Some(check) })
+            }
+            Method::LoadBalancers if may_fail_over => {
+                let last_rank = policy.healthy.iter().map(|pool| pool.rank).max()?;
+                let has_ranks = policy.healthy.iter().any(|pool| pool.rank != last_rank);
+                let reports_health = |pool: &RoutedPool| self.reports_health(owner, pool, pool.rank == last_rank);
+                let applies = has_ranks && policy.healthy.iter().all(reports_health);
+                applies.then(|| PublishedPools { pools: policy.healthy.as_slice().into(), check: None })
+            }
+            Method::Checks | Method::LoadBalancers => None,
+            Method::Mcdns => Some(PublishedPools { pools: policy.active.as_slice().into(), check: None }),
+        }
+    }
+
+    /// Refuses sets whose health checks are unavailable, or that are too many for one change.
+    pub(crate) fn check_sets(&self, wanted: &WantedName, sets: &[RecordSet]) -> Result<(), String> {
+        let group = Group::new(wanted.owner.clone(), sets.iter().cloned());
+        if let Some(why) = self.checks.and_then(|checks| checks.unavailable_reason(&group)) {
+            return Err(why);
+        }
+        self.check_size(&wanted.apex, &group).map_err(|why| why.0)
     }
 
     /// The pools to publish with Route 53 health checks. Route 53 treats a new check as healthy, so a target that fails
@@ -187,35 +238,52 @@ impl Translator<'_> {
     }
 }
 
-impl Builder<'_> {
+impl<'a> Builder<'a> {
+    pub(crate) fn new(
+        translator: &'a Translator<'a>,
+        wanted: &'a WantedName,
+        policy: &'a NamePolicy,
+        check: Option<&'a HealthCheck>,
+    ) -> Self {
+        Self {
+            translator,
+            wanted,
+            policy,
+            check,
+            record_type: RecordType::A,
+            is_routed: false,
+            limitations: BTreeSet::new(),
+        }
+    }
+
     /// Builds the sets of both address families; `None` if plain records are equivalent.
     fn sets(&mut self, pools: &[RoutedPool]) -> Result<Option<Vec<RecordSet>>, String> {
-        let mut ranks: BTreeMap<usize, Vec<&RoutedPool>> = BTreeMap::new();
-        for pool in pools {
-            ranks.entry(pool.rank).or_default().push(pool);
-        }
-        let ranks: Vec<_> = ranks.into_values().collect();
         let mut roots = Vec::new();
         for record_type in [RecordType::A, RecordType::AAAA] {
-            self.record_type = record_type;
-            roots.extend(self.failover(&ranks)?.map(|root| (record_type, root)));
+            roots.extend(self.tree(record_type, pools)?.map(|root| (record_type, root)));
         }
-        self.is_routed |= self.check.is_some() || ranks.len() > 1;
         if !self.is_routed || roots.iter().all(|(_, root)| matches!(root, Node::Leaf(_))) {
             return Ok(None);
         }
         let mut sets = Vec::new();
         for (record_type, root) in roots {
-            self.record_type = record_type;
-            let own = self.emit(root, true, &mut 0, &mut sets)?;
-            sets.extend(own);
+            let mut emitter = Emitter::new(self.translator, &self.wanted.owner, record_type);
+            sets.extend(emitter.emit(root, true)?);
+            sets.extend(emitter.nested);
         }
-        let group = Group::new(self.wanted.owner.clone(), sets.iter().cloned());
-        if let Some(why) = self.translator.checks.and_then(|checks| checks.unavailable_reason(&group)) {
-            return Err(why);
-        }
-        self.translator.check_size(&self.wanted.apex, &group).map_err(|why| why.0)?;
+        self.translator.check_sets(self.wanted, &sets)?;
         Ok(Some(sets))
+    }
+
+    /// Builds the tree of one address family; `None` if no pool has it.
+    pub(crate) fn tree(&mut self, record_type: RecordType, pools: &[RoutedPool]) -> Result<Option<Node>, String> {
+        let mut ranks: BTreeMap<usize, Vec<&RoutedPool>> = BTreeMap::new();
+        for pool in pools {
+            ranks.entry(pool.rank).or_default().push(pool);
+        }
+        self.is_routed |= self.check.is_some() || ranks.len() > 1;
+        self.record_type = record_type;
+        self.failover(&ranks.into_values().collect::<Vec<_>>())
     }
 
     /// Builds the failover level. The first rank that has the address family is the primary.
@@ -330,67 +398,6 @@ impl Builder<'_> {
         let is_ipv4 = self.record_type == RecordType::A;
         target.addresses.iter().copied().filter(move |address| address.is_ipv4() == is_ipv4)
     }
-
-    /// Returns the sets of a node's name, and adds those of the helpers below it to `nested`.
-    fn emit(
-        &self,
-        node: Node,
-        is_root: bool,
-        helpers: &mut u32,
-        nested: &mut Vec<RecordSet>,
-    ) -> Result<Vec<RecordSet>, String> {
-        let branches = match node {
-            Node::Choice(branches) => branches,
-            // A check has no effect on a simple set.
-            Node::Leaf(mut set) => {
-                set.properties.retain(|name, _| name != MANAGED_CHECK && name != HEALTH_CHECK);
-                return Ok(vec![set]);
-            }
-        };
-        if branches.len() > MAX_SETS {
-            return Err(format!("it needs {} sets at one name, but at most {MAX_SETS} are possible", branches.len()));
-        }
-        let mut sets = Vec::new();
-        for Branch { mut identifier, routing, node } in branches {
-            let mut set = match node {
-                Node::Leaf(set) => set,
-                inner @ Node::Choice(_) => {
-                    let inner = self.emit(inner, false, helpers, nested)?;
-                    *helpers += 1;
-                    nested.extend(inner.into_iter().map(|set| nested::fold_set(*helpers, set)));
-                    self.alias_to(nested::helper(&self.wanted.owner, *helpers)?)
-                }
-            };
-            if set.properties.contains_key(MANAGED_CHECK) {
-                identifier.insert_str(0, CHECKED);
-            }
-            if identifier.len() > MAX_IDENTIFIER {
-                return Err(format!("`{}` is too long for a set identifier", shorten(&identifier)));
-            }
-            // A helper name is the target of an alias. AWS does not document aliases to multivalue sets, so use equal
-            // weights there.
-            let (property, value) =
-                if routing.0 == MULTI_VALUE && !is_root { (WEIGHT, "1".to_owned()) } else { routing };
-            set.properties.insert(property.to_owned(), value);
-            sets.push(RecordSet { identifier: Some(identifier), ..set });
-        }
-        Ok(sets)
-    }
-
-    /// An alias that is healthy as long as any set of the helper is healthy.
-    fn alias_to(&self, helper: OwnerName) -> RecordSet {
-        // Until the hosted zone is read, its ID is unknown. A placeholder is safe, because the result is then used only
-        // for estimates.
-        let zone = self.translator.zone.map_or("unread", |zone| &zone.id);
-        let properties = [(TARGET_ZONE.to_owned(), zone.to_owned()), (EVALUATE.to_owned(), "true".to_owned())].into();
-        RecordSet {
-            record_type: self.record_type,
-            identifier: None,
-            ttl: None,
-            content: Content::Alias(helper),
-            properties,
-        }
-    }
 }
 
 /// True if Route 53 itself stops answering with a set when its target fails.
@@ -399,14 +406,6 @@ pub(crate) fn is_monitored(set: &RecordSet) -> bool {
     let evaluates = set.properties.get(EVALUATE).is_some_and(|value| value == "true")
         && matches!(&set.content, Content::Alias(host) if has_target_health(host));
     set.identifier.is_some() && (has_check || evaluates)
-}
-
-/// A choice among branches, or the only one.
-fn choice(branches: Vec<Branch>) -> Node {
-    match <[Branch; 1]>::try_from(branches) {
-        Ok([only]) => only.node,
-        Err(branches) => Node::Choice(branches),
-    }
 }
 
 /// Fits weights into Route 53's range. Those that fit stay as they are, and none becomes 0.

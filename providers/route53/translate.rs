@@ -65,12 +65,21 @@ impl Translator<'_> {
     ///
     /// Route 53 cannot hold it, or could not replace it in one request.
     pub(crate) fn translate(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        self.translate_with(name, self.native(name).sets)
+    }
+
+    /// Like [`Translator::translate`], given the address sets that express the name's policy, if any.
+    pub(crate) fn translate_with(
+        &self,
+        name: &RoutedName,
+        of_policy: Option<Vec<RecordSet>>,
+    ) -> Result<Translation, Unpublishable> {
         let (wanted, mut ignored) = (name.unrouted(), Vec::new());
         if nested::base_name(&wanted.owner).is_some() {
             return refused("names that start with _mcdns- and a number are reserved for nested routing".to_owned());
         }
         let mut sets = self.routed(name, &mut ignored)?;
-        let instead = self.native(name).sets.or_else(|| self.addresses(&wanted, sets.is_empty()));
+        let instead = of_policy.or_else(|| self.addresses(&wanted, sets.is_empty()));
         let kept =
             wanted.rrsets.iter().filter(|one| instead.is_none() || type_family(one.record_type) != RecordType::A);
         sets.extend(kept.map(RecordSet::of_rrset));

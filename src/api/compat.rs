@@ -61,6 +61,7 @@ impl From<TrafficPolicySpec> for PolicySpec {
             max_addresses,
             proximity,
             target_refs,
+            client_rules: Vec::new(),
             readiness: None,
             ttl: None,
             weights,
@@ -176,7 +177,7 @@ pub struct TrafficPolicyStatus {
 
 impl From<TrafficPolicyStatus> for PolicyStatus {
     fn from(TrafficPolicyStatus { conditions, observed_generation, records }: TrafficPolicyStatus) -> Self {
-        let records = records.into_iter().map(|health| RecordStatus { health, ipv6: None }).collect();
+        let records = records.into_iter().map(|health| RecordStatus { health, ..RecordStatus::default() }).collect();
         Self { conditions, observed_generation, records, ..Self::default() }
     }
 }

@@ -16,6 +16,9 @@ pub struct PolicySpec {
     /// `ClientSubnet` keeps each client's /24 or /56 on one pool. The default is `None`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<String>,
+    /// Sends the clients of some countries or networks to chosen pools. The most specific match wins.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub client_rules: Vec<ClientRuleSpec>,
     /// Pools outside clusters, such as virtual machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub external_targets: Vec<ExternalTarget>,
@@ -42,6 +45,37 @@ pub struct PolicySpec {
     /// Picks one pool per answer, in proportion to the weights.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
+}
+
+/// Narrows the pools for some clients. The rest of the policy applies to those pools.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClientRuleSpec {
+    /// The clients: those in any of these countries, continents or networks.
+    #[serde(rename = "match")]
+    pub clients: ClientMatchSpec,
+    /// Identifies the rule in statuses and explanations.
+    pub name: String,
+    /// The pools that the clients get.
+    pub to: Tier,
+    /// If none of the pools can serve, `Leave` gives the clients other pools and `Stay` does not. The default is `Leave`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when_down: Option<String>,
+}
+
+/// The clients of a rule. Countries and continents need `clients.geoipDatabase` in the settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ClientMatchSpec {
+    /// `AF`, `AN`, `AS`, `EU`, `NA`, `OC` or `SA`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub continents: Vec<String>,
+    /// Two-letter codes of ISO 3166-1, such as `DE`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub countries: Vec<String>,
+    /// Networks, such as `192.0.2.0/24`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<String>,
 }
 
 /// `spec.failover`.
@@ -189,12 +223,32 @@ pub struct ViewStatus {
 /// The leader's view of one record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordStatus {
+    /// The pools and tiers within each of `spec.clientRules`.
+    #[serde(default, rename = "clientRules", skip_serializing_if = "Vec::is_empty")]
+    pub client_rules: Vec<ClientRuleStatus>,
     /// The verdicts and the tiers.
     #[serde(flatten)]
     pub health: RecordHealth,
     /// The tiers for IPv6, if they differ. Those beside this field then hold for IPv4.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ipv6: Option<TierStatus>,
+}
+
+/// The leader's view of one client rule of a record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClientRuleStatus {
+    /// The pools that the rule's clients get. Absent if they have left the rule, or get no address.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub active_pools: Vec<String>,
+    /// The tiers for IPv6, if they differ.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<TierStatus>,
+    /// The name of the rule.
+    pub name: String,
+    /// The tiers among the rule's pools.
+    #[serde(flatten)]
+    pub tiers: TierStatus,
 }
 
 /// The state of a record's tiers for one address family.

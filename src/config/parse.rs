@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use ipnet::IpNet;
 use mcdns_dns::{OwnerName, to_ascii};
 use mcdns_model::{
     check::nearest,
@@ -64,6 +65,12 @@ pub fn address(text: &str) -> Result<IpAddr, ParseError> {
         };
         ParseError::new(format!("`{text}` is not an IP address"), help)
     })
+}
+
+/// An address or a prefix, such as `192.0.2.0/24`.
+#[doc(hidden)]
+pub fn network(text: &str) -> Result<IpNet, ParseError> {
+    crate::probes::network(text)
 }
 
 /// `60s`, `5m`, `1h30m`, `500ms`; 0 without a unit.

@@ -302,7 +302,7 @@ sections! {
     }
     Clients {
         networks: List<ClientNetwork>, "Locations of client networks; the longest prefix wins.";
-        geoip_database: FilePath, "A MaxMind database with coordinates, such as GeoLite2-City.mmdb.";
+        geoip_database: FilePath, "A MaxMind database with coordinates or countries, such as GeoLite2-City.mmdb.";
         regions: Named<Region>, "Coordinates by region; those of AWS, Google Cloud and Azure are built in.";
     }
     ClientNetwork {

@@ -46,7 +46,7 @@ pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,
 };
-pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, ServedView};
+pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
 pub use simulation::{
     Detection, PublisherSurvival, PublishingEstimate, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator,
     Survival, UnknownLocation,

@@ -11,6 +11,7 @@ pub mod compat;
 pub mod discovery;
 pub mod endpoint;
 pub mod export;
+pub mod geography;
 pub mod health;
 pub mod hold;
 pub mod holders;

@@ -24,7 +24,7 @@ use crate::{
     compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
-    traffic::{PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
+    traffic::{HealthView, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
     view::ViewNames,
 };
 
@@ -103,6 +103,9 @@ pub struct StoredObject {
     status_pins: Vec<PinStatus>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_excluded_node: bool,
+    /// The client rules of the records of a policy's status, by index.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    status_rules: Vec<(usize, BTreeMap<Arc<str>, HealthView>)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -169,6 +172,7 @@ impl StoredObject {
             ref policy_additions,
             ref status_pins,
             is_excluded_node,
+            ref status_rules,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
@@ -188,6 +192,11 @@ impl StoredObject {
                 for (index, tiers) in ipv6_tiers {
                     if let Some(record) = records.get_mut(*index) {
                         record.view.ipv6 = Some(tiers.clone());
+                    }
+                }
+                for (index, rules) in status_rules {
+                    if let Some(record) = records.get_mut(*index) {
+                        record.view.rules.clone_from(rules);
                     }
                 }
                 Resource::PolicyStatus(
@@ -258,6 +267,7 @@ impl From<&Object> for StoredObject {
             policy_additions: None,
             status_pins: Vec::new(),
             is_excluded_node: false,
+            status_rules: Vec::new(),
         };
         // Whatever these arms do not copy is in `fact`.
         match resource {
@@ -272,11 +282,13 @@ impl From<&Object> for StoredObject {
             Resource::PolicyStatus(status) => {
                 let PolicyStatus { records, views, pins } = &**status;
                 let records = records.iter().enumerate();
+                let with_rules = records.clone().filter(|(_, record)| !record.view.rules.is_empty());
                 let ipv6_tiers = records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?)));
                 Self {
                     ipv6_tiers: ipv6_tiers.collect(),
                     status_views: views.clone(),
                     status_pins: pins.clone(),
+                    status_rules: with_rules.map(|(index, record)| (index, record.view.rules.clone())).collect(),
                     ..common
                 }
             }

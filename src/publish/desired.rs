@@ -27,7 +27,7 @@ use mcdns_plan::{
 };
 
 use self::{
-    added_fields::AddedFields,
+    added_fields::{AddedFields, Translated},
     fallbacks::{flatten_blocked_fallbacks, skipped_levels},
     name_servers::protect_name_servers,
     omitted::{explain_deletions, keep_omitted},
@@ -36,7 +36,7 @@ use self::{
     partial::keep_unread_addresses,
 };
 use crate::{
-    Cause, Limitation, RoutedName, Translation, WantedSource,
+    Cause, Limitation, RatedLimitation, RoutedName, Translation, WantedSource,
     config::ZoneConfig,
     lease::{ZoneLease, record_name},
     notices::{Notice, NoticesByName},
@@ -85,7 +85,7 @@ pub(crate) struct DesiredRecords {
     pub(crate) omitted_levels: BTreeSet<OwnerName>,
     /// Further names that must be part of the same plan.
     pub(crate) related: BTreeSet<OwnerName>,
-    pub(crate) limitations: BTreeMap<OwnerName, Vec<Limitation>>,
+    pub(crate) limitations: BTreeMap<OwnerName, Vec<RatedLimitation>>,
 }
 
 /// A plan in preparation. Call its methods in the order in which they are defined. They are separate so that the caller
@@ -182,7 +182,10 @@ impl<'a> Draft<'a> {
         let Self { inputs, wanted, mut desired, reduced, incomplete, restrictions } = self;
         let Inputs { zone, source, names, current, .. } = inputs;
         translate(inputs, wanted, &mut desired);
-        desired.records.extend(reduced);
+        desired.records.extend(reduced.into_iter().map(|(owner, records)| {
+            let records = with_strict_sets(inputs, &owner, records);
+            (owner, records)
+        }));
         check_other_writers(zone, current, &mut desired);
         let DesiredRecords { records, omissions, .. } = &desired;
         let names: BTreeSet<&OwnerName> = match names {
@@ -249,18 +252,17 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
         |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
     let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();
     let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
-    let added_fields = AddedFields::fetch(source, &fitting);
+    let added_fields = AddedFields::fetch(&*zone.publisher, source, &fitting);
     for mut name in fitting {
-        let mut messages = added_fields.restrict(&*zone.publisher, &mut name);
-        let translate = |part: &RoutedName| zone.publisher.translate_routed(part);
         let existing = current.names.get(&name.wanted.owner);
-        let (translation, mut omissions) =
-            if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, translate) };
+        let Translated { translation, mut omissions, limitations } = added_fields.translate(&mut name, existing);
         if let Some(policy) = &name.policy {
             let output = format!("publisher {}", zone.publisher.name());
-            let limitation = |message| Limitation { policy: policy.source.clone(), output: output.clone(), message };
-            messages.extend(zone.publisher.limitations(&name));
-            let limitations: Vec<_> = messages.into_iter().map(limitation).collect();
+            let rated = |(message, severity)| RatedLimitation {
+                limitation: Limitation { policy: policy.source.clone(), output: output.clone(), message },
+                severity,
+            };
+            let limitations: Vec<_> = limitations.into_iter().map(rated).collect();
             desired.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
         }
         let WantedName { owner, reason, unsettled, .. } = name.wanted;
@@ -275,6 +277,16 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
             None => Desired::Group { group, reason },
         };
         desired.records.insert(owner, records);
+    }
+}
+
+/// Keeps the clients of a rule with `whenDown: Stay` from other pools when a published name only loses targets.
+fn with_strict_sets(Inputs { zone, current, .. }: Inputs<'_>, owner: &OwnerName, records: Desired) -> Desired {
+    match (zone.publisher.client_router(), current.names.get(owner), records) {
+        (Some(router), Some(published), Desired::Group { group, reason }) => {
+            Desired::Group { group: router.restore_strict_sets(&published.group, group), reason }
+        }
+        (.., records) => records,
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::ChangedNames;
+use mcdns_engine::{ChangedNames, RoutedRule};
 use mcdns_model::{NamespacedName, check::shorten, steering::Target, traffic::AddedField};
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
@@ -254,6 +254,10 @@ impl WantedSource for SourceWithCauses {
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         self.source.policies_newer_than(version, policies)
+    }
+
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+        self.source.client_rules(owners)
     }
 
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {

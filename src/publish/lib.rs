@@ -17,6 +17,7 @@ mod cache;
 mod capabilities;
 mod cause;
 mod change_log;
+mod client_rules;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod config;
@@ -63,6 +64,8 @@ pub use budget::Budget;
 pub use capabilities::{Capabilities, Unpublishable};
 #[doc(hidden)]
 pub use cause::Cause;
+#[doc(hidden)]
+pub use client_rules::{ClientRouter, RulesAtName};
 #[allow(deprecated, reason = "the released path")]
 pub use compat::{EngineView, read_section};
 #[doc(hidden)]
@@ -77,6 +80,8 @@ pub use inbox::{Reviewed, ZoneHandle};
 pub use lease::Leadership;
 #[doc(hidden)]
 pub use levels::OmittedLevels;
+#[doc(hidden)]
+pub use limitations::RatedLimitation;
 pub use limitations::{Limitation, Limitations};
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};

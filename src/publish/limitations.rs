@@ -8,7 +8,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
-    check::{Diagnostic, FindingCode},
+    check::{Diagnostic, FindingCode, Severity},
 };
 
 /// A part of a TrafficPolicy that one output cannot express.
@@ -22,9 +22,18 @@ pub struct Limitation {
     pub message: String,
 }
 
+/// A [`Limitation`] with the severity of its finding.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RatedLimitation {
+    /// What the output cannot express.
+    pub limitation: Limitation,
+    /// An error if a limit of the provider breaks a client rule with `whenDown: Stay`; otherwise a warning.
+    pub severity: Severity,
+}
+
 /// The limitations of one zone by name, as of the last plan for each name. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Limitations(Arc<Mutex<BTreeMap<OwnerName, Vec<Limitation>>>>);
+pub struct Limitations(Arc<Mutex<BTreeMap<OwnerName, Vec<RatedLimitation>>>>);
 
 impl Limitation {
     /// The limitation as one sentence.
@@ -40,20 +49,43 @@ impl Limitation {
     }
 }
 
+impl RatedLimitation {
+    /// The limitation as a finding about the policy.
+    pub fn diagnostic(&self) -> Diagnostic {
+        self.limitation.diagnostic().with_severity(self.severity)
+    }
+}
+
+impl From<Limitation> for RatedLimitation {
+    fn from(limitation: Limitation) -> Self {
+        Self { limitation, severity: Severity::Warning }
+    }
+}
+
 impl Limitations {
     /// The limitations at these names.
     pub fn at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<Limitation> {
-        let by_name = self.lock();
-        names.into_iter().filter_map(|name| by_name.get(name)).flatten().cloned().collect()
+        self.rated_at(names).into_iter().map(|rated| rated.limitation).collect()
     }
 
     /// The limitations at all names.
     pub fn all(&self) -> BTreeSet<Limitation> {
+        self.all_rated().into_iter().map(|rated| rated.limitation).collect()
+    }
+
+    pub(crate) fn rated_at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<RatedLimitation> {
+        let by_name = self.lock();
+        names.into_iter().filter_map(|name| by_name.get(name)).flatten().cloned().collect()
+    }
+
+    /// Like [`Limitations::all`], with their severities.
+    #[doc(hidden)]
+    pub fn all_rated(&self) -> BTreeSet<RatedLimitation> {
         self.lock().values().flatten().cloned().collect()
     }
 
     /// Replaces the limitations of these names, or of all.
-    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: BTreeMap<OwnerName, Vec<Limitation>>) {
+    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: BTreeMap<OwnerName, Vec<RatedLimitation>>) {
         let mut by_name = self.lock();
         match names {
             Some(names) => names.iter().for_each(|name| drop(by_name.remove(name))),
@@ -62,7 +94,7 @@ impl Limitations {
         by_name.extend(new);
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<Limitation>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<RatedLimitation>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

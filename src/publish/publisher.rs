@@ -70,6 +70,13 @@ pub trait Publisher: Send + Sync + 'static {
         field.static_limitation()
     }
 
+    /// Set if the provider can publish client rules. Otherwise it is asked for their
+    /// [limitation](Self::added_field_limitation).
+    #[doc(hidden)]
+    fn client_router(&self) -> Option<&dyn crate::ClientRouter> {
+        None
+    }
+
     /// After targets were removed from a group, removes the alias sets that pointed at the removed sets.
     fn without_dangling_sets(&self, group: Group) -> Group {
         group

@@ -14,14 +14,14 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
+use mcdns_engine::{DrainedNames, EmptyLevels, Engine, RoutedRule, ServedView, Update};
 use mcdns_model::{NamespacedName, RecordId, check::Diagnostic, site::SiteName, steering::Target, traffic::AddedField};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
     Cause, Destination, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
-    PublisherViews, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
     levels::{OmittedLevels, repair_fallback},
@@ -178,6 +178,10 @@ impl WantedSource for EngineSource {
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
         self.read(|view| Delegation::of(view, zone, None))?
+    }
+
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+        self.read(|view| view.client_rules(owners)).unwrap_or_default()
     }
 
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
@@ -410,8 +414,14 @@ impl Publishing {
     /// The policy features that the publishers cannot express at these names, which are grouped by apex. Empty unless
     /// this replica leads.
     pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
+        self.rated_limitations(names).into_iter().map(|rated| rated.limitation).collect()
+    }
+
+    /// Like [`Publishing::limitations`], with their severities.
+    #[doc(hidden)]
+    pub fn rated_limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<RatedLimitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
-        written.filter_map(|(_, apex, handle)| Some(handle.limitations.at(names.get(apex)?))).flatten().collect()
+        written.filter_map(|(_, apex, handle)| Some(handle.limitations.rated_at(names.get(apex)?))).flatten().collect()
     }
 
     /// The findings about the published names of a zone, as of the last plan or preview.

@@ -9,6 +9,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
+use mcdns_engine::RoutedRule;
 use mcdns_model::{NamespacedName, steering::Target, traffic::AddedField};
 use mcdns_plan::WantedName;
 
@@ -96,6 +97,13 @@ pub trait WantedSource: Send + Sync + 'static {
     #[doc(hidden)]
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
         let _ = policies;
+        BTreeMap::new()
+    }
+
+    /// The client rules at those of `owners` that have any.
+    #[doc(hidden)]
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+        let _ = owners;
         BTreeMap::new()
     }
 

@@ -14,7 +14,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, ServedView};
+use mcdns_engine::{EmptyLevels, Engine, RoutedRule, ServedView};
 use mcdns_model::{
     NamespacedName, ObjectRef, Resource, ResourceKind, check::Diagnostic, steering::Target, traffic::AddedField,
 };
@@ -333,6 +333,10 @@ impl WantedSource for DesiredNames {
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let owner = owner.clone();
         self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
+    }
+
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+        self.read(move |view| view.client_rules(owners)).unwrap_or_default()
     }
 
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {

@@ -364,10 +364,12 @@ impl State {
             }
             Change::ClientOptions(options) => {
                 (self.clients.options, self.clients.is_changed, self.clients.built_at) = (*options, true, None);
+                self.note_countries();
                 self.schedule_review(now);
             }
             Change::Geoip(table) => {
                 (self.clients.geoip, self.clients.is_changed, self.clients.built_at) = (table, true, None);
+                self.note_countries();
             }
             Change::Serials(seen) => report(self.catalog.see_published(&mut self.engine, seen, now), commit),
             Change::Zones(zones) => {
@@ -488,6 +490,10 @@ impl State {
         if !commit.traffic.policies.is_empty() || !commit.traffic.drains.is_empty() {
             self.schedule_review(now);
         }
+    }
+
+    fn note_countries(&mut self) {
+        self.engine.set_lacks_countries(!self.clients.geoip.as_ref().is_some_and(|table| table.has_countries()));
     }
 
     fn schedule_review(&mut self, now: Timestamp) {

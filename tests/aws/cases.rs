@@ -22,6 +22,14 @@ const ROUTING: [(&str, &str, &str); 6] = [
     ("geoproximity", "aws/geoproximity-region=us-east-1", "aws/geoproximity-region=eu-west-1 aws/geoproximity-bias=-5"),
 ];
 
+/// The identifier, the location and the target health setting of geolocation sets that share one target.
+const LOCATIONS: [(&str, &str, bool); 4] = [
+    ("stay/europe/DE", "country-code=DE", false),
+    ("stay/europe/XK", "country-code=XK", false),
+    ("leave/other/NA", "country-code=NA", true),
+    ("leave/other/continent-NA", "continent-code=NA", true),
+];
+
 /// Change batches in order. Fencing relies on their atomicity, and the publisher parses their error messages.
 const BATCHES: [&[&str]; 10] = [
     &["CREATE www 60 A 192.0.2.1", "CREATE * 60 TXT one"],
@@ -99,7 +107,14 @@ async fn routed_sets(sandbox: &Sandbox) -> Result<(), String> {
     nested.push("www 60 A 192.0.2.3; b aws/failover=SECONDARY".to_owned());
     let mut steps = vec![("plain", plain.clone())];
     steps.extend(ROUTING.map(|(step, first, second)| (step, pair(first, second))));
-    steps.extend([("nested", nested), ("plain again", plain), ("deleted", Vec::new())]);
+    // The shape of client rules. A rule with `whenDown: Stay` must not evaluate its target.
+    let mut located = pair("aws/weight=1", "aws/weight=2");
+    for (id, location, evaluates) in LOCATIONS {
+        let properties = format!("alias=true aws/evaluate-target-health={evaluates} aws/geolocation-{location}");
+        located.push(format!("www 60 A app.{apex}.; {id} {properties}"));
+    }
+    located.push("www 60 A 192.0.2.3; default aws/geolocation-country-code=*".to_owned());
+    steps.extend([("nested", nested), ("client rules", located), ("plain again", plain), ("deleted", Vec::new())]);
 
     let mut site = TestSite::new(sandbox.publisher(&manager), manager, apex.clone(), "a", &["a"]);
     site.run(1).await;

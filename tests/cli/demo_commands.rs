@@ -21,6 +21,7 @@ fn the_printed_commands_show_the_failover() {
         until_equal("the answer", &expected, || paste(&demo, "+short"));
     };
     until_answer("127.0.0.11");
+    assert!(paste(&demo, "+subnet").ends_with("\n127.0.0.31\n"));
     paste(&demo, "  rm ");
     until_answer("127.0.0.31");
     paste(&demo, "  touch ");

@@ -8,6 +8,7 @@
 
 pub mod api_server;
 pub mod cloudflare;
+pub mod countries;
 pub mod etcd;
 pub mod external_dns;
 pub mod federation;

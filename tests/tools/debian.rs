@@ -3,7 +3,7 @@
 //! Missing packages are installed as root or with passwordless `sudo`. Otherwise the step fails and prints the command
 //! to run. Debian's services are not started: tests run their own servers on high loopback ports.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
@@ -122,6 +122,18 @@ apt-get update --quiet
 apt-get install --yes --quiet --no-install-recommends "$@"
 "#;
 
+/// Unpacks the package `$2` in the directory `$1`. It needs no root, because it keeps its own package lists.
+const UNPACK: &str = r#"
+set -eu
+mkdir -p "$1/apt/lists/partial" "$1/apt/cache/archives/partial"
+cd "$1/apt"
+options="-o Dir::State::Lists=$PWD/lists -o Dir::Cache=$PWD/cache -o APT::Sandbox::User=root"
+apt-get $options update --quiet
+apt-get $options download --quiet "$2"
+dpkg-deb --extract ./*.deb "$1"
+rm -r "$1/apt"
+"#;
+
 /// The location of an official Go installation, which is not on the default `PATH`.
 pub(crate) const GO: &str = "/usr/local/go/bin/go";
 
@@ -133,6 +145,16 @@ pub fn provide(work_dir: &Path) -> anyhow::Result<()> {
 /// Installs the servers that steered answers are compared with.
 pub fn provide_steering_servers(work_dir: &Path) -> anyhow::Result<()> {
     provide_all(work_dir, STEERING_SERVERS)
+}
+
+/// Returns the lists of IPv4 and IPv6 ranges by country from `tor-geoipdb`. The data is that of the `IPFire` Project,
+/// under CC BY-SA 4.0. The package is only unpacked, because installing it would also install a Tor daemon.
+pub fn provide_country_ranges() -> anyhow::Result<[PathBuf; 2]> {
+    let ipv4 = crate::install_file_once(&crate::cache()?, "tor-geoipdb", "debian", "usr/share/tor/geoip", |prefix| {
+        run(command(Path::new("/"), "sh", &["-c", UNPACK, "sh"]).arg(prefix).arg("tor-geoipdb"))
+    })?;
+    let ipv6 = ipv4.with_file_name("geoip6");
+    Ok([ipv4, ipv6])
 }
 
 /// Installs what a test node needs to run Pods.

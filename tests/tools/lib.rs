@@ -249,8 +249,20 @@ pub fn optimised_last_release() -> Result<PathBuf> {
 /// Returns the path of a tool, first calling `install` unless an earlier installation completed. The remains of an
 /// interrupted installation are removed. Concurrent callers wait for each other.
 fn install_once(cache: &Path, name: &str, version: &str, install: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+    install_file_once(cache, name, version, &format!("bin/{name}"), install)
+}
+
+/// Like [`install_once`], for a file at any path below the prefix.
+fn install_file_once(
+    cache: &Path,
+    name: &str,
+    version: &str,
+    file: &str,
+    install: impl FnOnce(&Path) -> Result<()>,
+) -> Result<PathBuf> {
     let prefix = cache.join(format!("{name}-{version}"));
-    let (file, marker) = (prefix.join("bin").join(name), prefix.join(".complete"));
+    let file = prefix.join(file);
+    let marker = prefix.join(".complete");
     fs::create_dir_all(cache).with_context(|| format!("cannot create {}", cache.display()))?;
     let lock = File::create(cache.join(format!(".{name}.lock")))?;
     lock.lock()?;

@@ -3,6 +3,7 @@
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
 mod calls;
+mod client_rules;
 mod conformance;
 mod delegation;
 mod fixture;

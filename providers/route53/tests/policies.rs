@@ -37,9 +37,13 @@ impl Fixture {
 
     /// Like `answers`, but before new health checks have a result.
     pub(crate) fn initial_answers(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
+        self.answers_to(Query { kind, region, ..Query::default() }, owner, down)
+    }
+
+    pub(crate) fn answers_to(&self, query: Query<'_>, owner: &str, down: &str) -> String {
         let failing = self.service.failing_checks(&down.split(' ').collect::<Vec<_>>()).into_iter();
         let failing: Vec<String> = failing.chain(down.split(' ').map(|host| format!("{host}."))).collect();
-        let answers = Query { kind, region, failing: &failing }.answers(&self.service.records(&self.zone), owner);
+        let answers = Query { failing: &failing, ..query }.answers(&self.service.records(&self.zone), owner);
         let line =
             |(answer, share): (&String, &f64)| format!("{} {:.0}%", answer.replace("52.0.0.", ""), share * 100.0);
         answers.iter().map(line).collect::<Vec<_>>().join(", ")
@@ -60,7 +64,7 @@ impl Fixture {
                 }
             }
             for owner in names {
-                let answers = Query { kind: "A", region: "", failing: &[] }.answers(&sets, owner);
+                let answers = Query { kind: "A", ..Query::default() }.answers(&sets, owner);
                 let was_answered = answered.insert(owner, !answers.contains_key(""));
                 assert!(answered[owner] || was_answered != Some(true), "{owner} is empty after {batch:#?}");
             }

@@ -16,10 +16,10 @@ use crate::{
 };
 
 /// A source whose workload had these targets, and has none now.
-struct Lost {
-    targets: &'static [&'static str],
+pub(crate) struct Lost {
+    pub(crate) targets: &'static [&'static str],
     /// A health check has emptied the names.
-    is_withdrawn: bool,
+    pub(crate) is_withdrawn: bool,
 }
 
 impl WantedSource for Lost {

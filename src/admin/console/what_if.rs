@@ -111,6 +111,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 td {
                     (widgets::name_link(&name.name.to_string(), name.view.as_deref()))
                     @if let Some(view) = &name.view { " " span.chip { "view " (view) } }
+                    @if let Some(rule) = &name.client_rule { " " span.chip { "rule " (rule) } }
                 }
                 td { (tone.badge(label)) }
                 td { (pools(&name.before)) }

@@ -1,10 +1,11 @@
-//! Positions on the globe, and those of networks.
+//! Positions on the globe, and the positions and countries of networks.
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
 use ipnet::IpNet;
+use mcdns_model::geography::Country;
 
-use super::{Coordinates, ranges::Ranges};
+use super::{Coordinates, countries::CountryTable, ranges::Ranges};
 
 const EARTH_RADIUS_KM: f32 = 6371.0;
 
@@ -12,11 +13,12 @@ const EARTH_RADIUS_KM: f32 = 6371.0;
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Point([f32; 3]);
 
-/// The coordinates of networks, compiled from a geolocation database.
+/// The coordinates and countries of networks, compiled from a geolocation database.
 #[derive(Default)]
 pub struct GeoTable {
     ranges: Ranges,
     points: Vec<Point>,
+    pub(super) countries: CountryTable,
 }
 
 /// Builds a [`GeoTable`].
@@ -59,6 +61,12 @@ impl GeoTable {
         self.points.is_empty()
     }
 
+    /// Whether any network has a country.
+    #[doc(hidden)]
+    pub fn has_countries(&self) -> bool {
+        !self.countries.ranges.is_empty()
+    }
+
     /// Returns the position of an address, and the length of the prefix that shares it.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
@@ -95,9 +103,16 @@ impl GeoTableBuilder {
         self.table.ranges.push(network, index);
     }
 
+    /// Sets the country of a network. This is fast only in order of address.
+    #[doc(hidden)]
+    pub fn push_country(&mut self, network: IpNet, country: Country) {
+        self.table.countries.ranges.push(network, country.index());
+    }
+
     /// Returns the table.
     pub fn finish(mut self) -> GeoTable {
         self.table.ranges.finish();
+        self.table.countries.ranges.finish();
         self.table
     }
 }

@@ -4,11 +4,15 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use hashbrown::HashMap;
 use ipnet::IpNet;
-use mcdns_model::{ClusterName, traffic::Location};
+use mcdns_model::{
+    ClusterName,
+    geography::Country,
+    traffic::{ClientRules, Location},
+};
 
 use super::{
-    ClientNetwork, ClientOptions, GeoTable, Proximity, Site, geography::Point, ranges::Ranges, regions::built_in,
-    stable_hash,
+    ClientNetwork, ClientOptions, GeoTable, Proximity, Site, countries::MergedTables, geography::Point, ranges::Ranges,
+    regions::built_in, stable_hash,
 };
 
 /// Locates clients: by the longest prefix among the known networks, otherwise by the geolocation database.
@@ -20,6 +24,7 @@ pub struct ClientMap {
     /// The networks behind `ranges`, for explanations.
     networks: Vec<IpNet>,
     geoip: Option<Arc<GeoTable>>,
+    merged_countries: MergedTables,
     /// By the hash of the name.
     regions: HashMap<u64, Point, foldhash::fast::RandomState>,
 }
@@ -77,6 +82,30 @@ impl ClientMap {
         }
         map.ranges.finish();
         map
+    }
+
+    /// Merges the countries that get the same answer under the rules of these policies, which widens the scopes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rules<'a>(mut self, policies: impl IntoIterator<Item = &'a ClientRules>) -> Self {
+        if let Some(geoip) = &self.geoip {
+            self.merged_countries = geoip.countries.merged_for(policies);
+        }
+        self
+    }
+
+    /// Returns the country of a client, according to the geolocation database.
+    #[doc(hidden)]
+    pub fn country_of(&self, address: IpAddr) -> Option<Country> {
+        Country::from_index(self.geoip.as_ref()?.countries.ranges.find(address.to_canonical()).0?)
+    }
+
+    /// Returns the index of a country that gets the same rules as the client's, in a list of rules with this digest.
+    /// Also returns the length of a prefix whose addresses all have that result.
+    #[inline]
+    pub(super) fn country_group(&self, digest: u64, address: IpAddr) -> (Option<usize>, u8) {
+        let Some(geoip) = &self.geoip else { return (None, 0) };
+        self.merged_countries.get(&digest).map_or(&geoip.countries.ranges, AsRef::as_ref).find(address)
     }
 
     /// Whether the region is built in or in `clients.regions`.
@@ -140,7 +169,7 @@ impl Position<'_> {
 }
 
 /// Sorts networks by address, with each one before those inside it.
-fn order(network: IpNet) -> (IpAddr, u8) {
+pub(super) fn order(network: IpNet) -> (IpAddr, u8) {
     (network.network(), network.prefix_len())
 }
 

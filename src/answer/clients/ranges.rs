@@ -4,23 +4,47 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-/// The value of addresses that are in no network.
-const NONE: u32 = u32::MAX;
 /// More ranges than this get an index of 16 bits instead of 8.
 const LARGE: usize = 256;
 
 /// Ranges of both families. Neighbouring ranges have different values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Ranges {
-    v4: Family<u32>,
-    v6: Family<u128>,
+pub(super) struct Ranges<V = u32> {
+    v4: Family<u32, V>,
+    v6: Family<u128, V>,
+}
+
+/// The type of the numbers. A smaller one saves memory.
+pub(super) trait Value: Copy + Eq + Default {
+    /// The value of addresses that are in no network.
+    const NONE: Self;
+
+    fn to_index(self) -> usize;
+}
+
+impl Value for u32 {
+    const NONE: Self = Self::MAX;
+
+    #[inline]
+    fn to_index(self) -> usize {
+        self as usize
+    }
+}
+
+impl Value for u8 {
+    const NONE: Self = Self::MAX;
+
+    #[inline]
+    fn to_index(self) -> usize {
+        self.into()
+    }
 }
 
 /// The first address and the value of each range. Addresses before the first one have no value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Family<T> {
+struct Family<T, V> {
     starts: Vec<T>,
-    values: Vec<u32>,
+    values: Vec<V>,
     /// For each value of an address's leading bits, how many ranges start below it; then the number of ranges.
     index: Vec<u32>,
     /// Reduces the first 16 bits to those that `index` uses.
@@ -62,9 +86,9 @@ macro_rules! bits {
 }
 bits!(u32, u128);
 
-impl Ranges {
+impl<V: Value> Ranges<V> {
     /// Sets the value of a network. Networks must come in order of their first address, wider ones first.
-    pub(super) fn push(&mut self, network: IpNet, value: u32) {
+    pub(super) fn push(&mut self, network: IpNet, value: V) {
         match network {
             IpNet::V4(network) => self.v4.push(network.network().into(), network.broadcast().into(), value),
             IpNet::V6(network) => self.v6.push(network.network().into(), network.broadcast().into(), value),
@@ -80,7 +104,7 @@ impl Ranges {
             IpAddr::V4(address) => self.v4.find(address.into()),
             IpAddr::V6(address) => self.find_v6(address.into()),
         };
-        ((value != NONE).then_some(value as usize), u8::try_from(prefix).unwrap_or(u8::MAX))
+        ((value != V::NONE).then_some(value.to_index()), u8::try_from(prefix).unwrap_or(u8::MAX))
     }
 
     /// Makes the networks findable. Call it after the last one.
@@ -89,14 +113,38 @@ impl Ranges {
         self.v6.finish();
     }
 
+    /// Whether no address has a value.
+    pub(super) fn is_empty(&self) -> bool {
+        self.v4.starts.is_empty() && self.v6.starts.is_empty()
+    }
+
+    /// Converts the values, and merges the neighbours that then have the same.
+    pub(super) fn merged(&self, convert: impl Fn(V) -> V) -> Self {
+        let mut merged = Self { v4: self.v4.merged(&convert), v6: self.v6.merged(&convert) };
+        merged.finish();
+        merged
+    }
+
     /// Not inlined, so that IPv4 does not pay for its registers.
     #[inline(never)]
-    fn find_v6(&self, address: u128) -> (u32, u32) {
+    fn find_v6(&self, address: u128) -> (V, u32) {
         self.v6.find(address)
     }
 }
 
-impl<T: Bits> Family<T> {
+impl<T: Bits, V: Value> Family<T, V> {
+    fn merged(&self, convert: impl Fn(V) -> V) -> Self {
+        let mut merged = Self::default();
+        for (start, value) in self.starts.iter().zip(&self.values) {
+            let value = convert(*value);
+            if merged.value_before(merged.values.len()) != value {
+                merged.starts.push(*start);
+                merged.values.push(value);
+            }
+        }
+        merged
+    }
+
     fn finish(&mut self) {
         self.starts.shrink_to_fit();
         self.values.shrink_to_fit();
@@ -106,7 +154,7 @@ impl<T: Bits> Family<T> {
     }
 
     /// Only the ends of enclosing networks lie after `first`, so this moves few elements.
-    fn push(&mut self, first: T, last: T, value: u32) {
+    fn push(&mut self, first: T, last: T, value: V) {
         let from = self.starts.iter().rposition(|start| *start < first).map_or(0, |index| index + 1);
         let next = last.next();
         let to = from + self.starts[from..].iter().take_while(|start| next.is_none_or(|next| **start <= next)).count();
@@ -118,15 +166,15 @@ impl<T: Bits> Family<T> {
     }
 
     #[inline]
-    fn value_before(&self, index: usize) -> u32 {
-        self.values.get(index.wrapping_sub(1)).copied().unwrap_or(NONE)
+    fn value_before(&self, index: usize) -> V {
+        self.values.get(index.wrapping_sub(1)).copied().unwrap_or(V::NONE)
     }
 
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
-    fn find(&self, address: T) -> (u32, u32) {
+    fn find(&self, address: T) -> (V, u32) {
         let bits = address.first_16_bits() >> self.shift;
-        let Some(&[from, to]) = self.index.get(bits..bits + 2) else { return (NONE, 1) };
+        let Some(&[from, to]) = self.index.get(bits..bits + 2) else { return (V::NONE, 1) };
         let index = from as usize + self.starts[from as usize..to as usize].partition_point(|start| *start <= address);
         let below = self.starts.get(index.wrapping_sub(1)).and_then(|start| start.previous());
         let prefix = |outside: Option<T>| outside.map_or(1, |outside| address.prefix_without(outside));

@@ -139,6 +139,9 @@ fn check_directory(
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
     }
+    if settings.clients.geoip_database.value.is_none() {
+        findings.extend(loaded.engine.inspect().diagnose_missing_countries());
+    }
     let views = publisher_views(settings);
     for destination in destinations(settings).0 {
         let name = destination.publisher.name();

@@ -7,7 +7,7 @@ use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render_plans};
 use mcdns_model::{Timestamp, check::Severity};
 use mcdns_plan::GuardOptions;
-use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine, delegation::written_zones};
+use mcdns_publish::{EngineSource, PublishedZone, RatedLimitation, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
 
 use super::{
@@ -74,11 +74,11 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
                     Err(error) => failed.push((one.publisher.name().to_owned(), apex.clone(), error)),
                 }
                 findings.extend(zone.notices());
-                limitations.extend(zone.limitations().all());
+                limitations.extend(zone.limitations().all_rated());
             }
         }
     });
-    findings.extend(limitations.iter().map(Limitation::diagnostic));
+    findings.extend(limitations.iter().map(RatedLimitation::diagnostic));
     let format = match arguments.output {
         PlanOutput::Text => PlanFormat::Text,
         PlanOutput::Json => PlanFormat::Json,

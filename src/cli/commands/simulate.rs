@@ -90,7 +90,7 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             _ => output.paint(Paint::Bad, "no healthy target"),
         };
         let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
-        let cells = [one.name.to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()];
+        let cells = [OneLine(&one.title()).to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()];
         one.view.iter().cloned().chain(cells).collect::<Vec<_>>()
     };
     let rows: Vec<_> = simulation.names.iter().map(row).collect();

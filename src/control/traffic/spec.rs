@@ -3,15 +3,15 @@
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,
-    internal::{FailoverSpec, HealthCheckSpec, PolicySpec, ReadinessSpec},
+    internal::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
     traffic::{
-        Affinity, CheckPolicy, ExternalTarget, Failback, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier,
-        Weights, WhenNone,
+        Affinity, CheckPolicy, ClientRule, ExternalTarget, Failback, FailoverPolicy, Policy, Protocol, ReadinessPolicy,
+        Tier, Weights, WhenNone,
     },
 };
 use serde_json::{Value, json};
@@ -30,12 +30,14 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
         affinity,
         max_addresses,
         external_targets,
+        client_rules,
         last_valid: _,
     } = policy;
     let target = |one: &RecordId| api::TargetRef { kind: one.kind_name().to_owned(), name: one.name.name.to_string() };
     let max_stale = max_stale.map(show_duration);
     json!(PolicySpec {
         affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
+        client_rules: client_rules.iter().map(client_rule).collect(),
         external_targets: external_targets.iter().map(external_target).collect(),
         failover: (*failover != FailoverPolicy::default()).then(|| failover_spec(failover)),
         health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, ..check(one) }),
@@ -53,6 +55,16 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
             },
         }),
     })
+}
+
+fn client_rule(rule: &ClientRule) -> ClientRuleSpec {
+    let clients = ClientMatchSpec {
+        continents: rule.clients.continents.iter().map(|continent| continent.code().to_owned()).collect(),
+        countries: rule.clients.countries.iter().map(|country| country.code().to_owned()).collect(),
+        networks: rule.clients.networks.iter().map(ToString::to_string).collect(),
+    };
+    let when_down = rule.is_strict().then(|| "Stay".to_owned());
+    ClientRuleSpec { clients, name: rule.name.to_string(), to: tier(&rule.to), when_down }
 }
 
 fn failover_spec(failover: &FailoverPolicy) -> FailoverSpec {

@@ -62,7 +62,13 @@ fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::Reco
         name: record.name.name.to_string(),
         recovering_tiers,
     };
-    internal::RecordStatus { health, ipv6: view.ipv6.as_deref().map(tier_status) }
+    let client_rules = view.rules.iter().map(|(name, view)| internal::ClientRuleStatus {
+        active_pools: view.active_pools.iter().map(ToString::to_string).collect(),
+        ipv6: view.ipv6.as_deref().map(tier_status),
+        name: name.to_string(),
+        tiers: tier_status(&view.tiers),
+    });
+    internal::RecordStatus { client_rules: client_rules.collect(), health, ipv6: view.ipv6.as_deref().map(tier_status) }
 }
 
 fn tier_status(TierState { failed, recovering, active }: &TierState) -> internal::TierStatus {

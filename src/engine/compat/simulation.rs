@@ -61,7 +61,8 @@ impl From<crate::Simulation> for Simulation {
             after,
             outcome,
         };
-        Self { pools, names: names.into_iter().map(name).collect(), unresolved_hosts, unread_workloads }
+        let without_rule = names.into_iter().filter(|one| one.client_rule.is_none());
+        Self { pools, names: without_rule.map(name).collect(), unresolved_hosts, unread_workloads }
     }
 }
 

@@ -80,6 +80,11 @@ impl Engine {
         self.traffic.set_failback_role(role, now)
     }
 
+    /// Sets whether the server has no geolocation database with countries, which the findings about client rules need.
+    pub fn set_lacks_countries(&mut self, lacks_countries: bool) {
+        self.traffic.set_lacks_countries(lacks_countries);
+    }
+
     /// Sets which reports of linked sites are current. Returns whether that needs an update.
     pub fn set_site_contacts(&mut self, sites: SiteContacts) -> bool {
         self.traffic.set_site_contacts(sites)

@@ -203,13 +203,15 @@ impl Facts {
         self.model.stand_ins().map(|(workload, _)| workload)
     }
 
-    /// Builds the client map from the settings and the members' Nodes. This visits all Nodes.
+    /// Builds the client map from the settings, the members' Nodes and the client rules. This visits all of them.
     pub fn client_map(&self, options: &ClientOptions, geoip: Option<Arc<GeoTable>>) -> ClientMap {
         let mut members = self.members();
         for (cluster, member) in &mut members {
             member.networks = self.model.networks(cluster).to_vec();
         }
-        ClientMap::new(options, &members, geoip)
+        let policies = self.model.objects_of_kind(ResourceKind::TrafficPolicy, &Scope::Host);
+        let rules = policies.filter_map(|(name, _)| Some(&self.policy(name)?.client_rules));
+        ClientMap::new(options, &members, geoip).with_rules(rules)
     }
 
     /// Returns the clusters, without their networks.

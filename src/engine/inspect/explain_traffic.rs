@@ -101,14 +101,17 @@ pub struct TrafficCounts {
     pub targets_failing: u64,
     /// A tier other than the first is active.
     pub failed_over: u64,
-    /// No address passes.
+    /// No address passes, or none of a client rule with `whenDown: Stay`.
     pub failed_open: u64,
 }
 
 /// An evaluation as it applies to one name.
 struct EvaluationAtName<'a> {
     inspector: &'a Inspector<'a>,
+    /// For the client: among the pools of its rule, or by the policy of its cluster.
     evaluation: &'a Evaluation,
+    /// For the clients that have neither.
+    general: &'a Evaluation,
     coverage: &'a Coverage,
     shares: Vec<PoolShare>,
 }
@@ -129,7 +132,7 @@ impl Inspector<'_> {
             TrafficCounts { policies: self.traffic.policy_names().count() as u64, ..TrafficCounts::default() };
         for tracked in self.layer.tracked().values() {
             let count = match tracked.state() {
-                RecordHealthState::FailedOpen => &mut counts.failed_open,
+                RecordHealthState::FailedOpen | RecordHealthState::RuleDown => &mut counts.failed_open,
                 RecordHealthState::FailedOver => &mut counts.failed_over,
                 RecordHealthState::TargetsFailing | RecordHealthState::NoReadyEndpoints => &mut counts.targets_failing,
                 RecordHealthState::Healthy => &mut counts.healthy,
@@ -181,19 +184,30 @@ impl Inspector<'_> {
         let evaluation = computed.traffic;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
         let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
-        let steered =
-            steered.as_ref().map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
-        let shares = steered.map(|steered| explain_steering(steered, clients, client)).unwrap_or_default();
-        let general =
-            EvaluationAtName { inspector: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };
+        let steered = steered.map(|all| cluster.and_then(|one| all.by_cluster.get(one)).cloned().unwrap_or(all));
+        let (own, steered) = match evaluation.rule_of(&coverage, clients, client) {
+            Some((_, rule)) => {
+                (Some(&rule.narrowed), rule.narrowed.steered(&coverage, computed.ttl, false).map(Arc::new))
+            }
+            None => (own, steered),
+        };
+        let shares = steered.map(|steered| explain_steering(&steered, clients, client)).unwrap_or_default();
+        let general = EvaluationAtName {
+            inspector: self,
+            evaluation: &evaluation,
+            general: &evaluation,
+            coverage: &coverage,
+            shares: Vec::new(),
+        };
         let subject = EvaluationAtName { evaluation: own.unwrap_or(&evaluation), shares, ..general };
+        let client_step = evaluation.rule_step(&coverage, clients, client).or_else(|| subject.client_step(&key));
         Some(TrafficExplanation {
             policy: evaluation.source.as_ref().map(ToString::to_string),
             policy_site: evaluation
                 .source
                 .as_ref()
                 .and_then(|name| Some(self.facts.policy_object(name)?.site()?.to_string())),
-            steps: subject.client_step(&key).into_iter().chain(subject.steps(&key, clients, client)).collect(),
+            steps: client_step.into_iter().chain(subject.steps(&key, clients, client)).collect(),
             pools: subject.pools().map(|(_, pool)| subject.explain_pool(pool)).collect(),
             differences: general.differences(),
         })
@@ -308,7 +322,7 @@ impl EvaluationAtName<'_> {
             Coverage::Level { .. } if self.evaluation.answering(self.coverage).is_empty() => {
                 format!("{summary}; no pool is left at this level")
             }
-            _ if self.evaluation.is_idle() => format!("{summary}; none has a ready endpoint, so the name is kept"),
+            _ if self.general.is_idle() => format!("{summary}; none has a ready endpoint, so the name is kept"),
             _ => summary,
         }
     }
@@ -325,7 +339,13 @@ impl EvaluationAtName<'_> {
         };
         let own = self.evaluation.own();
         let open = if own.failed_open() {
-            let scope = if self.evaluation.pinned_tier > 0 { " that the pin allows" } else { "" };
+            let scope = if self.evaluation.pinned_tier > 0 {
+                " that the pin allows"
+            } else if self.evaluation.pools.len() < self.general.pools.len() {
+                " for this client"
+            } else {
+                ""
+            };
             format!("; no {}{scope} passes, so the check is ignored", Family::address_noun(own.only_failed_family()))
         } else {
             String::new()
@@ -338,13 +358,18 @@ impl EvaluationAtName<'_> {
     fn drains(&self, record: &RecordId) -> String {
         let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
-            let effect = self.evaluation.drains.iter().find(|one| one.name == drain.name)?.effect;
+            let result = self.general.drains.iter().find(|one| one.name == drain.name)?;
             let (name, cluster) = (&drain.name, &drain.spec.cluster);
-            Some(match (drain.phase(), effect) {
+            Some(match (drain.phase(), result.effect) {
                 (None, _) => format!("drain {name} has not started"),
                 (_, DrainEffect::Idle) => format!("drain {name} has nothing to move"),
                 (_, DrainEffect::Moved) => {
                     format!("drain {name} has moved {} % of the traffic of {cluster}", drain.percent)
+                }
+                _ if let Some(rule) = &result.blocking_rule => {
+                    format!(
+                        "drain {name} has no healthy destination in rule {rule}, so {cluster} stays for its clients"
+                    )
                 }
                 _ if self.evaluation.own().families.len() > 1 => {
                     format!("drain {name} needs a healthy destination for each address family, so {cluster} stays")
@@ -418,7 +443,7 @@ impl EvaluationAtName<'_> {
                 (_, Some(result)) if verdict == AddressVerdict::Passing && traffic.probes().is_held_down(&probe) => {
                     ("held down after flapping, but no other address passes".to_owned(), result.votes.clone())
                 }
-                (_, Some(result)) if !self.evaluation.kept_failing.contains_key(&address) => {
+                (_, Some(result)) if !self.general.kept_failing.contains_key(&address) => {
                     (result.reason.clone(), result.votes.clone())
                 }
                 _ if verdict.is_decided() => ("last known verdict".to_owned(), Vec::new()),

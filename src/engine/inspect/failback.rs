@@ -93,15 +93,21 @@ impl Inspector<'_> {
         }
     }
 
-    /// Warns of the linked sites that ignore a manual failback.
+    /// Warns of the linked sites that ignore a manual failback or client rules. A policy cannot have both.
     pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
         let sites = &self.traffic.failbacks().sites().outdated;
-        let is_file = self.facts.policy_object(name)?.origin.is_some();
-        if policy.failover.failback != Failback::Manual || sites.is_empty() || is_file {
+        if sites.is_empty() || self.facts.policy_object(name)?.origin.is_some() {
             return None;
         }
-        let message = format!("site {} runs a release without this field, and fails back by itself", list(sites));
-        let finding = Diagnostic::new(Reason::FieldUnknownAtSite, message).field("spec.failover.failback");
+        let (field, effect) = if policy.failover.failback == Failback::Manual {
+            ("spec.failover.failback", "fails back by itself")
+        } else if !policy.client_rules.is_empty() {
+            ("spec.clientRules", "gives every client all pools")
+        } else {
+            return None;
+        };
+        let message = format!("site {} runs a release without this field, and {effect}", list(sites));
+        let finding = Diagnostic::new(Reason::FieldUnknownAtSite, message).field(field);
         Some(finding.with_severity(Severity::Warning).help("upgrade mcdns and its CRDs at every site"))
     }
 }
@@ -111,6 +117,6 @@ pub(super) fn describe_pin(pin: &Pin) -> String {
     format!("failed over at {}, and pin {} keeps it on {}", pin.since.to_utc(), pin.id, list(&pin.pools))
 }
 
-fn list(names: &BTreeSet<ClusterName>) -> String {
+pub(super) fn list(names: &BTreeSet<ClusterName>) -> String {
     names.iter().map(AsRef::as_ref).collect::<Vec<&str>>().join(", ")
 }

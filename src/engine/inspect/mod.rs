@@ -2,6 +2,7 @@
 //!
 //! A finding is computed beside the code that knows its subject, and [`Inspector::diagnose`] collects them all.
 
+mod client_rules;
 mod clients;
 mod cluster_set;
 mod clusters;

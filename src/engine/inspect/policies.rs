@@ -68,7 +68,7 @@ impl Inspector<'_> {
         records.filter(|key| self.layer.records().contains_key(key)).collect()
     }
 
-    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &TrackedHealth> {
+    pub(super) fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &TrackedHealth> {
         self.records_governed_by(name).iter().filter_map(|key| self.layer.tracked().get_key_value(key)).collect()
     }
 
@@ -103,6 +103,7 @@ impl Inspector<'_> {
                     let scope = if is_pinned { " that the pin allows" } else { "" };
                     ("FailedOpen", format!("no {address}{scope} passes, so the check is ignored"))
                 }
+                RecordHealthState::RuleDown => ("RuleDown", "a client rule has no healthy pool".to_owned()),
                 RecordHealthState::FailedOver => {
                     let pools: Vec<&str> = health.active_pools.iter().map(|pool| &**pool).collect();
                     ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
@@ -223,7 +224,11 @@ impl Inspector<'_> {
             if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
                 let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
                 let finding = warning(Reason::PolicyShadowed, message).field(field);
-                findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
+                findings.push((
+                    "NameTaken",
+                    finding
+                        .help("only a policy of the object that has the name applies; its namespace must attach one"),
+                ));
             }
             let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
             let foreign = shared.find(|shared| shared.namespace != name.namespace);
@@ -257,6 +262,7 @@ impl Inspector<'_> {
             })
             .collect();
         findings.extend(self.unmatched_references(policy));
+        findings.extend(self.client_rule_findings(name, policy));
         findings.extend(self.outdated_site_finding(name, policy).map(|finding| ("SiteOutdated", finding)));
         for (index, target) in policy.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");

@@ -1,7 +1,8 @@
 //! Decides whether an edit of a policy is refused.
 //!
 //! It is refused if it adds a reference that matches nothing, and a pool or a target loses its place: no reference
-//! selects it any longer, or it had traffic with all pools healthy and would get none.
+//! selects it any longer, or it had traffic with all pools healthy and would get none. It is also refused if it adds
+//! a client rule that selects no pool.
 //!
 //! What has not been read may exist, so a pool or a target that is only *possible* can lose its place too.
 
@@ -12,7 +13,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     health::Health,
     level_label,
-    traffic::{ExternalTarget, Policy, Weights},
+    traffic::{ClientRule, ExternalTarget, Policy, Weights},
 };
 
 use super::{
@@ -36,8 +37,10 @@ struct Edit<'a> {
 /// What one version of a policy does with a pool.
 #[derive(Clone, Copy)]
 struct Place {
-    /// Whether a tier or an entry of the weights other than `*` selects it.
+    /// Whether a tier, a client rule or an entry of the weights other than `*` selects it.
     is_selected: bool,
+    /// Bit n is set if a client rule selects it that has the name of rule n of the new version.
+    rules: u64,
     /// Its tier, and whether its weight is 0. While all pools are healthy, those with the lowest rank get the traffic.
     rank: (usize, bool),
 }
@@ -63,14 +66,20 @@ impl Inspector<'_> {
     pub fn refusal_of_edit(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Diagnostic> {
         let may_lack_clusters = !are_read || self.facts.unknown_lists().any(|list| list.member().is_none());
         let edit = Edit { inspector: *self, before, after, may_lack_clusters };
-        let mut added = edit.added_references();
+        edit.refusal_of_reference().or_else(|| edit.refusal_of_rule())
+    }
+}
+
+impl<'a> Edit<'a> {
+    fn refusal_of_reference(&self) -> Option<Diagnostic> {
+        let mut added = self.added_references();
         if added.is_empty() {
             return None;
         }
-        let known = self.known_names(after);
+        let known = self.inspector.known_names(self.after);
         added.retain(|one| !known.contains(one.referent));
         let unmatched = *added.first()?;
-        let loss = edit.lost_target().or_else(|| edit.lost_pool(&added))?;
+        let loss = self.lost_target().or_else(|| self.lost_pool(&added))?;
         let message = format!("{}, and the edit {loss}", unmatched.describe_unknown());
         let help = format!(
             "correct the reference, or add it in a separate edit if it is intended; {}",
@@ -78,13 +87,43 @@ impl Inspector<'_> {
         );
         Some(Diagnostic::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
     }
-}
 
-impl<'a> Edit<'a> {
-    /// Returns the references that are new in the tiers, the weights or the targets. A reference to an external target
-    /// counts as new too, because the edit may have renamed the target.
+    /// Returns the error for a client rule that selects no pool of the policy's records, if the rule is new, has another
+    /// `to`, or has become `Stay`.
+    fn refusal_of_rule(&self) -> Option<Diagnostic> {
+        let is_added = |rule: &ClientRule| {
+            let old = self.before.client_rules.iter().find(|old| old.name == rule.name);
+            old.is_none_or(|old| old.to != rule.to || rule.is_strict() && !old.is_strict())
+        };
+        let mut added = self.after.client_rules.iter().enumerate().filter(|(_, rule)| is_added(rule)).peekable();
+        added.peek()?;
+        let mut pools = self.external_pools();
+        let mut may_have_pools = false;
+        for target in &self.after.targets {
+            may_have_pools |= self.may_be_unread(target);
+            let records = self.inspector.records_of_target(target);
+            let workloads = records.iter().filter_map(|record| self.inspector.layer.model().workload(record));
+            pools.extend(workloads.flat_map(|workload| self.pools_of(Some(workload)).known));
+        }
+        // Before the workload is deployed, no client can lose it.
+        if pools.is_empty() && !may_have_pools {
+            return None;
+        }
+        let selecting = pools.iter().filter_map(|one| one.after).fold(0, |rules, place| rules | place.rules);
+        let (index, rule) = added.find(|(index, _)| selecting & (1 << index) == 0)?;
+        let message = format!("rule {} selects no pool of the policy's workloads", rule.name);
+        let help = "correct it, or deploy the workload there first; the edit takes effect once the rule selects a pool";
+        Some(
+            Diagnostic::new(Reason::UnknownReplacement, message)
+                .field(format!("spec.clientRules[{index}].to"))
+                .help(help),
+        )
+    }
+
+    /// Returns the references that are new in their part of the policy. A reference to an external target counts as new
+    /// too, because the edit may have renamed the target.
     fn added_references(&self) -> Vec<Reference<'a>> {
-        let identity = |one: Reference<'a>| (one.referent, one.index.is_some());
+        let identity = |one: Reference<'a>| (one.referent, one.list);
         let old: BTreeSet<_> = references(self.before).map(identity).collect();
         let was_external = |referent| self.before.external_targets.iter().any(|target| refers_to(referent, target));
         references(self.after).filter(|one| !old.contains(&identity(*one)) || was_external(one.referent)).collect()
@@ -180,7 +219,7 @@ impl<'a> Edit<'a> {
             let target = policy.external_targets.iter().find(|target| *target.name == *name)?;
             let region = target.region.as_deref().and_then(level_label);
             let weight = policy.weights.as_ref().map(|weights| weights.of_external(target));
-            Some(Place::new(policy, name, region.as_deref(), None, weight))
+            Some(self.place(policy, name, region.as_deref(), None, weight))
         };
         let targets = self.before.external_targets.iter().chain(&self.after.external_targets);
         let mut names: BTreeSet<&str> = targets.map(|target| &*target.name).collect();
@@ -214,23 +253,33 @@ impl<'a> Edit<'a> {
     fn cluster_move(&self, pool: &'a str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> Move<'a> {
         let place = |policy: &Policy| {
             let weight = policy.weights.as_ref().map(|weights| weights.of_cluster(pool, None, 1));
-            Place::new(policy, pool, region, labels, weight)
+            self.place(policy, pool, region, labels, weight)
         };
         Move { pool, before: Some(place(self.before)), after: Some(place(self.after)) }
     }
-}
 
-impl Place {
-    fn new(
+    fn place(
+        &self,
         policy: &Policy,
         name: &str,
         region: Option<&str>,
         labels: Option<&BTreeMap<String, String>>,
         weight: Option<u32>,
-    ) -> Self {
+    ) -> Place {
         let tier = policy.failover.tier_of(name, region, labels);
         let is_weighted = matches!(&policy.weights, Some(Weights::Static(weights)) if weights.contains_key(name));
-        Self { is_selected: tier < policy.failover.tiers.len() || is_weighted, rank: (tier, weight == Some(0)) }
+        let mut place = Place {
+            is_selected: tier < policy.failover.tiers.len() || is_weighted,
+            rules: 0,
+            rank: (tier, weight == Some(0)),
+        };
+        for rule in policy.client_rules.iter().filter(|rule| rule.to.includes(name, region, labels)) {
+            place.is_selected = true;
+            if let Some(index) = self.after.client_rules.iter().position(|new| new.name == rule.name) {
+                place.rules |= 1 << index;
+            }
+        }
+        place
     }
 }
 
@@ -246,6 +295,9 @@ impl Pools<'_> {
             let before = one.before?;
             if before.is_selected && !one.after.is_some_and(|after| after.is_selected) {
                 return Some(format!("drops {}", one.pool));
+            }
+            if before.rules & !one.after.map_or(0, |after| after.rules) != 0 {
+                return Some(format!("drops {} from a client rule", one.pool));
             }
             let had_traffic = best.is_none_or(|best| before.rank <= best);
             let loses_traffic = had_traffic && one.after.is_none_or(|after| self.is_overtaken(before, after));

@@ -6,7 +6,7 @@ use mcdns_model::{
     ClusterName, LabelSelector, RecordId,
     check::{Diagnostic, Reason, shorten, suggestion},
     report::UnknownList,
-    traffic::{Policy, Weights},
+    traffic::{Policy, Tier, Weights},
 };
 
 use super::Inspector;
@@ -15,12 +15,22 @@ use crate::adapters::Workload;
 /// How many findings of a policy get a suggestion. Computing one visits all pools.
 const MAX_SUGGESTIONS: usize = 10;
 
-/// One entry of a policy's tiers, weights or `targetRefs`.
+/// One entry of a policy's tiers, client rules, weights or `targetRefs`.
 #[derive(Clone, Copy)]
 pub(super) struct Reference<'a> {
     pub(super) referent: Referent<'a>,
-    /// The index of its tier or its target; `None` in the weights.
-    pub(super) index: Option<usize>,
+    pub(super) list: List,
+    /// The index of its tier, its client rule or its target; 0 in the weights.
+    pub(super) index: usize,
+}
+
+/// The part of a policy that has a reference.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum List {
+    Tiers,
+    ClientRules,
+    Weights,
+    Targets,
 }
 
 /// What a reference asks for.
@@ -124,12 +134,17 @@ impl KnownNames<'_> {
 
 impl Reference<'_> {
     pub(super) fn field(self) -> String {
-        let Some(index) = self.index else { return "spec.weights.clusters".to_owned() };
-        match self.referent {
-            Referent::Pool(_) => format!("spec.failover.tiers[{index}].clusters"),
-            Referent::Region(_) => format!("spec.failover.tiers[{index}].regions"),
-            Referent::Selector(_) => format!("spec.failover.tiers[{index}].clusterSelector"),
-            Referent::Target(_) => format!("spec.targetRefs[{index}]"),
+        let index = self.index;
+        let part = match self.referent {
+            Referent::Pool(_) | Referent::Target(_) => "clusters",
+            Referent::Region(_) => "regions",
+            Referent::Selector(_) => "clusterSelector",
+        };
+        match self.list {
+            List::Tiers => format!("spec.failover.tiers[{index}].{part}"),
+            List::ClientRules => format!("spec.clientRules[{index}].to.{part}"),
+            List::Weights => "spec.weights.clusters".to_owned(),
+            List::Targets => format!("spec.targetRefs[{index}]"),
         }
     }
 
@@ -146,30 +161,32 @@ impl Reference<'_> {
 /// Returns the pools that a policy names, and then its regions, its selectors and its targets.
 pub(super) fn references(policy: &Policy) -> impl Iterator<Item = Reference<'_>> {
     let mut all = Vec::new();
-    let mut add = |referent, index| all.push(Reference { referent, index });
-    let tiers = || policy.failover.tiers.iter().enumerate();
-    for (index, tier) in tiers() {
-        for name in &tier.clusters {
-            add(Referent::Pool(name), Some(index));
+    let mut add = |referent, list, index| all.push(Reference { referent, list, index });
+    let tiers = policy.failover.tiers.iter().enumerate().map(|(index, tier)| (List::Tiers, index, tier));
+    let rules = policy.client_rules.iter().enumerate().map(|(index, rule)| (List::ClientRules, index, &rule.to));
+    let sets: Vec<(List, usize, &Tier)> = tiers.chain(rules).collect();
+    for &(list, index, set) in &sets {
+        for name in &set.clusters {
+            add(Referent::Pool(name), list, index);
         }
     }
     if let Some(Weights::Static(weights)) = &policy.weights {
         for name in weights.keys().filter(|name| ***name != *Weights::OTHERS) {
-            add(Referent::Pool(name), None);
+            add(Referent::Pool(name), List::Weights, 0);
         }
     }
-    for (index, tier) in tiers() {
-        for name in &tier.regions {
-            add(Referent::Region(name), Some(index));
+    for &(list, index, set) in &sets {
+        for name in &set.regions {
+            add(Referent::Region(name), list, index);
         }
     }
-    for (index, tier) in tiers() {
-        if let Some(selector) = &tier.cluster_selector {
-            add(Referent::Selector(selector), Some(index));
+    for &(list, index, set) in &sets {
+        if let Some(selector) = &set.cluster_selector {
+            add(Referent::Selector(selector), list, index);
         }
     }
     for (index, target) in policy.targets.iter().enumerate() {
-        add(Referent::Target(target), Some(index));
+        add(Referent::Target(target), List::Targets, index);
     }
     all.into_iter()
 }

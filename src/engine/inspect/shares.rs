@@ -62,7 +62,8 @@ impl Inspector<'_> {
         let evaluation = &computed.traffic;
         let client = client.map(|address| address.to_canonical());
         let cluster = client.and_then(|address| clients.cluster_of(address).0).filter(|_| coverage == Coverage::Global);
-        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).unwrap_or(evaluation);
+        let of_rule = evaluation.rule_of(&coverage, clients, client).map(|(_, rule)| &rule.narrowed);
+        let own = of_rule.or_else(|| evaluation.clients.get(cluster?)).unwrap_or(evaluation);
         let position = client.map(|address| clients.locate(address));
         let shares = own.wanted_shares(&coverage, position.as_ref());
         let shares = shares.into_iter().zip(own.actual_shares(&coverage, position.as_ref()));

@@ -3,16 +3,13 @@
 //! An Ingress has a record for each host, and usually all have the same addresses. Evaluating those once keeps the cost
 //! of the object near its size. A policy or a drain is evaluated for each host, and only equal results are shared.
 
-use std::sync::Arc;
-
 use mcdns_model::{
     LoadBalancerItem, RecordId,
     export::Export,
     shared::{Recent, Shared},
-    traffic::SteeredName,
 };
 
-use super::{Context, compute::WantedContent};
+use super::{Context, compute::WantedContent, steering::RecentAnswers};
 use crate::{
     adapters::{NameClaim, Workload},
     store::Lookup,
@@ -24,7 +21,7 @@ use crate::{
 pub(super) struct Siblings {
     last: Option<(RecordId, Shared<Evaluation>)>,
     pub(super) contents: Recent<WantedContent>,
-    pub(super) answers: Recent<Arc<SteeredName>>,
+    pub(super) answers: RecentAnswers,
 }
 
 impl Siblings {

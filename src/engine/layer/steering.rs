@@ -7,7 +7,12 @@ use std::{
 
 use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, shared::Recent, steering::ClusterTarget, traffic::SteeredName};
+use mcdns_model::{
+    RecordId,
+    shared::Recent,
+    steering::ClusterTarget,
+    traffic::{NameAnswers, RuleAnswers, SteeredName},
+};
 
 use super::{
     AffectedNames, Context, LayerReader,
@@ -18,6 +23,13 @@ use crate::{
     names::LevelNames,
     traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic},
 };
+
+/// The answers that were computed last.
+#[derive(Debug, Default)]
+pub(super) struct RecentAnswers {
+    general: Recent<Arc<SteeredName>>,
+    by_rule: Recent<Arc<RuleAnswers>>,
+}
 
 impl Context<'_> {
     /// Returns the names at which the pools of an accepted record can appear.
@@ -69,20 +81,28 @@ impl Context<'_> {
         &self,
         computed: &ComputedRecord,
         served: &Snapshot,
-        recent: &mut Recent<Arc<SteeredName>>,
-    ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
+        recent: &mut RecentAnswers,
+    ) -> BTreeMap<OwnerName, NameAnswers> {
+        let evaluation = &computed.traffic;
         let names = self.coverage(computed).into_iter();
         let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
-            let steered = computed.traffic.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
-            if matches!(coverage, Coverage::Level { .. }) && repeats_content(&steered, computed.wanted.get(&name)) {
+            let by_rule = evaluation.rule_answers(&coverage, computed.ttl);
+            let general = match evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name)) {
+                Some(general) => general,
+                // The zone's content would answer for all clients, including those that must stay with their rule.
+                None if by_rule.is_some() => evaluation.steered_as_published(&coverage, computed.ttl)?,
+                None => return None,
+            };
+            if matches!(coverage, Coverage::Level { .. }) && repeats_content(&general, computed.wanted.get(&name)) {
                 return None;
             }
-            if let Some(known) = served.steering().get(&name).filter(|known| ***known == steered) {
-                return Some((name, Arc::clone(known)));
-            }
-            let mut shared = Arc::new(steered);
-            recent.share(&mut shared);
-            Some((name, shared))
+            let (known_general, known_by_rule) =
+                served.steering().answers(&name).map(|known| (known.general, known.by_rule)).unzip();
+            let answers = NameAnswers {
+                general: share(general, known_general, &mut recent.general),
+                by_rule: by_rule.map(|by_rule| share(by_rule, known_by_rule.flatten(), &mut recent.by_rule)),
+            };
+            Some((name, answers))
         });
         steered.collect()
     }
@@ -94,7 +114,7 @@ impl Context<'_> {
         key: &RecordId,
         computed: &ComputedRecord,
         served: Option<&Snapshot>,
-        recent: &mut Recent<Arc<SteeredName>>,
+        recent: &mut RecentAnswers,
     ) -> Option<RecordTraffic> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
         let evaluation = &computed.traffic;
@@ -117,6 +137,15 @@ impl Context<'_> {
     }
 }
 
+/// Returns the allocation of an equal value that is served or recent, or else a new one.
+fn share<T: PartialEq>(value: T, served: Option<Arc<T>>, recent: &mut Recent<Arc<T>>) -> Arc<T> {
+    served.filter(|served| **served == value).unwrap_or_else(|| {
+        let mut shared = Arc::new(value);
+        recent.share(&mut shared);
+        shared
+    })
+}
+
 /// Whether there is nothing to choose, and the zone's content gives the same answer. That is so at most levels.
 fn repeats_content(steered: &SteeredName, content: Option<&WantedContent>) -> bool {
     let ([stage], Some(WantedContent::Addresses(rrsets))) = (&steered.stages[..], content) else { return false };
@@ -129,7 +158,7 @@ impl LayerReader<'_> {
         &self,
         mut names: BTreeSet<OwnerName>,
         affected: &AffectedNames,
-    ) -> Vec<(OwnerName, Option<Arc<SteeredName>>)> {
+    ) -> Vec<(OwnerName, Option<NameAnswers>)> {
         let table = self.snapshot().steering();
         match affected {
             AffectedNames::All => {
@@ -140,14 +169,14 @@ impl LayerReader<'_> {
             AffectedNames::Names(affected) => names.extend(affected.iter().cloned()),
         }
         let changes = names.into_iter().map(|name| (self.steered_at(&name), name));
-        changes.filter(|(now, name)| now.as_ref() != table.get(name)).map(|(now, name)| (name, now)).collect()
+        changes.filter(|(now, name)| *now != table.answers(name)).map(|(now, name)| (name, now)).collect()
     }
 
-    fn steered_at(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
-        self.steered_by_record(name).or_else(|| self.steered_by_endpoints(name).map(Arc::new))
+    fn steered_at(&self, name: &OwnerName) -> Option<NameAnswers> {
+        self.steered_by_record(name).or_else(|| Some(Arc::new(self.steered_by_endpoints(name)?).into()))
     }
 
-    fn steered_by_record(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
+    fn steered_by_record(&self, name: &OwnerName) -> Option<NameAnswers> {
         let claimant = self.winner(name)?.claimant();
         let steered = self.layer.records.get(&claimant.key())?.traffic.as_ref()?.steered.get(name)?;
         (self.context.zones.zone_of(name).is_some() && !self.is_reserved(name)).then(|| steered.clone())

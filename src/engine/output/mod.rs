@@ -14,7 +14,7 @@ use mcdns_plan::RoutedSet;
 pub use self::{
     endpoints::EndpointRrset,
     names::ChangedNames,
-    routing::{DrainedNames, NamePolicy, RoutedPool},
+    routing::{DrainedNames, NamePolicy, RoutedPool, RoutedRule},
 };
 use crate::{inspect::Inspector, names::NameSet};
 

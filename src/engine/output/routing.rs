@@ -13,14 +13,14 @@ use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     steering::{Choice, ClusterTarget, LoadBalancer, Target},
-    traffic::{AddedField, AddressVerdict, Decider, Decision, DrainEffect, HealthView, ReadyEndpoints, Removal},
+    traffic::{AddedField, AddressVerdict, ClientRule, Decider, Decision, Drain, HealthView, ReadyEndpoints, Removal},
 };
 use mcdns_plan::WantedName;
 
 use super::ServedView;
 use crate::{
     store::{IfDown, Lookup},
-    traffic::{Coverage, DrainState, Evaluation, RecordDrains, merge_addresses},
+    traffic::{Coverage, DrainState, Evaluation, RecordDrains, RuleEvaluation, leaves, merge_addresses},
 };
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
@@ -41,6 +41,28 @@ pub struct NamePolicy {
     pub healthy: Vec<RoutedPool>,
     /// The pools whether or not they pass, for a provider that runs the check itself.
     pub candidates: Vec<RoutedPool>,
+}
+
+/// A client rule as it applies at one name, for a provider that can route by geolocation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct RoutedRule {
+    /// The rule.
+    pub rule: ClientRule,
+    /// Like [`NamePolicy::active`], among the rule's pools. Each list is empty if the clients leave the rule.
+    pub active: Vec<RoutedPool>,
+    /// Like [`NamePolicy::healthy`].
+    pub healthy: Vec<RoutedPool>,
+    /// Like [`NamePolicy::candidates`].
+    pub candidates: Vec<RoutedPool>,
+}
+
+/// The decisions among some pools that publishers follow.
+struct PublishedDecisions {
+    /// With the leader's verdicts.
+    checked: Decision,
+    /// As if every failing address passed.
+    unchecked: Decision,
 }
 
 /// One pool of a [`NamePolicy`]. If its rank, weight or regions differ by address family, it is listed for each.
@@ -145,6 +167,45 @@ impl ServedView<'_> {
         policies
     }
 
+    /// Returns the client rules at each of these global names and hosts.
+    #[doc(hidden)]
+    pub fn client_rules(&self, names: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+        let mut by_record = BTreeMap::<RecordId, Vec<OwnerName>>::new();
+        for name in names {
+            if let Some(record) = self.owner_of(&name) {
+                by_record.entry(record).or_default().push(name);
+            }
+        }
+        let mut all = BTreeMap::<OwnerName, Vec<RoutedRule>>::new();
+        for (record, names) in &by_record {
+            let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
+            let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
+            let withdrawn = self.withdrawn_drains(record, &evaluation);
+            let general = PublishedDecisions {
+                checked: evaluation.published.clone(),
+                unchecked: self.unchecked_decision(record, &evaluation),
+            };
+            for (rule, one) in evaluation.client_rules() {
+                let own = PublishedDecisions::within(rule, one, &evaluation.published_health, &withdrawn);
+                for (name, coverage) in names.iter().filter_map(|name| coverages.get_key_value(name)) {
+                    let pools = |own: &Decision, general: &Decision, with_standbys| {
+                        if leaves(rule, &one.narrowed.pools, own, general) {
+                            return Vec::new();
+                        }
+                        one.narrowed.routed_pools(own, coverage, ready, with_standbys)
+                    };
+                    all.entry(name.clone()).or_default().push(RoutedRule {
+                        rule: rule.clone(),
+                        active: pools(&own.checked, &general.checked, false),
+                        healthy: pools(&own.checked, &general.checked, true),
+                        candidates: pools(&own.unchecked, &general.unchecked, true),
+                    });
+                }
+            }
+        }
+        all
+    }
+
     /// Returns the [`AddedField`]s of those of these policies that have any.
     #[doc(hidden)]
     pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
@@ -240,35 +301,55 @@ impl ServedView<'_> {
         Some((computed.traffic.into_inner(), coverages))
     }
 
-    /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.
-    fn unchecked_decision(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
-        // The pools that would pass are in no better class than these.
-        if evaluation.kept_pools().next().is_some() {
-            return evaluation.published.clone();
-        }
-        let mut view = HealthView { addresses: evaluation.published_health.addresses.clone(), ..HealthView::default() };
-        for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
-            *verdict = AddressVerdict::Passing;
-        }
+    /// Returns the drains whose clusters have left the zone's content.
+    fn withdrawn_drains(&self, record: &RecordId, evaluation: &Evaluation) -> Vec<&Drain> {
         let applying = self.traffic.drains().applying(record, self.layer.model());
-        let withdrawn = RecordDrains::new(&applying, &evaluation.pools).withdrawn();
-        let unblocked = withdrawn
-            .into_iter()
-            .zip(&evaluation.published.drains)
-            .filter(|(_, effect)| matches!(effect, DrainEffect::Moved | DrainEffect::Idle));
-        let drains: Vec<_> = unblocked.map(|(drain, _)| drain).collect();
-        // No address fails in this view, so it does not matter whether pools are unknown.
-        let decider = Decider {
-            pools: &evaluation.pools,
-            policy: &evaluation.policy,
-            has_all_pools: true,
-            pinned_tier: evaluation.pinned_tier,
-        };
-        let mut decision = decider.decide(&view, &drains);
-        // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
-        if matches!(&evaluation.published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {
-            decision.families.pop();
-        }
-        decision
+        RecordDrains::new(&applying, &evaluation.pools).withdrawn()
     }
+
+    fn unchecked_decision(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
+        let decider =
+            Decider { pinned_tier: evaluation.pinned_tier, ..Decider::new(&evaluation.pools, &evaluation.policy) };
+        let withdrawn = self.withdrawn_drains(record, evaluation);
+        decide_unchecked(decider, &evaluation.published_health, &evaluation.published, &withdrawn)
+    }
+}
+
+impl PublishedDecisions {
+    /// Decides among the pools of a client rule. `health` is the leader's view of the whole record.
+    fn within(rule: &ClientRule, evaluation: &RuleEvaluation, health: &HealthView, withdrawn: &[&Drain]) -> Self {
+        let decider = evaluation.decider();
+        let mut health = health.within(&rule.name);
+        health.drop_reordered_delays(decider.pools);
+        let checked = decider.decide(&health, withdrawn);
+        Self { unchecked: decide_unchecked(decider, &health, &checked, withdrawn), checked }
+    }
+}
+
+/// Decides as if every failing address passed. A drain that is blocked in the `published` decision stays blocked.
+fn decide_unchecked(decider: Decider<'_>, health: &HealthView, published: &Decision, withdrawn: &[&Drain]) -> Decision {
+    // The pools that would pass are in no better class than those that are kept although their backends are down.
+    if decider
+        .pools
+        .iter()
+        .zip(&published.pools)
+        .any(|(pool, decided)| pool.backends.are_down() && decided.is_in_levels())
+    {
+        return published.clone();
+    }
+    let mut view = HealthView { addresses: health.addresses.clone(), ..HealthView::default() };
+    for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
+        *verdict = AddressVerdict::Passing;
+    }
+    let unblocked = withdrawn.iter().zip(&published.drains).filter(|(_, effect)| !effect.is_blocked());
+    let drains: Vec<_> = unblocked.map(|(drain, _)| *drain).collect();
+    // No address fails in this view, so it does not matter whether pools are unknown.
+    let mut decision = Decider { has_all_pools: true, ..decider }.decide(&view, &drains);
+    // Callers compare the effects of two decisions, so each drain keeps its position.
+    decision.drains.clone_from(&published.drains);
+    // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
+    if matches!(&published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {
+        decision.families.pop();
+    }
+    decision
 }

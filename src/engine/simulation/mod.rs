@@ -54,6 +54,9 @@ enum PoolEvent<'a> {
 /// The pools in the answers at a name for each family, each with whether it is healthy.
 type AnsweringPools = SmallMap<(ClusterName, Family), bool>;
 
+/// A name, and the client rule whose clients ask for it.
+type Audience = (OwnerName, Option<Arc<str>>);
+
 /// The addresses of all records by the name and region of their pool, each with whether that pool is up.
 type PoolAddresses = BTreeMap<(ClusterName, Option<String>), Vec<(IpAddr, bool)>>;
 
@@ -63,7 +66,7 @@ type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 struct RecordAnswers {
-    names: SmallMap<OwnerName, AnsweringPools>,
+    names: SmallMap<Audience, AnsweringPools>,
     /// The records that share a host with this one, if it is their lead.
     members: Vec<RecordId>,
     ttl: Ttl,
@@ -268,9 +271,19 @@ impl Simulator {
             let is_own = |name: &OwnerName| {
                 layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
             };
-            let own = names.iter().filter(|(name, _)| is_own(name));
+            let mut answers = BTreeMap::new();
+            for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
+                answers.insert((name.clone(), None), self.answers_at(evaluation, &names, at));
+                if matches!(at, Coverage::Level { .. }) {
+                    continue;
+                }
+                for (index, rule) in evaluation.policy.client_rules.iter().enumerate() {
+                    let pools = answering_pools(evaluation, &evaluation.destinations(index), at);
+                    answers.insert((name.clone(), Some(rule.name.clone())), pools);
+                }
+            }
             let mut record = RecordAnswers {
-                names: own.map(|(name, at)| (name.clone(), self.answers_at(evaluation, &names, at))).collect(),
+                names: answers.into(),
                 ttl: computed.ttl,
                 is_idle: evaluation.is_idle(),
                 checked: self.checked(evaluation).into(),
@@ -326,18 +339,7 @@ impl Simulator {
         names: &BTreeMap<OwnerName, Coverage>,
         at: &Coverage,
     ) -> AnsweringPools {
-        let mut answers = BTreeMap::new();
-        for (_, decision) in &evaluation.stages {
-            for family in &decision.families {
-                answers.extend(evaluation.family_at(decision, family, at).into_iter().map(|one| {
-                    let pool = &evaluation.pools[one.index];
-                    let passes = |address: &IpAddr| evaluation.health.verdict(*address) == AddressVerdict::Passing;
-                    let is_up = evaluation.choice(one.index) == Choice::Ready || pool.addresses().iter().any(passes);
-                    ((pool.name.clone(), family.family), is_up && !family.failed_open)
-                }));
-            }
-        }
-        let answers = AnsweringPools::from(answers);
+        let answers = answering_pools(evaluation, &[evaluation], at);
         match at {
             Coverage::Level { above, .. }
                 if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>
@@ -370,8 +372,8 @@ impl Simulator {
         let in_pools =
             covered().filter(|(_, record)| record.names.values().flat_map(pools_in).any(|pool| pools.contains(pool)));
         let longest_ttl = in_pools.map(|(_, record)| record.ttl).max().unwrap_or(0);
-        for ((key, record), (name, before)) in covered().flat_map(|one| repeat(one).zip(&one.1.names)) {
-            let after = all.get_mut(key).and_then(|record| record.names.remove(name)).unwrap_or_default();
+        for ((key, record), (audience, before)) in covered().flat_map(|one| repeat(one).zip(&one.1.names)) {
+            let after = all.get_mut(key).and_then(|record| record.names.remove(audience)).unwrap_or_default();
             if before.is_empty() && after.is_empty() {
                 continue;
             }
@@ -406,8 +408,10 @@ impl Simulator {
             let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
             let remaining = all.get(key).into_iter().flat_map(|record| &record.remaining);
             let remaining = remaining.filter(|one| pools_in(&after).any(|pool| *pool == one.pool));
+            let (name, rule) = audience;
             names.push(SimulatedName {
                 name: name.clone(),
+                client_rule: rule.as_deref().map(str::to_owned),
                 view: key.1.clone(),
                 record: key.0.to_string(),
                 before: pools_in(before).cloned().collect(),
@@ -442,6 +446,23 @@ impl Simulator {
             estimates: Vec::new(),
         }
     }
+}
+
+/// Returns the pools that answer at a name according to any of `parts`, which are `whole` or its client rules.
+fn answering_pools(whole: &Evaluation, parts: &[&Evaluation], at: &Coverage) -> AnsweringPools {
+    let is_up = |pool: &Pool| {
+        let index = whole.pools.iter().position(|other| other.name == pool.name);
+        let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
+        index.is_some_and(|index| whole.choice(index) == Choice::Ready) || pool.addresses().iter().any(passes)
+    };
+    let mut answers = BTreeMap::new();
+    for (part, (_, decision)) in parts.iter().flat_map(|part| repeat(part).zip(&part.stages)) {
+        for family in &decision.families {
+            let pools = part.family_at(decision, family, at).into_iter().map(|one| &part.pools[one.index]);
+            answers.extend(pools.map(|pool| ((pool.name.clone(), family.family), is_up(pool) && !family.failed_open)));
+        }
+    }
+    answers.into()
 }
 
 /// Computes every record.

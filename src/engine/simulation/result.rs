@@ -77,6 +77,9 @@ pub struct SimulatedName {
     /// The name.
     #[schema(value_type = String)]
     pub name: OwnerName,
+    /// The client rule to whose clients this happens. Absent for the clients without a rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_rule: Option<String>,
     /// The view in which this happens. Absent without views.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
@@ -148,7 +151,7 @@ impl UnknownLocation {
 }
 
 impl Simulation {
-    /// Counts the names with an outcome, once for each view.
+    /// Counts the names with an outcome, once for each view and client rule.
     pub fn count(&self, outcome: SimulatedOutcome) -> usize {
         self.names.iter().filter(|name| name.outcome == outcome).count()
     }
@@ -188,6 +191,11 @@ impl Simulation {
 }
 
 impl SimulatedName {
+    /// Returns the name with its client rule, for people.
+    pub fn title(&self) -> String {
+        self.client_rule.as_ref().map_or_else(|| self.name.to_string(), |rule| format!("{} (rule {rule})", self.name))
+    }
+
     /// Says how soon the name would move, for people.
     pub fn timing(&self) -> String {
         let time = self.move_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)));

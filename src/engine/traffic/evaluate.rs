@@ -10,12 +10,14 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
     traffic::{
-        AddressVerdict, CheckPolicy, Decider, Decision, Drain, FamilyDecision, HealthView, Policy, Probe, Protocol,
+        AddressVerdict, CheckPolicy, Decider, Decision, Drain, FamilyDecision, HealthView, Policy, Pool, Probe,
+        Protocol,
     },
 };
 
 use super::{
     Evaluator,
+    client_rules::{General, add_drain_effects},
     clusters::ClusterResult,
     drains::{DrainState, RecordDrains},
     evaluation::Evaluation,
@@ -58,19 +60,35 @@ impl<'a> Evaluator<'a> {
         let rules = self.rules(key, workload, claim);
         let clusters = self.cluster_pools(workload, &rules, lists_all);
         let candidates = self.candidates(workload, &rules, &clusters);
-        let health = self.own_health(&rules, candidates.decider());
+        let mut health = self.own_health(&rules, candidates.decider());
         let drains = RecordDrains::new(&rules.drains, &candidates.pools);
         let decider = candidates.decider();
         let stages = own_decisions(decider, &health.view, &drains);
+        let general = General {
+            candidates: &candidates,
+            health: &health,
+            drains: &drains,
+            stages: &stages,
+            terms: claim.rules.terms,
+        };
+        let by_rule = self.evaluate_client_rules(&rules, general);
+        let client_rules = &rules.policy.client_rules;
+        health.view.rules =
+            client_rules.iter().zip(&by_rule).map(|(rule, one)| (rule.name.clone(), one.tiers())).collect();
+        let mut drain_results = drains.results(key, decider, &health.view);
+        add_drain_effects(&mut drain_results, client_rules, &by_rule);
+        let rule_deadlines = by_rule.iter().filter_map(|one| one.narrowed.deadline);
         let (published, published_health) = self.published_decision(&rules, decider, &health.view, &drains.withdrawn());
         let failback = stages.last().filter(|_| rules.policy.failover.delays_failback()).map(|(_, decision)| {
-            Box::new(self.record_failback(&rules, &candidates, &health, decision, &drains.complete()))
+            let mut failback = self.record_failback(&rules, &candidates, &health, decision, &drains.complete());
+            failback.add_client_rules(client_rules, &by_rule, &health);
+            Box::new(failback)
         });
         let mut evaluation = Evaluation {
             clusters: ClusterResult::all(clusters, candidates.best_cluster, &candidates.pools, &published),
-            drains: drains.results(key, decider, &health.view),
+            drains: drain_results,
             drain_ttl: drains.ttl_limit(),
-            deadline: health.deadline().into_iter().chain(candidates.next_expiry).min(),
+            deadline: health.deadline().into_iter().chain(candidates.next_expiry).chain(rule_deadlines).min(),
             terms: claim.rules.terms,
             climbs: self.facts.options().empty_levels == EmptyLevels::Climb,
             is_steered: rules.is_steered,
@@ -89,6 +107,7 @@ impl<'a> Evaluator<'a> {
             stages,
             published,
             published_health,
+            by_rule,
             clients: BTreeMap::new(),
             client_policy: None,
         };
@@ -148,12 +167,26 @@ impl<'a> Evaluator<'a> {
                 return (own_decision, own.clone());
             }
         }
+        // The same goes for a pool that fails here, if the clients of a rule have it only in the leader's view.
+        let fails = |pool: &&Pool| pool.addresses().iter().any(|address| has(AddressVerdict::Failing, address));
+        let is_outdated = |(rule, theirs): (&Arc<str>, &HealthView)| {
+            let mut failing =
+                decider.pools.iter().filter(|pool| theirs.active_pools.contains(&pool.name)).filter(fails);
+            failing.any(|pool| own.rules.get(rule).is_some_and(|ours| !ours.active_pools.contains(&pool.name)))
+        };
+        if of_leader.rules.iter().any(is_outdated) {
+            return (decider.decide(own, drains), own.clone());
+        }
         (decision, of_leader)
     }
 }
 
 /// Returns this server's decision for each stage of the drains, with its percentage of the answers.
-fn own_decisions(decider: Decider<'_>, health: &HealthView, drains: &RecordDrains<'_>) -> Vec<(u8, Decision)> {
+pub(super) fn own_decisions(
+    decider: Decider<'_>,
+    health: &HealthView,
+    drains: &RecordDrains<'_>,
+) -> Vec<(u8, Decision)> {
     drains.stages().into_iter().map(|(percent, drains)| (percent, decider.decide(health, &drains))).collect()
 }
 

@@ -18,7 +18,7 @@ use mcdns_model::{
     },
 };
 
-use super::{RemainingAddress, clusters::ClusterResult, failback::RecordFailback, health::probes_of};
+use super::{RemainingAddress, RuleEvaluation, clusters::ClusterResult, failback::RecordFailback, health::probes_of};
 
 /// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
 const IDLE_TTL: Ttl = 30;
@@ -28,6 +28,8 @@ const IDLE_TTL: Ttl = 30;
 pub(crate) struct DrainResult {
     pub(crate) name: Arc<str>,
     pub(crate) effect: DrainEffect,
+    /// The client rule that blocks it, if nothing else does.
+    pub(crate) blocking_rule: Option<Arc<str>>,
     /// The addresses of the drained cluster that other pools would still serve.
     pub(crate) remaining: BTreeSet<RemainingAddress>,
 }
@@ -75,6 +77,8 @@ pub(crate) struct Evaluation {
     pub(crate) drain_ttl: Option<Ttl>,
     /// What statuses and explanations say about each cluster, by name.
     pub(crate) clusters: Vec<ClusterResult>,
+    /// One entry for each client rule of the policy.
+    pub(crate) by_rule: Vec<RuleEvaluation>,
     /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
     pub(crate) clients: BTreeMap<ClusterName, Self>,
     /// Set in the values of `clients`, which have no verdicts and no published decision.

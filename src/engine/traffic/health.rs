@@ -9,7 +9,7 @@ use std::{
 
 use mcdns_model::{
     Timestamp,
-    traffic::{AddressVerdict, CheckPolicy, Decider, HealthView, Pool, Probe, after},
+    traffic::{AddressVerdict, CheckPolicy, ClientRule, Decider, HealthView, Pool, Probe, after},
 };
 
 use super::{Evaluator, evaluate::Rules};
@@ -22,6 +22,10 @@ pub(super) struct OwnHealth {
     pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
     /// The addresses that await their first probe, and have no earlier verdict.
     pub(super) unprobed: BTreeSet<IpAddr>,
+    /// The addresses that fail only because they have flapped.
+    held_down: Vec<IpAddr>,
+    /// The leader's view.
+    published: Option<HealthView>,
     /// When the next failback delay ends.
     next_failback: Option<Timestamp>,
 }
@@ -74,11 +78,38 @@ impl Evaluator<'_> {
         view.addresses = verdicts;
         view.active_pools.clear();
         view.lift_hold_downs(decider, &held_down);
-        // Without a clock, every delay that can run out has done so.
-        let now = self.facts.now().unwrap_or(Timestamp(i64::MAX));
-        let shared = |family| self.shared_tiers(rules, pools, published.as_ref(), family);
-        let next_failback = view.advance_tiers(decider, shared, now);
-        OwnHealth { view, kept_failing, unprobed, next_failback }
+        let shared = |family| self.shared_tiers(rules, None, pools, published.as_ref(), family);
+        let next_failback = view.advance_tiers(decider, shared, self.time_of_delays());
+        OwnHealth { view, kept_failing, unprobed, held_down, published, next_failback }
+    }
+
+    /// Computes the active tiers among the pools of a client rule. Also returns when its next failback delay ends.
+    pub(super) fn health_within(
+        &self,
+        rules: &Rules<'_>,
+        rule: &ClientRule,
+        decider: Decider<'_>,
+        whole: &OwnHealth,
+    ) -> (HealthView, Option<Timestamp>) {
+        let pools = decider.pools;
+        let mut published = whole.published.as_ref().and_then(|view| view.rules.get(&rule.name)).cloned();
+        let mut view = whole.view.within(&rule.name);
+        for view in published.iter_mut().chain([&mut view]) {
+            view.drop_reordered_delays(pools);
+        }
+        view.active_pools.clear();
+        // Other clients can leave the rule instead.
+        if rule.is_strict() {
+            view.lift_hold_downs(decider, &whole.held_down);
+        }
+        let shared = |family| self.shared_tiers(rules, Some(&rule.name), pools, published.as_ref(), family);
+        let next_failback = view.advance_tiers(decider, shared, self.time_of_delays());
+        (view, next_failback)
+    }
+
+    /// Without a clock, every delay that can run out has done so.
+    fn time_of_delays(&self) -> Timestamp {
+        self.facts.now().unwrap_or(Timestamp(i64::MAX))
     }
 
     /// Returns the result of a probe. Until there is one, the address keeps its previous verdict, or else takes the

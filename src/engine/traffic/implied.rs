@@ -114,14 +114,13 @@ impl Evaluation {
             }
         }
         // These policies have no health check, so it does not matter whether pools are unknown.
-        let decider = Decider { pools: &pools, policy: &policy, has_all_pools: true, pinned_tier: 0 };
+        let decider = Decider::new(&pools, &policy);
         let mut stages = Vec::new();
         for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {
             let own = decider.decide(&self.health, &drains);
             // A drain must move these clients too, even if their policy allows no other pool.
-            let is_blocked = own.drains.iter().zip(&general.drains).any(|effects| {
-                matches!(effects, (DrainEffect::LastPool | DrainEffect::DestinationUnhealthy, DrainEffect::Moved))
-            });
+            let mut effects = own.drains.iter().zip(&general.drains);
+            let is_blocked = effects.any(|(own, general)| own.is_blocked() && *general == DrainEffect::Moved);
             stages.push((*percent, if is_blocked { general.clone() } else { own }));
         }
         Self {

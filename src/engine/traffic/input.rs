@@ -95,8 +95,8 @@ impl Traffic {
         self.failbacks.shift(millis);
         let layers = self.views.iter_mut().map(|(_, layer)| layer).chain([&mut self.union]);
         for TrackedHealth { health, kept_failing, .. } in layers.flat_map(|layer| layer.tracked.values_mut()) {
-            let tiers = health.ipv6.as_deref_mut().into_iter().chain([&mut health.tiers]);
-            for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()).chain(kept_failing.values_mut()) {
+            health.shift_delays(millis);
+            for end in kept_failing.values_mut() {
                 end.0 = end.0.saturating_add(millis);
             }
         }

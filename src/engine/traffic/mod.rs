@@ -8,6 +8,7 @@
 //! | `drains/` | which drains apply, and their progress |
 //! | `evaluate.rs` | the steps from the exports of a record to the decision among its pools |
 //! | `pools.rs`, `implied.rs` | the pools of a record, with their tiers and weights |
+//! | `client_rules.rs` | the same decision among the pools of each client rule |
 //! | `health.rs` | the verdicts and active tiers at this server |
 //! | `failback/` | the delays and pins that keep traffic on a later tier |
 //! | `evaluation.rs`, `clusters.rs` | the result, and what statuses say about each cluster |
@@ -16,6 +17,7 @@
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
 
+mod client_rules;
 mod clusters;
 mod drains;
 mod evaluate;
@@ -47,6 +49,7 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
+    client_rules::{RuleEvaluation, RuleFault, leaves},
     clusters::ClusterResult,
     drains::{DrainInputs, DrainScope, DrainState, RecordDrains, RecordEffect},
     evaluation::Evaluation,
@@ -93,7 +96,7 @@ pub struct TrafficChanges {
     pub failbacks: BTreeSet<RecordId>,
     /// The latest change of each record's active tiers, according to this server's verdicts.
     pub events: BTreeMap<RecordId, TrafficEvent>,
-    /// Whether the networks or the location of a member may differ.
+    /// Whether the networks or the location of a member, or the client rules of a policy, may differ.
     pub networks: bool,
     /// Whether [`Traffic::memory`] may differ.
     pub memory: bool,
@@ -120,6 +123,8 @@ pub struct Traffic {
     options: TrafficOptions,
     /// Set in a simulation. No leader writes statuses there, so zones follow this server's verdicts.
     is_simulated: bool,
+    /// Whether the server is known to have no geolocation database with countries.
+    lacks_countries: bool,
     policies: Policies,
     probes: Probes,
     drains: Drains,
@@ -209,6 +214,17 @@ impl Traffic {
     /// Returns the settings in force.
     pub fn options(&self) -> &TrafficOptions {
         &self.options
+    }
+
+    pub(crate) fn lacks_countries(&self) -> bool {
+        self.lacks_countries
+    }
+
+    pub(crate) fn set_lacks_countries(&mut self, lacks_countries: bool) {
+        if self.lacks_countries != lacks_countries {
+            self.lacks_countries = lacks_countries;
+            self.review_policies_with_added_fields();
+        }
     }
 
     pub(crate) fn probes(&self) -> &Probes {

@@ -166,6 +166,21 @@ impl Evaluation {
 
     /// Returns this server's answers at a name; `None` if the zone's content answers.
     pub(crate) fn steered(&self, coverage: &Coverage, ttl: Ttl, is_published: bool) -> Option<SteeredName> {
+        self.steered_by(&self.stages, coverage, ttl, is_published)
+    }
+
+    /// Returns the zone's content at a name in the form of [`Evaluation::steered`].
+    pub(crate) fn steered_as_published(&self, coverage: &Coverage, ttl: Ttl) -> Option<SteeredName> {
+        self.steered_by(&[(100, self.published.clone())], coverage, ttl, false)
+    }
+
+    fn steered_by(
+        &self,
+        decisions: &[(u8, Decision)],
+        coverage: &Coverage,
+        ttl: Ttl,
+        is_published: bool,
+    ) -> Option<SteeredName> {
         let stage = |(percent, decision): &(u8, Decision)| {
             let remaining = self.pools_at(decision, coverage).into_iter();
             let remaining = merge_addresses(
@@ -181,7 +196,7 @@ impl Evaluation {
             pools.shrink_to_fit();
             Stage { percent: *percent, pools }
         };
-        let mut stages: Vec<Stage> = self.stages.iter().map(stage).collect();
+        let mut stages: Vec<Stage> = decisions.iter().map(stage).collect();
         if !is_published && stages.iter().all(|stage| stage.pools.is_empty()) {
             return None;
         }

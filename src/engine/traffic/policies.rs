@@ -72,6 +72,12 @@ impl Traffic {
         policies.filter(|(_, (_, policy))| policy.failover.failback == Failback::Manual).map(|(name, _)| name)
     }
 
+    /// Notes that the conditions of the policies with [added fields](Policy::added_fields) may differ.
+    pub(super) fn review_policies_with_added_fields(&mut self) {
+        let policies = self.policies.indexed.iter().filter(|(_, (_, policy))| !policy.added_fields().is_empty());
+        self.changes.policies.extend(policies.map(|(name, _)| name.clone()));
+    }
+
     /// Returns the policy that governs a record.
     pub fn governing_policy(&self, record: &RecordId) -> Option<&NamespacedName> {
         self.policies.of(record).next()
@@ -119,6 +125,9 @@ impl Traffic {
             ((is_held, object.created.is_none(), object.created, name.clone()), policy.clone())
         });
         let Policies { by_record, indexed, .. } = &mut self.policies;
+        let digest =
+            |entry: Option<&(PolicyRank, Arc<Policy>)>| entry.map_or(0, |(_, one)| one.client_rules.matches_digest());
+        self.changes.networks |= digest(indexed.get(name)) != digest(now.as_ref());
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
                 if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {

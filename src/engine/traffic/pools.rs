@@ -16,8 +16,8 @@ use mcdns_model::{
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
     traffic::{
-        Backends, BestCluster, Decider, Exclusion, ExternalTarget, Location, Policy, Pool, ReadyEndpoints,
-        ReportedPool, Weights, WhenNone, after,
+        Backends, BestCluster, ClientRule, Decider, Exclusion, ExternalTarget, Location, Policy, Pool, ReadyEndpoints,
+        ReportedPool, Tier, Weights, WhenNone, after,
     },
 };
 
@@ -50,6 +50,8 @@ pub(super) struct Candidates {
     /// The Services whose endpoints are counted for an ingress record.
     pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
+    /// The best state among all candidates, if a client rule has narrowed them.
+    best_other_cluster: BestCluster,
     /// False while a member that has never been read may have a further pool.
     pub(super) has_all_pools: bool,
     /// The first tier that a pin allows; 0 without one.
@@ -67,6 +69,7 @@ impl Candidates {
             policy: &self.policy,
             has_all_pools: self.has_all_pools,
             pinned_tier: self.pinned_tier,
+            best_other_cluster: self.best_other_cluster,
         }
     }
 }
@@ -193,9 +196,28 @@ impl<'a> Evaluator<'a> {
             self.add_exports(&mut candidates, workload);
         }
         self.remove_pools_of_other_views(&mut candidates, workload, clusters);
-        self.await_unknown_pools(&mut candidates, rules);
+        self.await_unknown_pools(&mut candidates, rules, None);
         candidates.pinned_tier = self.pinned_tier(rules, &candidates);
         candidates
+    }
+
+    /// Returns the candidates that a client rule selects.
+    pub(super) fn narrow(&self, all: &Candidates, rules: &Rules<'_>, rule: &ClientRule) -> Candidates {
+        let is_selected = |pool: &&Pool| {
+            let cluster = if pool.is_external { None } else { self.facts.clusters().states.get(&pool.name) };
+            rule.to.includes(&pool.name, pool.location.region.as_deref(), cluster.map(|state| &state.fact().labels))
+        };
+        let best_cluster = BestCluster::of(&all.pools);
+        let mut narrowed = Candidates {
+            pools: all.pools.iter().filter(is_selected).cloned().collect(),
+            policy: Arc::clone(&all.policy),
+            ready: all.ready.clone(),
+            best_cluster,
+            best_other_cluster: best_cluster,
+            ..Candidates::default()
+        };
+        self.await_unknown_pools(&mut narrowed, rules, Some(&rule.to));
+        narrowed
     }
 
     /// Removes the pools that have no address in the view, and notes whether the view may lack any.
@@ -209,8 +231,9 @@ impl<'a> Evaluator<'a> {
 
     /// Removes all pools if a member that has never been read may have a better one than each of them. A standby must
     /// not answer just because the primary has not been read, but it may answer if a known primary fails.
-    fn await_unknown_pools(&self, all: &mut Candidates, rules: &Rules<'_>) {
-        let unknown = self.best_unknown_rank(rules.key, &rules.policy);
+    /// `within` limits the members to those that a client rule selects.
+    fn await_unknown_pools(&self, all: &mut Candidates, rules: &Rules<'_>, within: Option<&Tier>) {
+        let unknown = self.best_unknown_rank(rules.key, &rules.policy, within);
         all.has_all_pools = unknown.is_none();
         if unknown.is_some_and(|best| all.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
             all.pools.clear();
@@ -277,7 +300,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
-    fn best_unknown_rank(&self, key: &RecordId, policy: &Policy) -> Option<(usize, bool)> {
+    fn best_unknown_rank(&self, key: &RecordId, policy: &Policy, within: Option<&Tier>) -> Option<(usize, bool)> {
         if !self.facts.may_lack_targets(key) {
             return None;
         }
@@ -288,10 +311,17 @@ impl<'a> Evaluator<'a> {
             if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
                 return None;
             }
-            // Without Nodes the region may be unknown, and with it the tier.
+            // Without Nodes the region may be unknown, and with it the client rule and the tier.
+            let region = state.locality.region.as_deref();
+            let may_select = |to: &Tier| {
+                to.includes(name, region, Some(&state.fact().labels)) || region.is_none() && !to.regions.is_empty()
+            };
+            if !within.is_none_or(may_select) {
+                return None;
+            }
             let tier_in = |region| policy.failover.tier_of(name, Some(region), Some(&state.fact().labels));
             let has_no_weight = policy.weights.as_ref().is_some_and(|weights| weights.of_cluster(name, None, 1) == 0);
-            Some((state.locality.region.as_deref().map_or(0, tier_in), has_no_weight))
+            Some((region.map_or(0, tier_in), has_no_weight))
         };
         self.facts.unknown_lists().filter_map(rank).min()
     }

@@ -12,11 +12,12 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     check::{Cause, Diagnostic, Reason, Severity},
     steering::Choice,
-    traffic::{AddressVerdict, CheckPolicy, Family, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
+    traffic::{AddressVerdict, CheckPolicy, Family, HealthView, NameAnswers, Probe, Protocol, ReadyEndpoints},
 };
 
 use super::{
-    Coverage, Evaluator, LayerId, Traffic, drains::RecordEffect, evaluation::Evaluation, failback::RecordFailback,
+    Coverage, Evaluator, LayerId, RuleFault, Traffic, drains::RecordEffect, evaluation::Evaluation,
+    failback::RecordFailback,
 };
 use crate::small::SmallMap;
 
@@ -26,7 +27,7 @@ const DAMPING_PERCENT: u128 = 10;
 /// The part of a record's state that traffic management adds.
 #[derive(Debug)]
 pub(crate) struct RecordTraffic {
-    pub(crate) steered: SmallMap<OwnerName, Arc<SteeredName>>,
+    pub(crate) steered: SmallMap<OwnerName, NameAnswers>,
     /// Sockets that must not be probed, with the reason.
     pub(crate) refused: Vec<(SocketAddr, &'static str)>,
     /// The regions that proximity may choose among.
@@ -53,6 +54,8 @@ pub(crate) struct TrackedHealth {
     pub(super) failed_open: bool,
     /// Set if only one family has failed open.
     pub(crate) failed_family: Option<Family>,
+    /// The client rules that fail their clients, by index.
+    pub(crate) rule_faults: Vec<(usize, RuleFault)>,
     failed_over: bool,
     is_idle: bool,
     /// Whether a server that restarted without this state would answer differently.
@@ -90,6 +93,8 @@ pub enum TrafficEventKind {
 pub(crate) enum RecordHealthState {
     NoReadyEndpoints,
     FailedOpen,
+    /// A client rule with `whenDown: Stay` has no healthy pool.
+    RuleDown,
     FailedOver,
     TargetsFailing,
     Healthy,
@@ -106,6 +111,8 @@ impl TrackedHealth {
             RecordHealthState::NoReadyEndpoints
         } else if self.failed_open {
             RecordHealthState::FailedOpen
+        } else if self.rule_faults.iter().any(|(_, fault)| *fault != RuleFault::NoPool) {
+            RecordHealthState::RuleDown
         } else if self.failed_over {
             RecordHealthState::FailedOver
         } else if self.failing_addresses() > 0 {
@@ -152,7 +159,7 @@ impl Evaluation {
     fn must_persist(&self) -> bool {
         let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
         self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
-            || self.health.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
+            || self.health.has_delays()
             || self.check.is_some() && (0..self.pools.len()).any(|index| is_stale(self.choice(index)))
     }
 
@@ -243,7 +250,7 @@ impl Evaluator<'_> {
         &self,
         key: &RecordId,
         evaluation: &Evaluation,
-        steered: SmallMap<OwnerName, Arc<SteeredName>>,
+        steered: SmallMap<OwnerName, NameAnswers>,
         effects: Vec<(Arc<str>, RecordEffect)>,
     ) -> RecordTraffic {
         let (mut probes, mut refused) = (Vec::new(), Vec::new());
@@ -263,6 +270,7 @@ impl Evaluator<'_> {
             failback: evaluation.failback.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
+            rule_faults: evaluation.rule_faults(),
             failed_over: evaluation.is_failed_over(),
             is_idle: evaluation.is_idle(),
             must_persist: evaluation.must_persist(),

@@ -97,7 +97,7 @@ reasons! {
         HostsFileUnreadable = "hosts-file-unreadable",
         /// A master file or a file that it includes cannot be read, or is too large.
         MasterFileUnreadable = "master-file-unreadable",
-        /// The geolocation database cannot be read or has no coordinates.
+        /// The geolocation database cannot be read, or has neither coordinates nor countries.
         GeoipUnusable = "geoip-unusable",
         /// An API server does not serve a resource, usually because its CRD is not installed.
         ResourceNotServed = "resource-not-served",
@@ -157,7 +157,7 @@ reasons! {
         TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
     }
     WrongObject {
-        /// An edit of a policy adds a reference that matches nothing and displaces a pool or a target, so it is refused.
+        /// An edit of a policy is refused, because a new reference or client rule matches nothing and would move traffic.
         UnknownReplacement = "unknown-replacement",
         /// `mcdns.io/ttl`, `mcdns.io/view` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",
@@ -187,6 +187,8 @@ reasons! {
         RedirectDefeatsCheck = "redirect-defeats-check",
         /// A policy has `failback: Manual` but no health check, so an unreachable cluster can pin a healthy workload.
         ManualWithoutCheck = "manual-without-check",
+        /// A client rule matches countries or continents, but this server has no database with countries.
+        CountriesUnknown = "countries-unknown",
         /// A linked site runs a release that ignores a field of a policy.
         FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
@@ -290,9 +292,9 @@ reasons! {
     UnknownCluster {
         /// A placement, a policy, a Drain or a setting names a cluster that does not exist.
         NoSuchCluster = "no-such-cluster",
-        /// A failover tier names a region that has no cluster.
+        /// A failover tier or a client rule names a region that has no cluster.
         NoSuchRegion = "no-such-region",
-        /// The `clusterSelector` of a failover tier matches no cluster.
+        /// The `clusterSelector` of a failover tier or a client rule matches no cluster.
         NoMatchingCluster = "no-matching-cluster",
         /// The ErieCanal or FSM Cluster of an export is missing or not managed.
         GatewayUnmanaged = "gateway-unmanaged",
@@ -354,6 +356,8 @@ reasons! {
         PinVoid = "pin-void" [event: Never],
         /// Every standby of a workload is down or missing.
         NoStandby = "no-standby" [event: Named("NoStandby")],
+        /// A client rule selects no pool of a workload.
+        RuleWithoutPool = "rule-without-pool",
         /// A pool is down, or lacks a workload whose policy names it. Other pools answer.
         PoolDown = "pool-down" [event: Named("PoolDown")],
         /// An address fails its health check.
@@ -368,6 +372,8 @@ reasons! {
         AllClustersUnready = "all-clusters-unready",
         /// No address of a family passes its health check.
         AllChecksFailing = "all-checks-failing",
+        /// Every pool of a client rule with `whenDown: Stay` is down, so its clients are not served.
+        RuleDown = "rule-down" [event: Named("RuleDown")],
         /// A service has reached its protection threshold, so Nacos reports all instances as healthy.
         ProtectionThreshold = "protection-threshold",
         /// More than half of all workloads are down, in several namespaces.

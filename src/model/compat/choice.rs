@@ -76,7 +76,8 @@ pub struct Chosen {
 /// Chooses among the candidates; `addresses` is what host names resolve to.
 pub fn choose(candidates: &[Candidate<'_>], addresses: &BTreeMap<Arc<str>, HostAddressesFact>) -> Chosen {
     let (pools, load_balancers): (Vec<_>, Vec<_>) = candidates.iter().map(|one| one.to_pool(addresses)).unzip();
-    let decider = Decider { pools: &pools, policy: &Policy::default(), has_all_pools: true, pinned_tier: 0 };
+    let policy = Policy::default();
+    let decider = Decider::new(&pools, &policy);
     let decision = decider.decide(&HealthView::default(), &[]);
     let best = BestCluster::of(&pools);
     let mut chosen = Chosen::default();

@@ -53,7 +53,7 @@ impl From<HealthView> for traffic::HealthView {
     fn from(view: HealthView) -> Self {
         let tiers =
             TierState { failed: view.failed_tiers, recovering: view.recovering_tiers, active: view.active_tiers };
-        Self { addresses: view.addresses, tiers, ipv6: None, active_pools: view.active_pools }
+        Self { addresses: view.addresses, tiers, active_pools: view.active_pools, ..Self::default() }
     }
 }
 

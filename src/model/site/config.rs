@@ -15,7 +15,7 @@ use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadRef,
     stored::StoredObject,
-    traffic::{HealthView, RecordHealth},
+    traffic::{ClientRules, HealthView, RecordHealth},
 };
 
 /// The annotation that holds a [`Stamp`].
@@ -75,6 +75,9 @@ pub struct ObjectStatement {
     /// A policy keeps `failback: Manual` at this site, although its only copies are at sites that lack the field.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keeps_manual_failback: bool,
+    /// The `clientRules` that a policy keeps at this site for the same reason.
+    #[serde(skip_serializing_if = "ClientRules::is_empty")]
+    pub kept_client_rules: ClientRules,
 }
 
 /// The copy of an object at one site.

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::traffic::{AddedField, CheckPolicy, Failback, FailoverPolicy, Policy, ReadinessPolicy, failback::PinId};
+use crate::traffic::{
+    AddedField, CheckPolicy, ClientRules, Failback, FailoverPolicy, Policy, ReadinessPolicy, failback::PinId,
+};
 
 /// The stored form of these fields. Omit each one while it is unset, and add new ones at the end: linked sites compare
 /// hashes of the JSON, and an upgrade must not look like an edit.
@@ -15,6 +17,8 @@ pub(super) struct PolicyAdditions {
     manual_failback: bool,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     resume: BTreeSet<PinId>,
+    #[serde(skip_serializing_if = "ClientRules::is_empty")]
+    client_rules: ClientRules,
 }
 
 impl PolicyAdditions {
@@ -35,6 +39,7 @@ impl PolicyAdditions {
             affinity: _,
             max_addresses: _,
             external_targets: _,
+            client_rules,
             last_valid: _,
         } = policy;
         if let Some(check) = health_check {
@@ -56,23 +61,34 @@ impl PolicyAdditions {
                 retry_interval: _,
             } = **check;
         }
-        let additions = Self { manual_failback: *failback == Failback::Manual, resume: resume.clone() };
+        let additions = Self {
+            manual_failback: *failback == Failback::Manual,
+            resume: resume.clone(),
+            client_rules: client_rules.clone(),
+        };
         (additions != Self::default()).then_some(additions)
     }
 
     /// Sets the fields in a policy that was read from the released form.
     pub(super) fn add_to(&self, policy: &mut Policy) {
-        let Self { manual_failback, resume } = self;
+        let Self { manual_failback, resume, client_rules } = self;
         policy.failover.failback = if *manual_failback { Failback::Manual } else { Failback::Automatic };
         policy.failover.resume.clone_from(resume);
+        policy.client_rules.clone_from(client_rules);
     }
 
     /// Returns those of the fields that route traffic. Publishers are asked whether they can express them.
     #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
     fn routing_fields(self) -> Vec<AddedField> {
-        let Self { manual_failback, resume: _ } = self;
-        let failback = AddedField { path: "spec.failover.failback", varies_by_query: false };
-        manual_failback.then_some(failback).into_iter().collect()
+        let Self { manual_failback, resume: _, client_rules } = self;
+        let mut fields = Vec::new();
+        if manual_failback {
+            fields.push(AddedField { path: "spec.failover.failback", varies_by_query: false });
+        }
+        if !client_rules.is_empty() {
+            fields.push(AddedField::CLIENT_RULES);
+        }
+        fields
     }
 }
 

@@ -27,6 +27,8 @@ pub struct Decider<'a> {
     pub has_all_pools: bool,
     /// The first tier that a [pin](super::failback::Pin) allows; 0 without one.
     pub pinned_tier: usize,
+    /// The best state among the record's clusters that a client rule has left out of `pools`.
+    pub best_other_cluster: BestCluster,
 }
 
 /// What happens to each pool of a record.
@@ -108,7 +110,12 @@ pub enum DrainEffect {
     DestinationUnhealthy,
 }
 
-impl Decider<'_> {
+impl<'a> Decider<'a> {
+    /// Decides among all pools of a record, without a pin.
+    pub fn new(pools: &'a [Pool], policy: &'a Policy) -> Self {
+        Self { pools, policy, has_all_pools: true, pinned_tier: 0, best_other_cluster: BestCluster::None }
+    }
+
     /// Decides which pools answer, given a server's view of their health and the drains that apply.
     pub fn decide(&self, view: &HealthView, drains: &[&Drain]) -> Decision {
         let mut families = self.keep_best_class(view);
@@ -134,11 +141,19 @@ impl Decider<'_> {
     /// Removes the pools that a pin excludes, and then those that are not in the best [coarse](Class::coarse) class.
     fn keep_best_class(&self, view: &HealthView) -> Vec<FamilyDecision> {
         let view = self.policy.health_check.is_some().then_some(view);
-        let mut families = Family::ALL.map(|family| FamilyDecision::new(family, self.pools, view));
+        let mut families = Family::ALL.map(|family| FamilyDecision::new(family, self, view));
         for family in &mut families {
             family.remove_tiers_before(self.pinned_tier);
         }
         keep_best_class(families, self.pools)
+    }
+}
+
+impl DrainEffect {
+    /// Whether traffic stays that the drain should move.
+    #[doc(hidden)]
+    pub fn is_blocked(self) -> bool {
+        matches!(self, Self::LastPool | Self::DestinationUnhealthy)
     }
 }
 
@@ -283,9 +298,9 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
 }
 
 impl FamilyDecision {
-    fn new(family: Family, pools: &[Pool], view: Option<&HealthView>) -> Self {
-        let best = BestCluster::of(pools);
-        let pools = pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
+    fn new(family: Family, decider: &Decider<'_>, view: Option<&HealthView>) -> Self {
+        let best = BestCluster::of(decider.pools).min(decider.best_other_cluster);
+        let pools = decider.pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
         Self { family, failed_open: false, active_tiers: None, pools }
     }
 
@@ -469,7 +484,7 @@ impl HealthView {
             if held.is_empty() {
                 continue;
             }
-            let mut decision = FamilyDecision::new(family, decider.pools, Some(self));
+            let mut decision = FamilyDecision::new(family, &decider, Some(self));
             decision.remove_tiers_before(decider.pinned_tier);
             if !decision.has_answer() {
                 self.addresses.extend(held.into_iter().map(|address| (*address, AddressVerdict::Passing)));

@@ -7,7 +7,8 @@
 //!   └─────────────────────── Decision, per change ───────────────┘   └────── SteeredName, per query ─────┘
 //! ```
 //!
-//! [`Decider::decide`] runs the steps of a change, also for a record without a policy.
+//! [`Decider::decide`] runs the steps of a change, also for a record without a policy. Each [`ClientRule`] repeats
+//! all steps on the pools that it selects.
 //!
 //! Each record is decided twice. This server's own [`HealthView`] gives its query answers. The view that the leader has
 //! published gives the zone's content, and so its serial, transfers and publishers.
@@ -15,6 +16,7 @@
 mod answer;
 mod check;
 mod class;
+mod client_rules;
 mod decision;
 mod drain;
 pub mod failback;
@@ -27,6 +29,7 @@ mod view;
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, ProbeResult, Protocol, Vote};
 pub use class::{Backends, BestCluster};
+pub use client_rules::{ClientMatch, ClientRule, ClientRules, NameAnswers, RuleAnswer, RuleAnswers, WhenDown};
 pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};

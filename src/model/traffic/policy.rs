@@ -12,7 +12,7 @@ use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CheckPolicy, HealthView, Selection,
+    CheckPolicy, ClientRules, HealthView, Selection,
     failback::{PinId, PinStatus},
 };
 use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind};
@@ -43,6 +43,8 @@ pub struct Policy {
     pub max_addresses: Option<NonZeroU16>,
     /// Pools outside clusters.
     pub external_targets: Vec<ExternalTarget>,
+    /// `spec.clientRules`.
+    pub client_rules: ClientRules,
     /// `status.lastValid` and its generation. It is removed when the spec is compared with it, and is never stored.
     pub last_valid: Option<(Arc<Self>, Option<i64>)>,
 }
@@ -231,6 +233,9 @@ impl Policy {
 }
 
 impl AddedField {
+    /// `spec.clientRules`.
+    pub const CLIENT_RULES: Self = Self { path: "spec.clientRules", varies_by_query: true };
+
     /// Describes what an output of plain records leaves out of this field, if anything.
     pub fn static_limitation(self) -> Option<String> {
         self.varies_by_query.then(|| plain_records_limitation(self.path))
@@ -249,12 +254,16 @@ impl FailoverPolicy {
 
     /// Returns the index of the first tier that includes a pool. `labels` is `None` for an external target.
     pub fn tier_of(&self, name: &str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> usize {
-        let includes = |tier: &Tier| {
-            tier.clusters.iter().any(|cluster| **cluster == *name)
-                || region.is_some_and(|region| tier.regions.iter().any(|other| other.eq_ignore_ascii_case(region)))
-                || tier.cluster_selector.as_ref().zip(labels).is_some_and(|(selector, labels)| selector.matches(labels))
-        };
-        self.tiers.iter().position(includes).unwrap_or(self.tiers.len())
+        self.tiers.iter().position(|tier| tier.includes(name, region, labels)).unwrap_or(self.tiers.len())
+    }
+}
+
+impl Tier {
+    /// Whether it selects a pool. `labels` is `None` for an external target.
+    pub fn includes(&self, name: &str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> bool {
+        self.clusters.iter().any(|cluster| **cluster == *name)
+            || region.is_some_and(|region| self.regions.iter().any(|other| other.eq_ignore_ascii_case(region)))
+            || self.cluster_selector.as_ref().zip(labels).is_some_and(|(selector, labels)| selector.matches(labels))
     }
 }
 

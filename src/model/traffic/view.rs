@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
@@ -22,9 +23,11 @@ pub struct HealthView {
     pub ipv6: Option<Box<TierState>>,
     /// The pools in the answer of the global name, for display.
     pub active_pools: BTreeSet<ClusterName>,
+    /// The tiers and active pools within each client rule, by name. These views have no verdicts.
+    pub rules: BTreeMap<Arc<str>, Self>,
 }
 
-/// The stored form of a view: the fields of the released one, and `ipv6`.
+/// The stored form of a view: the fields of the released one, `ipv6` and `rules`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct StoredView {
@@ -35,9 +38,34 @@ struct StoredView {
     active_pools: BTreeSet<ClusterName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ipv6: Option<Box<TierState>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    rules: BTreeMap<Arc<str>, HealthView>,
 }
 
 impl HealthView {
+    /// Returns the view of a client rule: its own tiers, with the verdicts of the whole record.
+    #[must_use]
+    pub fn within(&self, rule: &str) -> Self {
+        Self { addresses: self.addresses.clone(), ..self.rules.get(rule).cloned().unwrap_or_default() }
+    }
+
+    /// Whether any tier has a failback delay, also within a client rule.
+    pub fn has_delays(&self) -> bool {
+        self.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
+            || self.rules.values().any(Self::has_delays)
+    }
+
+    /// Moves the ends of all delays along with a step of the clock.
+    pub fn shift_delays(&mut self, millis: i64) {
+        let tiers = self.ipv6.as_deref_mut().into_iter().chain([&mut self.tiers]);
+        for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()) {
+            end.0 = end.0.saturating_add(millis);
+        }
+        for view in self.rules.values_mut() {
+            view.shift_delays(millis);
+        }
+    }
+
     /// Returns the verdict of an address. One that is not in the view is new, unless nothing has been probed yet.
     pub fn verdict(&self, address: IpAddr) -> AddressVerdict {
         Self::verdict_in(&self.addresses, address)
@@ -65,13 +93,21 @@ impl From<StoredView> for HealthView {
     fn from(view: StoredView) -> Self {
         let tiers =
             TierState { failed: view.failed_tiers, recovering: view.recovering_tiers, active: view.active_tiers };
-        Self { addresses: view.addresses, tiers, ipv6: view.ipv6, active_pools: view.active_pools }
+        Self { addresses: view.addresses, tiers, ipv6: view.ipv6, active_pools: view.active_pools, rules: view.rules }
     }
 }
 
 impl From<HealthView> for StoredView {
-    fn from(HealthView { addresses, tiers, ipv6, active_pools }: HealthView) -> Self {
+    fn from(HealthView { addresses, tiers, ipv6, active_pools, rules }: HealthView) -> Self {
         let TierState { failed, recovering, active } = tiers;
-        Self { addresses, failed_tiers: failed, recovering_tiers: recovering, active_tiers: active, active_pools, ipv6 }
+        Self {
+            addresses,
+            failed_tiers: failed,
+            recovering_tiers: recovering,
+            active_tiers: active,
+            active_pools,
+            ipv6,
+            rules,
+        }
     }
 }

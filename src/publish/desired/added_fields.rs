@@ -1,36 +1,111 @@
 //! Policies with fields that are missing from the released spec, which publishers receive.
 //!
 //! A provider that fails over by itself would ignore such a field. So it gets only the pools that mcdns has chosen, and
-//! is asked what that leaves out.
+//! is asked what that leaves out. The exception is a [`ClientRouter`], which gets the client rules beside the spec.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use mcdns_model::{NamespacedName, traffic::AddedField};
+use mcdns_dns::OwnerName;
+use mcdns_engine::RoutedRule;
+use mcdns_model::{NamespacedName, check::Severity, traffic::AddedField};
+use mcdns_plan::{Group, Omission, Ownership, Standing};
 
-use crate::{Publisher, RoutedName, WantedSource};
+use crate::{ClientRouter, Publisher, RoutedName, RulesAtName, Translation, Unpublishable, WantedSource};
 
-/// The added fields of the policies of some names.
-pub(super) struct AddedFields(BTreeMap<NamespacedName, Vec<AddedField>>);
+/// The added fields of the policies of some names, for one publisher.
+pub(super) struct AddedFields<'a> {
+    publisher: &'a dyn Publisher,
+    by_policy: BTreeMap<NamespacedName, Vec<AddedField>>,
+    /// Empty unless the publisher is a [`ClientRouter`].
+    client_rules: BTreeMap<OwnerName, Vec<RoutedRule>>,
+}
 
-impl AddedFields {
-    pub(super) fn fetch(source: &dyn WantedSource, names: &[RoutedName]) -> Self {
+/// A name in a publisher's form.
+pub(super) struct Translated {
+    /// `None` if no record can be published.
+    pub(super) translation: Option<Translation>,
+    pub(super) omissions: Vec<Omission>,
+    /// What the publisher leaves out of the name's policy.
+    pub(super) limitations: Vec<(String, Severity)>,
+}
+
+impl<'a> AddedFields<'a> {
+    pub(super) fn fetch(publisher: &'a dyn Publisher, source: &dyn WantedSource, names: &[RoutedName]) -> Self {
         let policies: BTreeSet<_> =
             names.iter().filter_map(|name| Some(name.policy.as_ref()?.source.clone())).collect();
-        Self(if policies.is_empty() { BTreeMap::new() } else { source.added_fields(policies) })
+        let by_policy = if policies.is_empty() { BTreeMap::new() } else { source.added_fields(policies) };
+        let mut fields = Self { publisher, by_policy, client_rules: BTreeMap::new() };
+        let with_rules = names.iter().filter(|name| fields.router_of(name).is_some());
+        let with_rules: BTreeSet<_> = with_rules.map(|name| name.wanted.owner.clone()).collect();
+        if !with_rules.is_empty() {
+            fields.client_rules = source.client_rules(with_rules);
+        }
+        fields
+    }
+
+    /// Translates a name. `existing` is what the provider has there.
+    pub(super) fn translate(&self, name: &mut RoutedName, existing: Option<&Standing>) -> Translated {
+        if let Some(router) = self.router_of(name) {
+            return self.translate_with_rules(router, name, existing);
+        }
+        let mut messages = self.restrict(name);
+        let translate = |part: &RoutedName| self.publisher.translate_routed(part);
+        let (translation, omissions) =
+            if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, translate) };
+        if name.policy.is_some() {
+            messages.extend(self.publisher.limitations(name));
+        }
+        let limitations = messages.into_iter().map(|message| (message, Severity::Warning)).collect();
+        Translated { translation, omissions, limitations }
+    }
+
+    fn translate_with_rules(
+        &self,
+        router: &dyn ClientRouter,
+        name: &RoutedName,
+        existing: Option<&Standing>,
+    ) -> Translated {
+        let published: Option<&Group> = existing.filter(|one| one.ownership == Ownership::Ours).map(|one| &one.group);
+        let rules = self.client_rules.get(&name.wanted.owner).map(|rules| RulesAtName { rules, published });
+        let (translation, omissions) = name.largest_part(existing, |part| match rules {
+            Some(rules) => router.translate_with_rules(part, rules),
+            // The published addresses stay until the next plan, which the change causes.
+            None if part.policy.is_some() => Err(Unpublishable("its policy changed while it was read".to_owned())),
+            None => self.publisher.translate_routed(part),
+        });
+        Translated {
+            translation,
+            omissions,
+            limitations: rules.map(|rules| router.limitations_with_rules(name, rules)).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the added fields at a name. They do not apply at region and availability-zone names.
+    fn of(&self, name: &RoutedName) -> &[AddedField] {
+        let policy = name.policy.as_ref().filter(|policy| !policy.is_level);
+        policy.and_then(|policy| self.by_policy.get(&policy.source)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the publisher's router if it can express all added fields at a name.
+    fn router_of(&self, name: &RoutedName) -> Option<&'a dyn ClientRouter> {
+        if self.of(name) == [AddedField::CLIENT_RULES] { self.publisher.client_router() } else { None }
     }
 
     /// Reduces the policy of a name to its active pools if it has added fields. Returns the publisher's limitations for
-    /// those fields. They do not apply at region and availability-zone names.
-    pub(super) fn restrict(&self, publisher: &dyn Publisher, name: &mut RoutedName) -> Vec<String> {
-        let Some(policy) = name.policy.as_mut().filter(|policy| !policy.is_level) else { return Vec::new() };
-        let Some(fields) = self.0.get(&policy.source) else { return Vec::new() };
-        let policy = Arc::make_mut(policy);
-        policy.check = None;
-        policy.healthy.clone_from(&policy.active);
-        policy.candidates.clone_from(&policy.active);
-        fields.iter().filter_map(|field| publisher.added_field_limitation(*field)).collect()
+    /// those fields.
+    fn restrict(&self, name: &mut RoutedName) -> Vec<String> {
+        let fields = self.of(name);
+        if !fields.is_empty()
+            && let Some(policy) = &mut name.policy
+        {
+            let policy = Arc::make_mut(policy);
+            policy.check = None;
+            policy.healthy.clone_from(&policy.active);
+            policy.candidates.clone_from(&policy.active);
+        }
+        fields.iter().filter_map(|field| self.publisher.added_field_limitation(*field)).collect()
     }
 }

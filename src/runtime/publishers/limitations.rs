@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_engine::Engine;
 use mcdns_model::NamespacedName;
-use mcdns_publish::Limitation;
+use mcdns_publish::{Limitation, RatedLimitation};
 use mcdns_serve::{AccessRule, PolicyStore, ZonePolicy};
 
 use crate::{
@@ -18,7 +18,7 @@ const SOURCE: SourceId = SourceId("policy outputs");
 /// The subscriber that reports limitations as findings, and refreshes the affected statuses.
 pub(crate) struct LimitationReporter {
     runtime: RuntimeHandle,
-    reported: BTreeSet<Limitation>,
+    reported: BTreeSet<RatedLimitation>,
 }
 
 /// Returns one sentence for each part of a policy that a publisher, zone transfers or DNSEndpoints cannot express.
@@ -28,7 +28,7 @@ pub fn policy_limitations(
     has_dns_endpoints: bool,
     policy: &NamespacedName,
 ) -> Vec<String> {
-    limitations(runtime, engine, has_dns_endpoints, policy).iter().map(Limitation::summary).collect()
+    limitations(runtime, engine, has_dns_endpoints, policy).iter().map(|rated| rated.limitation.summary()).collect()
 }
 
 fn limitations(
@@ -36,7 +36,7 @@ fn limitations(
     engine: &Engine,
     has_dns_endpoints: bool,
     policy: &NamespacedName,
-) -> BTreeSet<Limitation> {
+) -> BTreeSet<RatedLimitation> {
     let Some(governing) = engine.facts().policy(policy) else { return BTreeSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for view in engine.served() {
@@ -44,15 +44,16 @@ fn limitations(
             names.entry(apex).or_default().extend(more);
         }
     }
-    let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
+    let mut limitations =
+        runtime.publishing().map(|publishing| publishing.rated_limitations(&names)).unwrap_or_default();
     // A contested name may belong to another record, so drop the limitations of that record's policy.
-    limitations.retain(|limitation| limitation.policy == *policy);
+    limitations.retain(|rated| rated.limitation.policy == *policy);
     let settings = runtime.policy.get().map(PolicyStore::load);
     let is_transferred = settings.is_some_and(|settings| names.keys().any(|apex| has_secondaries(settings.zone(apex))));
     let outputs = [("DNSEndpoints", has_dns_endpoints && !names.is_empty()), ("zone transfers", is_transferred)];
     for (output, _) in outputs.into_iter().filter(|(_, is_used)| *is_used) {
         let limitation = |message| Limitation { policy: policy.clone(), output: output.to_owned(), message };
-        limitations.extend(governing.static_limitation().map(limitation));
+        limitations.extend(governing.static_limitation().map(limitation).map(RatedLimitation::from));
     }
     limitations
 }
@@ -90,14 +91,14 @@ impl Subscriber for LimitationReporter {
             .policy_names()
             .take_while(|_| has_outputs)
             .flat_map(|policy| limitations(&self.runtime, engine, false, policy));
-        let all: BTreeSet<Limitation> = all.collect();
+        let all: BTreeSet<RatedLimitation> = all.collect();
         if all == self.reported {
             return;
         }
-        let changed = all.symmetric_difference(&self.reported).map(|limitation| &limitation.policy);
+        let changed = all.symmetric_difference(&self.reported).map(|rated| &rated.limitation.policy);
         let records = changed.filter_map(|name| Some(engine.facts().policy(name)?.records())).flatten();
         self.runtime.submit(Input::Refresh(records.collect()));
-        self.runtime.report_status(SOURCE, SourceStatus::with_findings(all.iter().map(Limitation::diagnostic)));
+        self.runtime.report_status(SOURCE, SourceStatus::with_findings(all.iter().map(RatedLimitation::diagnostic)));
         self.reported = all;
     }
 }

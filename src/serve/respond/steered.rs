@@ -16,7 +16,7 @@ use super::{
 use crate::{
     counters::PoolCells,
     message::{Owner, Section},
-    rcode::NOERROR,
+    rcode::{NOERROR, SERVFAIL},
     request::HEADER,
 };
 
@@ -80,12 +80,33 @@ impl Chain<'_, '_> {
                 done(self.message.put(Section::Answer, rrset, owner).is_some())
             }
             Chosen::Alias(rrset) => put_stored_alias(self.message, rrset, owner),
-            Chosen::NoData => {
-                return Some(self.step_by(&Outcome::Negative(Negative::NoData), zone, apex, offset, record_type));
-            }
+            Chosen::NoData => return Some(self.deny_steered(steered, zone, apex, offset, record_type)),
         };
         self.source = steered.identity(record_type);
         Some(step)
+    }
+
+    /// Writes the answer for a steered name that has no records of the type for this client.
+    #[cold]
+    fn deny_steered(
+        &mut self,
+        steered: Steered<'_>,
+        zone: &AuthoritativeZone,
+        apex: usize,
+        offset: usize,
+        record_type: RecordType,
+    ) -> Step {
+        let is_for_this_client = steered.denies_by_client(record_type);
+        if is_for_this_client && self.scratch.steering.chooser.lacks_unread_pools() {
+            return Step::Done(SERVFAIL);
+        }
+        let start = self.message.octets().len();
+        let step = self.step_by(&Outcome::Negative(Negative::NoData), zone, apex, offset, record_type);
+        if is_for_this_client && matches!(step, Step::Done(_)) {
+            let soa = self.message.written(start);
+            self.message.set_ttl(soa, 0);
+        }
+        step
     }
 
     /// Adds the addresses of the target name in `scratch.extra`, which is in the message at `offset`. False if it is

@@ -7,7 +7,7 @@ use mcdns_core::traffic::Selection;
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
 
 use crate::{
-    steering::{NEAREST, STICKY, WEIGHTED, clients, steer, steer_by_cluster},
+    steering::{NEAREST, STICKY, WEIGHTED, clients, steer, steer_by_cluster, steer_by_rule},
     support::{client, name, query, snapshot, with_edns},
 };
 
@@ -33,6 +33,8 @@ fn a_udp_query_allocates_nothing() {
         steer(&mut snapshot, owner, selection, &[(40, pools), (60, pools)]);
     }
     steer_by_cluster(&mut snapshot, "by-cluster", None, "weighted");
+    let own = mcdns_model::traffic::RuleAnswer::Pools { answers: "sticky", leaving_percent: 50 };
+    steer_by_rule(&mut snapshot, "by-rule", &[("198.51.100.0/24", own)], "weighted");
     let store = SnapshotStore::new(snapshot);
     let mut responder = Responder::default();
     let cookies = CookieSecrets { current: [7; 16], other: Some([8; 16]) };
@@ -53,6 +55,7 @@ fn a_udp_query_allocates_nothing() {
         ("weighted.example.com", "AAAA"),
         ("sticky.example.com", "A"),
         ("by-cluster.example.com", "A"),
+        ("by-rule.example.com", "A"),
         ("x.near.example.com", "A"),
     ];
     // NSID, client subnet, cookie.

@@ -15,13 +15,14 @@ use std::{
     sync::Arc,
 };
 
-use hickory_proto::op::Message;
+use hickory_proto::op::{Message, ResponseCode};
 use mcdns_core::{
     answer::{Snapshot, explain_steering},
     clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
     dns::{RecordType, Rrset, Serial},
     traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
 };
+use mcdns_model::traffic::{ClientMatch, ClientRule, NameAnswers, RuleAnswer, RuleAnswers};
 use mcdns_serve::{Client, Counters, Policy, Responder, SnapshotStore, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 use proptest::prelude::*;
@@ -100,6 +101,20 @@ pub(crate) fn steer_by_cluster(snapshot: &mut Snapshot, owner: &str, own: Option
     let by_cluster = [("tokyo-2".into(), own.map(get).unwrap_or_default())].into();
     let steered = SteeredName { by_cluster, ..SteeredName::clone(&get(others)) };
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
+}
+
+/// Steers `owner` by rules, each with a network and the steered name whose answers its clients get. All other clients
+/// get the answers of the steered name `others`.
+pub(crate) fn steer_by_rule(snapshot: &mut Snapshot, owner: &str, rules: &[(&str, RuleAnswer<&str>)], others: &str) {
+    let get = |owner: &str| snapshot.steering().get(&name(&format!("{owner}.example.com"))).cloned().expect("steered");
+    let rule = |(network, _): &(&str, _)| ClientRule {
+        clients: ClientMatch { networks: [network.parse().expect("a network")].into(), ..ClientMatch::default() },
+        ..ClientRule::default()
+    };
+    let answers = rules.iter().map(|(_, answer)| answer.map(|owner| get(owner))).collect();
+    let by_rule = RuleAnswers { rules: rules.iter().map(rule).collect::<Vec<_>>().into(), answers };
+    let answers = NameAnswers { general: get(others), by_rule: Some(by_rule.into()) };
+    snapshot.steering_mut().set_all(vec![(name(&format!("{owner}.example.com")), Some(answers))]);
 }
 
 fn network(cidr: &str, cluster: Option<&str>, region: &str) -> ClientNetwork {
@@ -417,6 +432,52 @@ fn the_clients_of_a_cluster_get_their_own_answers_with_its_scope() {
     }
     let mail = Message::from_vec(&server.send("mail", "MX", &outside).0).expect("a message");
     assert!(mail.answers.len() == 1 && mail.additionals.is_empty());
+}
+
+#[test]
+fn the_clients_of_a_rule_get_its_answers_with_its_scope() {
+    let mut server = Server::new().with("all", ALL, "ohio 1 10.0.0.1 2001:db8::1").with("own", ALL, "tokyo 1 10.0.0.3");
+    let own = RuleAnswer::Pools { answers: "own", leaving_percent: 0 };
+    steer_by_rule(&mut server.snapshot, "app", &[("20.0.0.0/8", own), ("20.1.0.0/16", RuleAnswer::Leave)], "all");
+    for more in [&[][..], &NSID] {
+        for (client, data, scope) in
+            [("20.128.0.0", "10.0.0.3", 9), ("20.1.0.0", "10.0.0.3", 16), ("21.0.0.0", "10.0.0.1", 8)]
+        {
+            assert_eq!(server.scoped("app", "A", &subnet(client, 24), more), (data.into(), scope));
+        }
+        assert_eq!(server.scoped("www", "A", &subnet("20.128.0.0", 24), more), ("10.0.0.3 app".into(), 9));
+        assert_eq!(server.scoped("app", "AAAA", &subnet("20.128.0.0", 24), more), (String::new(), 9));
+    }
+    assert!(!resolve(&server.snapshot, "mail.example.com", "MX").contains("additional"));
+}
+
+#[test]
+fn a_denial_that_other_clients_do_not_get_is_not_cached() {
+    let mut server = Server::new().with("all", ALL, "ohio 1 10.0.0.1");
+    let rules = [("20.0.0.0/8", RuleAnswer::NoData), ("21.0.0.0/8", RuleAnswer::Unread)];
+    steer_by_rule(&mut server.snapshot, "app", &rules, "all");
+    let mut ask = |owner: &str, record_type: &str, client: &str| {
+        let message = Message::from_vec(&server.send(owner, record_type, &subnet(client, 24)).0).expect("a message");
+        (message.metadata.response_code, message.authorities.first().map(|soa| soa.ttl))
+    };
+    let usual = ask("all", "AAAA", "20.0.0.0");
+    assert!(usual.1 > Some(0));
+    assert_eq!([ask("app", "AAAA", "20.0.0.0"), ask("app", "MX", "21.0.0.0")], [usual; 2]);
+    assert_eq!([ask("app", "A", "20.0.0.0"), ask("www", "A", "20.0.0.0")], [(ResponseCode::NoError, Some(0)); 2]);
+    assert_eq!(ask("app", "A", "21.0.0.0"), (ResponseCode::ServFail, None));
+}
+
+#[rstest]
+fn a_drain_moves_its_share_of_the_clients_out_of_a_rule(#[values(WEIGHTED, STICKY)] selection: Selection) {
+    let mut server = Server::new().with("all", selection, "ohio 1 10.0.0.1").with("own", selection, "tokyo 1 10.0.0.3");
+    let own = RuleAnswer::Pools { answers: "own", leaving_percent: 30 };
+    steer_by_rule(&mut server.snapshot, "app", &[("16.0.0.0/4", own)], "all");
+    assert_shares(&[(1, 30), (3, 70)], |number| {
+        let option = numbered_subnet(number);
+        last_octet(&server.send("app", "A", &option).0, &option)
+    });
+    let scope = server.scoped("app", "A", &numbered_subnet(1), &[]).1;
+    assert_eq!(scope, if selection == STICKY { 24 } else { 4 });
 }
 
 #[test]

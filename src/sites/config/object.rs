@@ -21,7 +21,8 @@ use mcdns_model::{
 };
 
 use super::{
-    LinkState, SiteContext, added_fields,
+    LinkState, SiteContext,
+    added_fields::{AddedFields, newest_with_fields},
     conflict::{Conflict, Fallback},
     precedence::{self, Copies},
     tombstones,
@@ -210,40 +211,52 @@ impl SharedObject {
         let due = wanted.filter(|wanted| annotated.as_ref() != Some(wanted));
         let applied = links.precedence.winner_at(&links.name, &copies);
         let fallback = self.track_fallback(applied, &copies, fallback, context, now);
-        let manual = applied.and_then(|applied| self.source_of_manual_failback(applied, &copies, links, current));
-        let keeps_manual_failback = manual.is_some() && added_fields::newest_with_field(&copies).is_none();
-        let effective = applied.map(|(site, copy)| match manual {
-            Some(source) => {
-                let site = if is_own(copy) { source } else { site };
-                effective_content(&added_fields::with_manual_failback(copy), Some(site), local)
+        let added = applied.and_then(|applied| self.missing_fields(applied, &copies, links, current));
+        let effective = applied.map(|(site, copy)| match &added {
+            Some((source, fields)) => {
+                let site = if is_own(copy) { *source } else { site };
+                effective_content(&fields.add_to(copy), Some(site), local)
             }
             None => effective_content(copy, (!is_own(copy)).then_some(site), local),
         });
         let effective = effective.map(|content| content.created_at(created));
-        let statement = ObjectStatement { copy: own, defeats: tombstones, keeps_manual_failback };
+        let kept = match added {
+            Some((_, fields)) if newest_with_fields(&copies).is_none() => fields,
+            _ => AddedFields::default(),
+        };
+        let statement = ObjectStatement {
+            copy: own,
+            defeats: tombstones,
+            keeps_manual_failback: kept.is_manual,
+            kept_client_rules: kept.client_rules,
+        };
         self.statement = if links.is_server { statement.into() } else { Arc::default() };
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
     }
 
-    /// If the copy that applies lacks `failback: Manual` only because its release did not know the field, returns the
-    /// site that the field comes from. `current` is the object that the engine has.
-    fn source_of_manual_failback<'a>(
+    /// Returns the fields that the copy which applies lacks only because its release did not know them, with the site
+    /// that they come from. `current` is the object that the engine has.
+    fn missing_fields<'a>(
         &self,
         (site, copy): (&'a SiteName, &SiteCopy),
         copies: &'a Copies,
         links: &LinkState,
         current: Option<&Arc<Object>>,
-    ) -> Option<&'a SiteName> {
+    ) -> Option<(&'a SiteName, AddedFields)> {
         if copy.stamp.schema.is_some() || *site == links.name && links.precedence.is_preferred(site, copy) {
             return None;
         }
-        if let Some((source, copy)) = added_fields::newest_with_field(copies) {
-            return added_fields::is_manual(&copy.content.object.resource).then_some(source);
+        if let Some((source, copy)) = newest_with_fields(copies) {
+            return Some((source, AddedFields::of(&copy.content.object.resource)?));
         }
         // The only site with a copy was rolled back.
-        let was_manual = current.is_some_and(|object| added_fields::is_manual(&object.resource))
-            || self.reported.values().any(|statement| statement.keeps_manual_failback);
-        (was_manual && links.precedence.outdated.contains(site)).then_some(site)
+        if !links.precedence.outdated.contains(site) {
+            return None;
+        }
+        let in_force = current.and_then(|object| AddedFields::of(&object.resource));
+        let fields =
+            in_force.or_else(|| self.reported.values().find_map(|statement| AddedFields::kept_in(statement)))?;
+        Some((site, fields))
     }
 
     /// Whether the local copy is known to be absent, rather than unread.

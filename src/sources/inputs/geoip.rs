@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     error::Error,
+    fmt::Display,
     fs,
     path::{Path, PathBuf},
     sync::Arc,
@@ -12,12 +13,15 @@ use futures::future::BoxFuture;
 use maxminddb::{Reader, WithinOptions};
 use mcdns_answer::clients::{ClientOptions, Coordinates, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::{
+    check::{Diagnostic, Reason},
+    geography::Country,
+};
 use mcdns_runtime::{
     SourceId,
     internal::{Change, Source, SourceEvent, SourceStatus},
 };
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use crate::master_file::FileWatch;
@@ -35,12 +39,43 @@ pub struct ClientSource {
     watch: FileWatch,
     /// Compiling a database takes seconds, so it runs on another thread.
     loading: Option<JoinHandle<Loaded>>,
+    /// What the table from this file has had so far. A new version of the file must have that too.
+    contents: Contents,
+}
+
+/// What a database tells about its networks.
+#[derive(Clone, Copy, Default)]
+struct Contents {
+    has_coordinates: bool,
+    has_countries: bool,
 }
 
 /// The part of a database's record that is used.
 #[derive(Deserialize)]
 struct Record {
     location: Option<RecordLocation>,
+    country: Option<RecordCountry>,
+    /// Set in flat databases, such as `IPinfo` Lite.
+    country_code: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum RecordCountry {
+    /// As in `GeoLite2` and DB-IP.
+    Nested {
+        iso_code: String,
+    },
+    /// A flat database has the code or the name here.
+    Text(String),
+    Other(IgnoredAny),
+}
+
+/// Where the networks with one record are.
+#[derive(Clone, Copy, Default)]
+struct Place {
+    coordinates: Option<Coordinates>,
+    country: Option<Country>,
 }
 
 #[derive(Deserialize)]
@@ -58,12 +93,17 @@ impl ClientSource {
     fn with_options(options: ClientOptions) -> (Self, SourceEvent) {
         let database = options.geoip_database.clone();
         let watch = FileWatch::new(database.clone());
-        let mut first = event(database.as_deref().map(read_geoip).transpose());
+        let loaded = database.as_deref().map(read_geoip).transpose();
+        let contents = if let Ok(Some(table)) = &loaded { Contents::of(table) } else { Contents::default() };
+        let mut first = event(loaded);
         first.changes.push(Change::ClientOptions(Box::new(options)));
-        (Self { database, watch, loading: None }, first)
+        (Self { database, watch, loading: None, contents }, first)
     }
 
     fn replace_options(&mut self, options: ClientOptions) -> SourceEvent {
+        if self.database != options.geoip_database {
+            self.contents = Contents::default();
+        }
         self.database.clone_from(&options.geoip_database);
         self.watch = FileWatch::new(self.database.clone());
         self.load();
@@ -83,6 +123,7 @@ impl Source for ClientSource {
             loop {
                 if let (Some(loading), Some(path)) = (&mut self.loading, &self.database) {
                     let loaded = loading.await.unwrap_or_else(|error| Err(unusable(path, &error).into()));
+                    let loaded = loaded.and_then(|table| self.contents.replace_with(table, path));
                     self.loading = None;
                     return event(loaded.map(Some));
                 }
@@ -97,6 +138,29 @@ impl Source for ClientSource {
     }
 }
 
+impl Contents {
+    fn of(table: &GeoTable) -> Self {
+        Self { has_coordinates: !table.is_empty(), has_countries: table.has_countries() }
+    }
+
+    /// Accepts a new version of a file, unless proximity or client rules would stop working with it.
+    fn replace_with(&mut self, table: GeoTable, path: &Path) -> Loaded {
+        let new = Self::of(&table);
+        let lost = if self.has_coordinates && !new.has_coordinates {
+            "coordinates"
+        } else if self.has_countries && !new.has_countries {
+            "countries"
+        } else {
+            *self = new;
+            return Ok(table);
+        };
+        let finding = unusable(path, &format!("unlike its previous version, it has no {lost}"));
+        Err(finding
+            .help("restore the file, or restart mcdns to use this one; the previous version stays in use")
+            .into())
+    }
+}
+
 /// Builds the event for a loaded database. After an error, the event has only a finding, so the previous table stays in
 /// use.
 fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
@@ -106,15 +170,14 @@ fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
     }
 }
 
-/// Compiles a MaxMind database with coordinates, such as `GeoLite2-City.mmdb`.
+/// Compiles a MaxMind database with coordinates or countries, such as `GeoLite2-City.mmdb`.
 pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Diagnostic>> {
-    compile(path).map_err(|error| unusable(path, &*error).into())
+    compile(path).map_err(|error| unusable(path, &error).into())
 }
 
-fn unusable(path: &Path, error: &dyn Error) -> Diagnostic {
+fn unusable(path: &Path, error: &dyn Display) -> Diagnostic {
     let finding = Diagnostic::new(Reason::GeoipUnusable, format!("the database cannot be used: {error}"));
-    let help =
-        "provide an unpacked City database in MaxMind DB format (.mmdb); the last good one, if any, stays in use";
+    let help = "provide an unpacked city or country database in MaxMind DB format (.mmdb); the last good one, if any, stays in use";
     finding.at(&path.to_string_lossy().into(), 0, 0).field("clients.geoipDatabase").help(help)
 }
 
@@ -133,27 +196,42 @@ fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
         }
         let Some(offset) = found.offset() else { continue };
         // Millions of networks share far fewer records, so each record is decoded only once.
-        let coordinates = if let Some(known) = decoded.get(&offset) {
+        let place: Place = if let Some(known) = decoded.get(&offset) {
             *known
         } else {
-            *decoded.entry(offset).or_insert(found.decode::<Record>()?.and_then(Record::coordinates))
+            *decoded.entry(offset).or_insert(found.decode::<Record>()?.map(Record::place).unwrap_or_default())
         };
-        if let Some(coordinates) = coordinates {
-            let network = found.network()?;
-            table.push(ipnet::IpNet::new(network.network(), network.prefix())?, coordinates);
+        let network = found.network()?;
+        let network = ipnet::IpNet::new(network.network(), network.prefix())?;
+        if let Some(coordinates) = place.coordinates {
+            table.push(network, coordinates);
+        }
+        if let Some(country) = place.country {
+            table.push_country(network, country);
         }
     }
     let table = table.finish();
-    if table.is_empty() {
-        return Err("no network in it has location.latitude and location.longitude".into());
+    if table.is_empty() && !table.has_countries() {
+        return Err("no network in it has country.iso_code, country_code, or location.latitude and longitude".into());
     }
     Ok(table)
 }
 
 impl Record {
+    fn place(self) -> Place {
+        let code = match self.country {
+            Some(RecordCountry::Nested { iso_code: code } | RecordCountry::Text(code)) => Some(code),
+            Some(RecordCountry::Other(_)) | None => None,
+        };
+        let country = self.country_code.or(code).and_then(|code| Country::from_code(&code));
+        Place { coordinates: self.location.and_then(RecordLocation::coordinates), country }
+    }
+}
+
+impl RecordLocation {
     fn coordinates(self) -> Option<Coordinates> {
-        let location = self.location?;
-        let (latitude, longitude) = (location.latitude?, location.longitude?);
+        let latitude = self.latitude?;
+        let longitude = self.longitude?;
         (latitude.abs() <= 90.0 && longitude.abs() <= 180.0).then_some(Coordinates { latitude, longitude })
     }
 }
@@ -169,13 +247,19 @@ mod tests {
 
     /// Builds an IPv6 database. IPv4 networks are written as subnets of `::/96`.
     fn database(field: &str, networks: &[(&str, f64, f64)]) -> Vec<u8> {
+        let records = networks.iter().map(|(network, latitude, longitude)| {
+            (*network, BTreeMap::from([(field, BTreeMap::from([("latitude", latitude), ("longitude", longitude)]))]))
+        });
+        database_of(records)
+    }
+
+    fn database_of<'a>(records: impl IntoIterator<Item = (&'a str, impl serde::Serialize)>) -> Vec<u8> {
         let mut database = Database::default();
         database.metadata.ip_version = IpVersion::V6;
         database.metadata.binary_format_major_version = 2;
         database.metadata.database_type = "Test-City".to_owned();
-        for (network, latitude, longitude) in networks {
-            let location = BTreeMap::from([("latitude", latitude), ("longitude", longitude)]);
-            let data = database.insert_value(BTreeMap::from([(field, location)])).unwrap();
+        for (network, record) in records {
+            let data = database.insert_value(record).unwrap();
             database.insert_node(network.parse::<IpAddrWithMask>().unwrap(), data);
         }
         database.write_to(Vec::new()).unwrap()
@@ -216,8 +300,32 @@ mod tests {
         fs::write(&path, database("country", &[("2001:db8::/32", 0.0, 0.0)])).unwrap();
         assert!(refusal(source.next().await).contains("location.latitude"));
 
+        fs::write(&path, database_of([("2001:db8::/32", BTreeMap::from([("country_code", "AU")]))])).unwrap();
+        assert!(refusal(source.next().await).contains("unlike its previous version, it has no coordinates"));
+
         let event = source.replace_options(ClientOptions::default());
         assert_eq!((describe(&event, "198.51.100.7"), event.status), (None, Some(SourceStatus::default())));
+    }
+
+    #[test]
+    fn countries_are_read_from_nested_and_flat_records() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let country = |database: Vec<u8>| {
+            fs::write(file.path(), database).unwrap();
+            let table = read_geoip(file.path()).unwrap();
+            let map = ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), Some(table.into()));
+            assert_eq!(map.country_of("198.51.101.7".parse().unwrap()), None);
+            map.country_of("198.51.100.7".parse().unwrap()).map(Country::code)
+        };
+        let network = "::c633:6400/120";
+        let nested = BTreeMap::from([("country", BTreeMap::from([("iso_code", "DE"), ("geoname", "2921044")]))]);
+        assert_eq!(country(database_of([(network, nested)])), Some("DE"));
+        let flat: [&[(&str, &str)]; 3] =
+            [&[("country", "Germany"), ("country_code", "DE")], &[("country_code", "DE")], &[("country", "DE")]];
+        for fields in flat {
+            let record: BTreeMap<_, _> = fields.iter().copied().collect();
+            assert_eq!(country(database_of([(network, record)])), Some("DE"), "{fields:?}");
+        }
     }
 
     #[test]

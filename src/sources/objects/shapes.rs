@@ -135,6 +135,13 @@ const TRAFFIC_POLICY_SPEC: Shape = Only(&[
     ("maxAddresses", Any),
     ("ttl", Any),
     ("externalTargets", EXTERNAL_TARGET),
+    ("clientRules", CLIENT_RULE),
+]);
+const CLIENT_RULE: Shape = Only(&[
+    ("name", Any),
+    ("match", Only(&[("countries", Any), ("continents", Any), ("networks", Any)])),
+    ("to", TIER),
+    ("whenDown", Any),
 ]);
 const FAILOVER: Shape =
     Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any), ("failback", Any), ("resume", Any)]);

@@ -124,7 +124,7 @@ dig() {{
         let [service, ingress] = names.lines().collect::<Vec<_>>()[..] else { panic!("not two names: {names}") };
         for (name, host) in [(service, 11), (ingress, 12)] {
             let expected = MEMBERS.map(|(_, region, network)| (balancer(network, region, host) + ".", 0.5));
-            let query = Query { kind: "A", region: "us-east-2", failing: &[] };
+            let query = Query { kind: "A", region: "us-east-2", ..Query::default() };
             until_equal(name, &expected.into(), || query.answers(&route53.records(&zone), &format!("{name}.")));
         }
         fs::remove_file(home.join("queried")).expect("a file");

@@ -247,7 +247,9 @@ fn parse_routing(set: &Element, field: &str, context: &str) -> Result<Option<Rou
         let (continent, country, subdivision) = (part("ContinentCode"), part("CountryCode"), part("SubdivisionCode"));
         let is_valid = match (&continent, &country, &subdivision) {
             (Some(continent), None, None) => CONTINENTS.iter().any(|(code, _)| code == continent),
-            (None, Some(country), None) => country == "*" || country.len() == 2,
+            (None, Some(country), None) => {
+                country == "*" || country.len() == 2 && !UNLOCATED_COUNTRIES.contains(&&**country)
+            }
             (None, Some(country), Some(_)) => country.len() == 2,
             _ => false,
         };
@@ -301,6 +303,9 @@ fn parse_routing(set: &Element, field: &str, context: &str) -> Result<Option<Rou
          GeoProximityLocation, or CidrRoutingConfig], but found {quantity} in Change with {context}"
     )))
 }
+
+/// The countries for which Route 53 has no addresses, and refuses records (`GeoLocation`, "`CountryCode`").
+const UNLOCATED_COUNTRIES: [&str; 4] = ["BV", "CX", "EH", "HM"];
 
 /// Codes of continents with their names (`GeoLocation`, "`ContinentCode`").
 pub(super) const CONTINENTS: &[(&str, &str)] = &[

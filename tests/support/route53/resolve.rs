@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use super::record::{RecordSet, Routing};
 
 /// A query, with the latency and health data that its answer depends on.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Query<'a> {
     /// The type, as in `AAAA`.
     pub kind: &'a str,
     /// The region with the lowest latency; the others follow in alphabetical order.
     pub region: &'a str,
+    /// The codes of the client's country and continent; empty if Route 53 cannot locate it.
+    pub location: [&'a str; 2],
     /// The IDs of failing health checks, and the names of unhealthy load balancers with the final dot.
     pub failing: &'a [String],
 }
@@ -20,12 +22,15 @@ impl Query<'_> {
     /// Returns each possible answer for a name, with its probability. An answer is the record values joined by spaces,
     /// or the name of a load balancer. An alias to a name without records gives the empty string.
     pub fn answers(self, sets: &[RecordSet], name: &str) -> BTreeMap<String, f64> {
-        let all: Vec<&RecordSet> = self.at(sets, name).collect();
+        let all: Vec<&RecordSet> = self.at(sets, name).filter(|set| self.matches_location(set)).collect();
         let healthy: Vec<&RecordSet> = all.iter().copied().filter(|set| self.is_healthy(sets, set)).collect();
         let mut chosen = if healthy.is_empty() { all } else { healthy };
         let rank = |set: &RecordSet| match &set.routing {
             Some(Routing::Failover(role)) => (false, role.clone()),
             Some(Routing::Region(region)) => (region != self.region, region.clone()),
+            // The smallest healthy area wins: the country, then the continent, then the default.
+            Some(Routing::GeoLocation { continent: Some(_), .. }) => (true, String::new()),
+            Some(Routing::GeoLocation { country: Some(country), .. }) => (country == "*", country.clone()),
             Some(Routing::Weight(weight)) => (*weight == 0, String::new()),
             _ => (false, String::new()),
         };
@@ -54,6 +59,18 @@ impl Query<'_> {
 
     fn at<'s>(self, sets: &'s [RecordSet], name: &str) -> impl Iterator<Item = &'s RecordSet> {
         sets.iter().filter(move |set| set.name == name && set.kind == self.kind)
+    }
+
+    /// Whether a set may answer the client (Developer Guide, "Geolocation routing"). Without a matching set or a default
+    /// one, Route 53 gives no answer. The client is in no subdivision.
+    fn matches_location(self, set: &RecordSet) -> bool {
+        let [own_country, own_continent] = self.location;
+        match &set.routing {
+            Some(Routing::GeoLocation { subdivision: Some(_), .. }) => false,
+            Some(Routing::GeoLocation { continent: Some(continent), .. }) => continent == own_continent,
+            Some(Routing::GeoLocation { country: Some(country), .. }) => country == "*" || country == own_country,
+            _ => true,
+        }
     }
 
     fn is_healthy(self, sets: &[RecordSet], set: &RecordSet) -> bool {

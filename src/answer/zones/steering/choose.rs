@@ -7,8 +7,9 @@ use mcdns_model::traffic::{Affinity, Selection};
 
 use super::{
     Steered,
+    by_rule::NoPool,
     draw::{GOLDEN, below, mix, score, subnet_hash},
-    encoded::{ByCluster, Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
+    encoded::{ByClient, ByCluster, Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
 };
 use crate::{
     EncodedRrset, Snapshot,
@@ -59,6 +60,8 @@ pub struct Chooser {
     /// Gives the first record of the next RRset.
     turn: u64,
     scope: u8,
+    /// See [`Chooser::lacks_unread_pools`].
+    lacks_unread_pools: bool,
     nearest: Vec<usize>,
     union: Vec<u8>,
 }
@@ -83,7 +86,14 @@ impl Requester<'_> {
 
 impl Default for Chooser {
     fn default() -> Self {
-        Self { draws: 0, turn: 0, scope: 0, nearest: Vec::with_capacity(POOLS), union: Vec::with_capacity(OCTETS) }
+        Self {
+            draws: 0,
+            turn: 0,
+            scope: 0,
+            lacks_unread_pools: false,
+            nearest: Vec::with_capacity(POOLS),
+            union: Vec::with_capacity(OCTETS),
+        }
     }
 }
 
@@ -92,6 +102,12 @@ impl Chooser {
     #[inline]
     pub fn take_scope(&mut self) -> u8 {
         std::mem::take(&mut self.scope)
+    }
+
+    /// Whether the last client rule that was chosen has no pool, but may have one in a cluster that has not been read.
+    #[doc(hidden)]
+    pub fn lacks_unread_pools(&self) -> bool {
+        self.lacks_unread_pools
     }
 
     /// Returns an address RRset in its next order.
@@ -123,7 +139,7 @@ impl Chooser {
         let stage = if let Some(stage) = stage {
             stage
         } else {
-            let Some((own, stage)) = self.stage_by_cluster(snapshot, name, requester) else { return Chosen::NoData };
+            let Some((own, stage)) = self.stage_by_client(snapshot, name, requester) else { return Chosen::NoData };
             selection = own;
             stage
         };
@@ -176,20 +192,37 @@ impl Chooser {
         Chosen::Addresses(Window { parts: [first, &last[..usize::from(kept) * length - first.len()]], records: kept })
     }
 
-    /// Returns the selection and the stage at a name whose answers depend on the client's cluster.
+    /// Returns the selection and the stage at a name that has different pools for different clients.
     #[cold]
     #[inline(never)]
-    fn stage_by_cluster<'a>(
+    fn stage_by_client<'a>(
         &mut self,
         snapshot: &Snapshot,
         name: &'a EncodedName,
         requester: Requester<'_>,
     ) -> Option<(&'a Selection, &'a EncodedStage)> {
-        let ByCluster { clusters, others } = name.by_cluster.as_deref()?;
-        let (cluster, prefix) = snapshot.clients().cluster_of(requester.address());
+        let client = requester.address();
+        let uniform = if name.selection.affinity == Affinity::ClientSubnet {
+            let (hash, prefix) = subnet_hash(client);
+            self.scope = self.scope.max(prefix);
+            hash
+        } else {
+            draw(&mut self.draws)
+        };
+        let (own, prefix) = match name.by_client.as_deref()? {
+            ByClient::Cluster(ByCluster { clusters, others }) => {
+                let (cluster, prefix) = snapshot.clients().cluster_of(client);
+                (Some(cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others)), prefix)
+            }
+            ByClient::Rule(by_rule) => {
+                let (own, prefix) = by_rule.select(snapshot.clients(), client, uniform);
+                self.lacks_unread_pools = matches!(own, Err(NoPool::Unread));
+                (own.ok(), prefix)
+            }
+        };
         self.scope = self.scope.max(prefix);
-        let name = cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others);
-        Some((&name.selection, name.stage_at(draw(&mut self.draws))?))
+        let own = own?;
+        Some((&own.selection, own.stage_at(uniform)?))
     }
 }
 

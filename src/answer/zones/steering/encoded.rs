@@ -8,11 +8,12 @@ use std::{
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
     ClusterName,
-    traffic::{AnswerPool, Selection, SteeredName},
+    traffic::{AnswerPool, NameAnswers, Selection, SteeredName},
 };
 
 use smallvec::SmallVec;
 
+use super::by_rule::{ByRule, RuleTables};
 use crate::{
     EncodedRrset,
     clients::{Site, SiteIndex, stable_hash},
@@ -25,9 +26,16 @@ use crate::{
 pub(super) struct EncodedName {
     pub(super) source: Arc<SteeredName>,
     pub(super) selection: Selection,
-    /// Empty with `by_cluster`, so that other names need no test for that.
+    /// Empty with `by_client`, so that other names need no test for that.
     pub(super) stages: SmallVec<[EncodedStage; 1]>,
-    pub(super) by_cluster: Option<Box<ByCluster>>,
+    pub(super) by_client: Option<Box<ByClient>>,
+}
+
+/// The answers of a name that has different pools for different clients.
+#[derive(Debug, Clone)]
+pub(super) enum ByClient {
+    Cluster(ByCluster),
+    Rule(ByRule),
 }
 
 /// The answers of a name that depend on the client's cluster.
@@ -69,15 +77,37 @@ pub struct EncodedPool {
 }
 
 impl EncodedName {
-    pub(super) fn new(source: Arc<SteeredName>) -> Self {
-        if source.by_cluster.is_empty() {
-            return Self::general(source);
-        }
-        let clusters = source.by_cluster.iter().map(|(cluster, own)| (cluster.clone(), Self::general(own.clone())));
-        let by_cluster = ByCluster { clusters: clusters.collect(), others: Self::general(source.clone()) };
+    pub(super) fn new(NameAnswers { general: source, by_rule }: NameAnswers, tables: &mut RuleTables) -> Self {
+        let others = Self::general(Arc::clone(&source));
+        let by_client = if let Some(by_rule) = by_rule {
+            ByClient::Rule(ByRule::new(by_rule, others, tables))
+        } else if source.by_cluster.is_empty() {
+            return others;
+        } else {
+            let clusters = source.by_cluster.iter().map(|(cluster, own)| (cluster.clone(), Self::general(own.clone())));
+            ByClient::Cluster(ByCluster { clusters: clusters.collect(), others })
+        };
         // As with proximity, the answer depends on where the client is.
-        let selection = Selection { proximity: true, ..Selection::default() };
-        Self { source, selection, stages: SmallVec::new(), by_cluster: Some(by_cluster.into()) }
+        let selection = Selection { proximity: true, affinity: source.selection.affinity, ..Selection::default() };
+        Self { source, selection, stages: SmallVec::new(), by_client: Some(by_client.into()) }
+    }
+
+    /// Returns its answers by client rule, if it has any.
+    #[inline]
+    pub(super) fn by_rule(&self) -> Option<&ByRule> {
+        match self.by_client.as_deref()? {
+            ByClient::Rule(by_rule) => Some(by_rule),
+            ByClient::Cluster(_) => None,
+        }
+    }
+
+    /// Whether every answer to this type is an address RRset.
+    #[inline]
+    pub(super) fn always_has(&self, record_type: RecordType) -> bool {
+        if self.stages.is_empty() {
+            return self.by_rule().is_some_and(|by_rule| by_rule.always_has(record_type));
+        }
+        self.stages.iter().all(|stage| !stage.is_alias && stage.candidates(record_type).is_some())
     }
 
     /// Encodes the answers for the clients that have none of their own.
@@ -92,7 +122,7 @@ impl EncodedName {
                 if is_alias { [aliases, Candidates::default()] } else { [RecordType::A, RecordType::AAAA].map(of) };
             EncodedStage { end, candidates, is_alias }
         });
-        Self { selection: source.selection, stages: stages.collect(), by_cluster: None, source }
+        Self { selection: source.selection, stages: stages.collect(), by_client: None, source }
     }
 }
 

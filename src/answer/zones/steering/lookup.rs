@@ -3,11 +3,7 @@
 use mcdns_dns::RecordType;
 use mcdns_model::traffic::Affinity;
 
-use super::{
-    SteeringTable,
-    encoded::{EncodedName, EncodedStage},
-    table::Node,
-};
+use super::{SteeringTable, encoded::EncodedName, table::Node};
 use crate::{AuthoritativeZone, Negative, Outcome, QueryName, child_hash};
 
 /// A name whose answer a [`Chooser`](super::Chooser) gives instead of the zone.
@@ -26,8 +22,14 @@ impl Steered<'_> {
     /// Whether every answer to this type is an address RRset.
     #[inline]
     pub fn has_addresses(self, record_type: RecordType) -> bool {
-        let has = |stage: &EncodedStage| !stage.is_alias && stage.candidates(record_type).is_some();
-        self.0.is_some_and(|name| !name.stages.is_empty() && name.stages.iter().all(has))
+        self.0.is_some_and(|name| name.always_has(record_type))
+    }
+
+    /// Whether a client rule may deny this type to some clients while others get it. Resolvers may cache a denial for
+    /// all their clients, whatever its scope (RFC 7871 section 7.4), so such a denial must have a TTL of 0.
+    #[doc(hidden)]
+    pub fn denies_by_client(self, record_type: RecordType) -> bool {
+        self.0.and_then(EncodedName::by_rule).is_some_and(|by_rule| by_rule.may_have(record_type))
     }
 
     /// Identifies the name's RRset of this type among all current RRsets, whichever pool answers.

@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `table.rs` | the persistent hash table of names |
 //! | `encoded.rs` | a name's pools, encoded for the wire |
+//! | `by_rule.rs` | the same for each client rule, and which of them a client gets |
 //! | `lookup.rs` | whether the table or the zone answers a query |
 //! | `choose.rs` | the steps of one answer |
 //! | `draw.rs` | random and hashed choices |
 //! | `explain.rs` | the shares that those steps give |
 
+mod by_rule;
 mod choose;
 mod draw;
 mod encoded;

@@ -4,9 +4,9 @@ use std::{array, hint::black_box, sync::Arc};
 
 use hashbrown::HashMap;
 use mcdns_dns::OwnerName;
-use mcdns_model::traffic::SteeredName;
+use mcdns_model::traffic::{NameAnswers, RuleAnswers, SteeredName};
 
-use super::encoded::EncodedName;
+use super::{by_rule::RuleTables, encoded::EncodedName};
 use crate::{QueryName, name_hash, zones::prefetch::PerName};
 
 /// Groups in the table, and buckets in a group.
@@ -14,6 +14,8 @@ const WIDTH: usize = 64;
 /// Answers with fewer references belong to one or two names, and are not worth remembering.
 const MIN_SHARING: usize = 8;
 
+/// Identifies a [`NameAnswers`] and its clones.
+type Allocations = (*const SteeredName, Option<*const RuleAnswers>);
 type Group = Arc<[Bucket; WIDTH]>;
 
 /// The steered names of a snapshot. A clone is cheap.
@@ -23,6 +25,7 @@ pub struct SteeringTable {
     groups: Option<Arc<[Group; WIDTH]>>,
     names: usize,
     wildcards: usize,
+    rule_tables: RuleTables,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -65,6 +68,14 @@ impl SteeringTable {
         Some(&self.node(name)?.answers.as_ref()?.source)
     }
 
+    /// Like [`SteeringTable::get`], with the answers for each client rule.
+    #[doc(hidden)]
+    pub fn answers(&self, name: &OwnerName) -> Option<NameAnswers> {
+        let encoded = self.node(name)?.answers.as_ref()?;
+        let by_rule = encoded.by_rule().map(|by_rule| Arc::clone(&by_rule.source));
+        Some(NameAnswers { general: Arc::clone(&encoded.source), by_rule })
+    }
+
     /// Returns all steered names, in no particular order.
     pub fn names(&self) -> impl Iterator<Item = &OwnerName> {
         let buckets = self.groups.iter().flat_map(|groups| groups.iter()).flat_map(|group| group.iter());
@@ -74,19 +85,21 @@ impl SteeringTable {
 
     /// Sets or removes the answers of a name.
     pub fn set(&mut self, name: OwnerName, steered: Option<Arc<SteeredName>>) {
-        self.set_encoded(name, steered.map(EncodedName::new));
+        self.set_all(vec![(name, steered.map(NameAnswers::from))]);
     }
 
     /// Like [`SteeringTable::set`] for many names. Those that share their answers also share the encoded form.
     #[doc(hidden)]
-    pub fn set_all(&mut self, changes: Vec<(OwnerName, Option<Arc<SteeredName>>)>) {
-        let mut encoded: HashMap<*const SteeredName, EncodedName, foldhash::fast::RandomState> = HashMap::default();
-        for (name, steered) in changes {
-            let answers = steered.map(|steered| {
-                if Arc::strong_count(&steered) < MIN_SHARING {
-                    return EncodedName::new(steered);
+    pub fn set_all(&mut self, changes: Vec<(OwnerName, Option<NameAnswers>)>) {
+        let mut encoded: HashMap<Allocations, EncodedName, foldhash::fast::RandomState> = HashMap::default();
+        for (name, answers) in changes {
+            let tables = &mut self.rule_tables;
+            let answers = answers.map(|answers| {
+                if Arc::strong_count(&answers.general) < MIN_SHARING {
+                    return EncodedName::new(answers, tables);
                 }
-                encoded.entry(Arc::as_ptr(&steered)).or_insert_with(|| EncodedName::new(steered)).clone()
+                let key = (Arc::as_ptr(&answers.general), answers.by_rule.as_ref().map(Arc::as_ptr));
+                encoded.entry(key).or_insert_with(|| EncodedName::new(answers, tables)).clone()
             });
             self.set_encoded(name, answers);
         }

@@ -10,6 +10,7 @@ use super::{LABEL, LARGEST_TTL, LONGEST_NAME, NAMESPACE, OBJECT_NAME, rule};
 
 /// Most entries in a list or a map.
 const MAX_ENTRIES: u32 = 1_000;
+const MAX_CLIENT_RULES: u32 = 32;
 const MAX_WEIGHT: u32 = 1_000_000;
 const DURATION: &str = "^(0|[+]?([0-9]+(ms|s|m|h|d))+)$";
 const DURATION_HELP: &str = "in whole numbers with units, such as 500ms, 30s, 5m or 1h30m";
@@ -65,7 +66,22 @@ pub(super) fn policy() -> Limits {
         ("spec.failover.tiers.[].clusters.[]", object_name()),
         ("spec.failover.tiers.[].regions", list(0)),
         ("spec.failover.tiers.[].regions.[]", label.clone()),
-        ("spec.failover.tiers.[].clusterSelector.matchExpressions.[]", requirement),
+        ("spec.failover.tiers.[].clusterSelector.matchExpressions.[]", requirement.clone()),
+        ("spec.clientRules", json!({"maxItems": MAX_CLIENT_RULES})),
+        ("spec.clientRules.[]", json!({"required": ["name", "match", "to"]})),
+        ("spec.clientRules.[].name", label.clone()),
+        ("spec.clientRules.[].match.countries", list(0)),
+        ("spec.clientRules.[].match.countries.[]", json!({"pattern": "^[A-Z]{2}$"})),
+        ("spec.clientRules.[].match.continents", list(0)),
+        ("spec.clientRules.[].match.continents.[]", json!({"enum": ["AF", "AN", "AS", "EU", "NA", "OC", "SA"]})),
+        ("spec.clientRules.[].match.networks", list(0)),
+        ("spec.clientRules.[].match.networks.[]", text(64)),
+        ("spec.clientRules.[].to.clusters", list(0)),
+        ("spec.clientRules.[].to.clusters.[]", object_name()),
+        ("spec.clientRules.[].to.regions", list(0)),
+        ("spec.clientRules.[].to.regions.[]", label.clone()),
+        ("spec.clientRules.[].to.clusterSelector.matchExpressions.[]", requirement),
+        ("spec.clientRules.[].whenDown", json!({"enum": ["Leave", "Stay"]})),
         ("spec.readiness.minEndpoints", range(1, 1_000_000)),
         ("spec.readiness.whenNone", json!({"enum": ["Keep", "Deny"]})),
         ("spec.weights.from", json!({"enum": ["Static", "ReadyEndpoints"]})),
@@ -181,6 +197,12 @@ fn steering_requirements() -> Vec<Requirement> {
              has(one.clusterSelector))",
             "must have clusters, regions or a clusterSelector in each tier",
         ),
+        requirement(
+            "spec.clientRules",
+            &format!("size($) == 0 || !has(self.spec.failover) || {is_automatic}"),
+            "cannot be combined with failback: Manual",
+        ),
+        unique("spec.clientRules", "one.name == $[i].name"),
         requirement("spec.weights", &has_weight, "must give at least one pool a weight above 0"),
         requirement(
             "spec.weights",

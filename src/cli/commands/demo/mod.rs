@@ -111,6 +111,8 @@ fn next_steps(
         "stop the backend in Ohio, wait 2 s and repeat the query; then start it again:".to_owned(),
         format!("  rm {marker}"),
         format!("  touch {marker}"),
+        "a client rule sends the network 203.0.113.0/24 to Tokyo:".to_owned(),
+        format!("  dig {server}+short {HELLO} A +subnet=203.0.113.0/24"),
         "take the service web down in Tokyo, then repeat the first queries:".to_owned(),
         format!("  perl -pi -e 's/ready: true/ready: false/' {endpoints}"),
         "see why an answer changed:".to_owned(),

@@ -23,3 +23,8 @@ spec:
     tiers:
       - clusters: [ohio-1]
       - clusters: [tokyo-1]
+  # The clients in this network get Tokyo while it is healthy.
+  clientRules:
+    - name: japan
+      match: {networks: [203.0.113.0/24]}
+      to: {clusters: [tokyo-1]}

@@ -1,6 +1,7 @@
 //! Traffic policies and drains in the engine.
 
 mod classes;
+mod client_rules;
 mod drains;
 mod failback;
 mod families;
@@ -18,7 +19,7 @@ use mcdns_dns::{OwnerName, display_rdata};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind,
     ServiceRecordFact, Timestamp,
-    traffic::{AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeResult, Protocol, Tier, Weights},
+    traffic::{AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeResult, Protocol, SteeredName, Tier, Weights},
 };
 
 use super::federation::{Federation, PREFIX, SYSTEM, base_objects, service_record};
@@ -133,9 +134,11 @@ impl Federation {
     /// `pool*weight=data` for each pool, and `N%: …` for each stage if there are several.
     fn answers_at(&self, name: &str) -> String {
         let name = OwnerName::parse(name).expect("a name");
-        let Some(steered) = self.engine.default_view().snapshot().steering().get(&name) else {
-            return "unsteered".to_owned();
-        };
+        let steered = self.engine.default_view().snapshot().steering().get(&name);
+        steered.map_or_else(|| "unsteered".to_owned(), |steered| Self::describe(steered))
+    }
+
+    fn describe(steered: &SteeredName) -> String {
         let stages = steered.stages.iter().map(|stage| {
             let pools = stage.pools.iter().map(|pool| {
                 let data = pool

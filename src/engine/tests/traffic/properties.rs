@@ -21,14 +21,14 @@ const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu
 const LEVELS: [&str; 6] = ["", "us", "us1.us", "us2.us", "eu", "eu1.eu"];
 
 #[derive(Debug, Clone)]
-enum Step {
+pub(super) enum Step {
     Observe(Observation),
     /// The addresses that fail, as bits of their last octet.
     Fail(u8),
     Wait(i64),
 }
 
-fn any_policy() -> impl Strategy<Value = Policy> {
+pub(super) fn any_policy() -> impl Strategy<Value = Policy> {
     let weights = select(vec![weights(&[("a", 3), ("b", 1)]), weights(&[("*", 1), ("a", 0)]), Weights::ReadyEndpoints]);
     let fields = (any::<[bool; 2]>(), select(vec!["", "a | b", "c vm | a", "b c"]), 0..=100_u8, option::of(weights));
     fields.prop_map(|([has_check, has_vm], text, min_healthy_percent, weights)| {
@@ -44,7 +44,7 @@ fn any_policy() -> impl Strategy<Value = Policy> {
     })
 }
 
-fn any_observation() -> impl Strategy<Value = Observation> {
+pub(super) fn any_observation() -> impl Strategy<Value = Observation> {
     let cluster = || select(CLUSTERS.to_vec());
     let status = select(vec![ConditionStatus::True, ConditionStatus::False]);
     prop_oneof![
@@ -57,7 +57,7 @@ fn any_observation() -> impl Strategy<Value = Observation> {
     ]
 }
 
-fn any_drain() -> impl Strategy<Value = Observation> {
+pub(super) fn any_drain() -> impl Strategy<Value = Observation> {
     (select(CLUSTERS.to_vec()), option::of(select(CLUSTERS.to_vec())), any::<bool>()).prop_map(
         |((name, _), to, exists)| {
             let to = to.map(|(to, _)| to).filter(|to| *to != name).map(Into::into);
@@ -68,7 +68,7 @@ fn any_drain() -> impl Strategy<Value = Observation> {
     )
 }
 
-fn fail(federation: &mut Federation, bits: u8) {
+pub(super) fn fail(federation: &mut Federation, bits: u8) {
     federation.probe(|address| {
         let octet: u8 = address.to_string().rsplit('.').next()?.parse().ok()?;
         Some(if bits >> octet & 1 == 1 { AddressVerdict::Failing } else { AddressVerdict::Passing })

@@ -52,6 +52,7 @@ impl<'a> RecordDrains<'a> {
         let result = |(drain, effect): (&&DrainState, &_)| DrainResult {
             name: drain.name.clone(),
             effect: *effect,
+            blocking_rule: None,
             remaining: remaining_addresses(key, decider.pools, &complete, |pool| *pool == drain.spec.cluster),
         };
         self.0.iter().zip(&complete.drains).map(result).collect()

@@ -44,7 +44,7 @@ pub struct SiteContacts {
     pub is_running: bool,
     /// The other servers whose leaders have.
     pub in_contact: BTreeSet<SiteName>,
-    /// The other servers whose release ignores `failback`.
+    /// The other servers whose release ignores `failback` and `clientRules`.
     pub outdated: BTreeSet<SiteName>,
 }
 
@@ -181,8 +181,7 @@ impl Traffic {
             return false;
         }
         if self.failbacks.sites.outdated != sites.outdated {
-            let policies: Vec<_> = self.manual_policies().cloned().collect();
-            self.changes.policies.extend(policies);
+            self.review_policies_with_added_fields();
         }
         self.failbacks.sites = sites;
         self.failbacks.outdate_all()

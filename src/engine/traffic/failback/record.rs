@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     traffic::{
-        Decider, Decision, Drain, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
+        ClientRule, Decider, Decision, Drain, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
         failback::{Delays, Failover, FamilyReport, LeaderDelays, Pin, RecordReport, SharedTiers},
     },
 };
@@ -13,7 +13,7 @@ use mcdns_model::{
 use super::FailbackRole;
 use crate::{
     facts::Facts,
-    traffic::{Evaluator, evaluate::Rules, health::OwnHealth, pools::Candidates},
+    traffic::{Evaluator, RuleEvaluation, evaluate::Rules, health::OwnHealth, pools::Candidates},
 };
 
 /// What a record whose policy delays failbacks serves at this server.
@@ -35,6 +35,35 @@ impl RecordFailback {
     pub(super) fn has_pool_before(&self, tier: usize) -> bool {
         self.tiers.values().any(|other| *other < tier)
     }
+
+    /// Adds what the clients of each rule are served.
+    pub(in crate::traffic) fn add_client_rules(
+        &mut self,
+        rules: &[ClientRule],
+        evaluations: &[RuleEvaluation],
+        health: &OwnHealth,
+    ) {
+        for (rule, RuleEvaluation { narrowed, .. }) in rules.iter().zip(evaluations) {
+            for family in Family::ALL {
+                let serving = serving_pools(narrowed.own(), family, &narrowed.pools, health);
+                let report = family_report(&serving, &narrowed.pools, &narrowed.health.tiers_of(family).delays());
+                if report != FamilyReport::default() {
+                    self.report[family as usize].rules.insert(rule.name.clone(), report);
+                }
+            }
+        }
+    }
+}
+
+fn family_report(serving: &[&Pool], pools: &[Pool], delays: &Delays) -> FamilyReport {
+    let delayed = pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
+    let serving = serving.iter().map(|pool| pool.name.clone()).collect();
+    FamilyReport { serving, delayed: delayed.collect(), rules: BTreeMap::new() }
+}
+
+/// Returns the part of a report that is about a client rule, or with `None`, about the other clients.
+fn within<'a>(report: &'a FamilyReport, client_rule: Option<&str>) -> Option<&'a FamilyReport> {
+    client_rule.map_or(Some(report), |name| report.rules.get(name))
 }
 
 /// Returns the tier that a pin's pools have in a policy. `tiers` has the pools of the workload.
@@ -77,10 +106,12 @@ impl Evaluator<'_> {
         if has_remaining { pinned } else { 0 }
     }
 
-    /// Returns what this server and the others have served of a record. `published` is the leader's view.
+    /// Returns what this server and the others have served of a record, or to the clients of one of its rules.
+    /// `published` is the leader's view of the same.
     pub(in crate::traffic) fn shared_tiers(
         &self,
         rules: &Rules<'_>,
+        client_rule: Option<&str>,
         pools: &[Pool],
         published: Option<&HealthView>,
         family: Family,
@@ -89,13 +120,15 @@ impl Evaluator<'_> {
         let Some(governing) = rules.governing.as_ref().filter(|_| rules.policy.failover.delays_failback()) else {
             return shared;
         };
-        if let Some(before) = self.layer.tracked.get(rules.key).and_then(|tracked| tracked.failback.as_ref()) {
-            shared.served_here = serving_tiers(&before.report[family as usize], pools);
+        let before = self.layer.tracked.get(rules.key).and_then(|tracked| tracked.failback.as_ref());
+        if let Some(before) = before.and_then(|before| within(&before.report[family as usize], client_rule)) {
+            shared.served_here = serving_tiers(before, pools);
         }
         if governing.is_file {
             return shared;
         }
-        let reports = self.current_reports(rules.key, family);
+        let reports = self.current_reports(rules.key, family).into_iter();
+        let reports: Vec<_> = reports.filter_map(|report| within(report, client_rule)).collect();
         shared.served_elsewhere = reports.iter().flat_map(|report| serving_tiers(report, pools)).collect();
         let delays = published.map(|view| view.tiers_of(family).delays()).unwrap_or_default();
         let failbacks = &self.traffic.failbacks;
@@ -137,10 +170,7 @@ impl Evaluator<'_> {
         let mut record = RecordFailback { tiers: tiers_of(pools), ..RecordFailback::default() };
         for family in Family::ALL {
             let serving = serving_pools(decision, family, pools, health);
-            let delays = health.view.tiers_of(family).delays();
-            let delayed = pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
-            let names: BTreeSet<_> = serving.iter().map(|pool| pool.name.clone()).collect();
-            record.report[family as usize] = FamilyReport { serving: names.clone(), delayed: delayed.collect() };
+            record.report[family as usize] = family_report(&serving, pools, &health.view.tiers_of(family).delays());
 
             let Some(tier) = serving.iter().map(|pool| pool.tier).min() else { continue };
             record.serving_tier = record.serving_tier.into_iter().chain([tier]).min();
@@ -151,7 +181,7 @@ impl Evaluator<'_> {
             }
             let reports = self.current_reports(rules.key, family);
             let is_contradicted = reports.iter().flat_map(|report| serving_tiers(report, pools)).any(|one| one < tier);
-            let failover = Failover { tier, pools: names, is_contradicted };
+            let failover = Failover { tier, pools: record.report[family as usize].serving.clone(), is_contradicted };
             record.failover = record.failover.take().into_iter().chain([failover]).reduce(Failover::merge);
         }
         let unpinned = (candidates.pinned_tier > 0)

@@ -42,6 +42,9 @@ pub struct FamilyReport {
     /// The pools whose tier has a delay, with its end as in [`Delays`](super::Delays).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub delayed: BTreeMap<ClusterName, Option<Timestamp>>,
+    /// The same within each client rule, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rules: BTreeMap<Arc<str>, Self>,
 }
 
 /// An entry of a policy's `status.pins`.

@@ -205,7 +205,8 @@ impl<'s> AnswerSigner<'s, '_> {
         {
             let alias = self.owner.clone();
             self.message.keep_question(question_end);
-            return self.put_nsec(zone, Section::Answer, &alias, apex, vec![RecordType::CNAME]).map(|()| NOERROR);
+            let ttl = zone.negative_soa_record().ttl();
+            return self.put_nsec(zone, Section::Answer, &alias, apex, vec![RecordType::CNAME], ttl).map(|()| NOERROR);
         }
         let authority = (self.message.count(Section::Authority) > 0).then(|| self.message.written(end).record_type);
         if let (Some(RecordType::NS), true, Some((zone, _))) = (authority, end == question_end, last) {
@@ -304,7 +305,14 @@ impl<'s> AnswerSigner<'s, '_> {
             let cut = self.owner.clone();
             let apex = cut.labels() - zone.apex().label_count();
             if zone.signer().is_some() {
-                self.put_nsec(zone, Section::Authority, &cut, apex, vec![RecordType::NS])?;
+                self.put_nsec(
+                    zone,
+                    Section::Authority,
+                    &cut,
+                    apex,
+                    vec![RecordType::NS],
+                    zone.negative_soa_record().ttl(),
+                )?;
             } else {
                 self.prove(zone, zone.proof(&cut, apex, Claim::Denial));
                 self.put_proofs()?;
@@ -335,10 +343,15 @@ impl<'s> AnswerSigner<'s, '_> {
         };
         // The NSEC record lists these two types, so it cannot deny them.
         if matches!(query_type, RecordType::NSEC | RecordType::RRSIG) {
-            return self.put_nsec(zone, Section::Answer, name, apex, types).map(|()| NOERROR);
+            return self
+                .put_nsec(zone, Section::Answer, name, apex, types, zone.negative_soa_record().ttl())
+                .map(|()| NOERROR);
         }
-        self.put_rrset(zone, zone.apex(), zone.negative_soa_record())?;
-        self.put_nsec(zone, Section::Authority, name, apex, types)?;
+        let soa = zone.negative_soa_record();
+        let steered = self.snapshot.steering().lookup(zone, name, apex, query_type);
+        let ttl = if steered.is_some_and(|steered| steered.denies_by_client(query_type)) { 0 } else { soa.ttl() };
+        self.put_rrset_with_ttl(zone, zone.apex(), soa, ttl)?;
+        self.put_nsec(zone, Section::Authority, name, apex, types, ttl)?;
         Ok(if self.message.confirm_compact_answer() { rcode } else { NOERROR })
     }
 
@@ -358,7 +371,18 @@ impl<'s> AnswerSigner<'s, '_> {
 
     /// Writes a stored RRset with its signatures to the authority section.
     fn put_rrset(&mut self, zone: &'s AuthoritativeZone, owner: &OwnerName, rrset: EncodedRrset<'_>) -> Result {
-        let (owner, record_type, ttl) = (owner.as_wire(), rrset.record_type(), rrset.ttl());
+        self.put_rrset_with_ttl(zone, owner, rrset, rrset.ttl())
+    }
+
+    fn put_rrset_with_ttl(
+        &mut self,
+        zone: &'s AuthoritativeZone,
+        owner: &OwnerName,
+        rrset: EncodedRrset<'_>,
+        ttl: Ttl,
+    ) -> Result {
+        let owner = owner.as_wire();
+        let record_type = rrset.record_type();
         self.put(zone, Section::Authority, rrset.data().map(|(_, data)| RecordRef { owner, record_type, ttl, data }))
     }
 
@@ -369,8 +393,9 @@ impl<'s> AnswerSigner<'s, '_> {
         name: &QueryName,
         apex: usize,
         types: Vec<RecordType>,
+        ttl: Ttl,
     ) -> Result {
-        let (ttl, data) = (zone.negative_soa_record().ttl(), compact::nsec_data(name, apex, types));
+        let data = compact::nsec_data(name, apex, types);
         self.put(zone, section, [RecordRef { owner: name.as_wire(), record_type: RecordType::NSEC, ttl, data: &data }])
     }
 

@@ -1,6 +1,6 @@
-//! Copies of a policy at sites whose release lacks `failback`.
+//! Copies of a policy at sites whose release lacks `failback` and `clientRules`.
 
-use mcdns_model::traffic::{Failback, FailoverPolicy, Policy};
+use mcdns_model::traffic::{ClientRule, ClientRules, Failback, FailoverPolicy, Policy};
 
 use super::*;
 
@@ -65,6 +65,22 @@ fn a_rollback_of_the_only_site_with_a_copy_keeps_a_manual_failback_at_the_others
     apply_at_old_site(&mut servers, 10);
     servers[0].restart(false);
     assert_eq!(in_force(&servers[0]), (Failback::Manual, Some(10)));
+}
+
+#[test]
+fn client_rules_survive_a_newer_copy_from_an_old_release_and_a_rollback() {
+    let client_rules = ClientRules::from(vec![ClientRule { name: "europe".into(), ..ClientRule::default() }]);
+    for author in [0, OLD] {
+        let mut servers = linked();
+        apply(&mut servers[author], Policy { client_rules: client_rules.clone(), ..policy(Failback::Automatic, 10) });
+        settle(&mut servers, &ALL);
+        apply_at_old_site(&mut servers, 20);
+        servers[2].restart(false);
+        for server in [&servers[0], &servers[2]] {
+            let policy = server.engine.facts().policy(&policy_key().namespaced_name()).unwrap();
+            assert_eq!((&policy.client_rules, policy.ttl), (&client_rules, Some(20)), "written at site {author}");
+        }
+    }
 }
 
 #[test]

@@ -4,14 +4,14 @@ use mcdns_model::{
     ClusterFact, LabelOperator, LabelRequirement, LabelSelector, LoadBalancerItem, NamespacedName, RecordKind,
     ServiceRecordFact,
     site::{Link, SiteOptions},
-    traffic::{ExternalTarget, Policy, Tier, Weights},
+    traffic::{ClientRule, ExternalTarget, Policy, Tier, Weights},
 };
 
 use super::*;
 use crate::{SiteEvent, Sites};
 
 /// Builds a policy from words such as `tier:ohio`, `region:us`, `label:ohio`, `weight:ohio`, `zero:ohio` (a weight of
-/// 0), `external:vm` and `target:api`. The default target is `web`.
+/// 0), `external:vm`, `rule:ohio+tokyo` and `target:api`. The default target is `web`.
 fn policy(words: &str) -> Policy {
     let mut spec = Policy::default();
     let mut weights = BTreeMap::new();
@@ -23,6 +23,15 @@ fn policy(words: &str) -> Policy {
             "label" => spec.failover.tiers.push(Tier { cluster_selector: Some(selector(name)), ..Tier::default() }),
             "weight" => weights.extend([(name.into(), 1)]),
             "zero" => weights.extend([(name.into(), 0)]),
+            "rule" => {
+                let to = Tier { clusters: name.split('+').map(Into::into).collect(), ..Tier::default() };
+                let rule = ClientRule {
+                    name: format!("rule-{}", spec.client_rules.len()).into(),
+                    to,
+                    ..ClientRule::default()
+                };
+                spec.client_rules = [&spec.client_rules[..], &[rule]].concat().into();
+            }
             "target" => spec.targets.push(target(name)),
             _ => spec.external_targets.push(ExternalTarget { name: name.into(), ..ExternalTarget::default() }),
         }
@@ -151,6 +160,10 @@ fn a_typo_changes_neither_the_policy_nor_the_report() {
         ("tier:ohio tier:vm external:vm", "tier:ohio tier:vm external:mv"),
         ("tier:ohio", "weight:ohoi"),
         ("region:US", "region:su"),
+        ("", "rule:ohoi"),
+        ("", "rule:idle"),
+        ("rule:ohio", "rule:idle"),
+        ("tier:tokyo rule:ohio+tokyo", "tier:tokyo rule:ohio+tokio"),
         ("region:us", "tier:us"),
         ("tier:vm external:vm", "tier:mv external:vm"),
     ] {
@@ -173,6 +186,9 @@ fn other_edits_apply() {
         ("tier:ohio tier:paris", "tier:paris"),
         ("tier:rome", "tier:paris"),
         ("weight:ohio", "weight:*"),
+        ("", "rule:ohio+paris"),
+        ("rule:ohio+tokyo", "rule:tokyo"),
+        ("rule:idle", "rule:idle rule:ohio"),
         ("region:us", "region:US region:eu"),
         ("tier:ohio", "tier:vm external:vm"),
         ("tier:ohio tier:tokyo", "tier:tokyo"),

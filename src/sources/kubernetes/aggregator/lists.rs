@@ -260,7 +260,7 @@ mod tests {
         let content = config::Content { key: key.clone(), object, rules: None };
         let stamp = config::Stamp { hash: content.hash(), version: 1, lost_to: None, schema: None };
         let copy = Some(config::SiteCopy { content, stamp });
-        let statement = config::ObjectStatement { copy, defeats: [].into(), keeps_manual_failback: false };
+        let statement = config::ObjectStatement { copy, ..config::ObjectStatement::default() };
         let statement = Statement::Config(config::Statement::Object(statement.into()));
         let (host, mut planner) = (ApiServer::host(), mcdns_report::Planner::resume("mcdns", &[].into(), 0));
         planner.set_statement(StatementKey::Config(config::Key::Object(key)), Some(statement.into()));

@@ -1,6 +1,7 @@
 //! Parsers for TrafficPolicy and Drain. They validate everything that does not depend on other objects.
 
 mod check;
+mod client_rules;
 mod drain;
 mod policy;
 pub(super) mod status;

@@ -24,7 +24,10 @@ use mcdns_model::{
     },
 };
 
-use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
+use super::{
+    check::health_check, check_length, check_unique, client_rules::client_rules, duration, each, number, one_of,
+    read_spec,
+};
 use crate::objects::{
     field::{FieldError, Node, push_segment},
     kubefed,
@@ -65,8 +68,12 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         affinity: affinity.unwrap_or_default(),
         max_addresses: max_addresses.and_then(NonZeroU16::new),
         external_targets,
+        client_rules: client_rules(&spec.client_rules)?,
         last_valid: None,
     };
+    if policy.failover.failback == Failback::Manual && !policy.client_rules.is_empty() {
+        return Err(excluded_by_manual_failback("spec.clientRules"));
+    }
     input.warnings.extend(without_effect(&policy));
     Ok(Some(Resource::TrafficPolicy(policy.into())))
 }
@@ -124,17 +131,18 @@ fn failover(spec: &FailoverSpec) -> Result<FailoverPolicy, FieldError> {
         resume: resume(spec.resume.as_deref().unwrap_or_default())?,
     };
     if failover.failback == Failback::Manual {
-        let excluded = |field| {
-            FieldError::invalid(field, "cannot be combined with `failback: Manual`").help("remove one of the two")
-        };
         if !failover.failback_delay.is_zero() {
-            return Err(excluded("spec.failover.failbackDelay"));
+            return Err(excluded_by_manual_failback("spec.failover.failbackDelay"));
         }
         if failover.min_healthy_percent > 0 {
-            return Err(excluded("spec.failover.minHealthyPercent"));
+            return Err(excluded_by_manual_failback("spec.failover.minHealthyPercent"));
         }
     }
     Ok(failover)
+}
+
+fn excluded_by_manual_failback(field: &str) -> FieldError {
+    FieldError::invalid(field, "cannot be combined with `failback: Manual`").help("remove one of the two")
 }
 
 /// Parses the IDs of pins, which are separated by commas.
@@ -150,7 +158,8 @@ fn resume(text: &str) -> Result<BTreeSet<PinId>, FieldError> {
     .collect()
 }
 
-fn tier(field: &str, spec: &api::Tier) -> Result<Tier, FieldError> {
+/// Parses a set of pools: a tier, or the destination of a client rule.
+pub(super) fn tier(field: &str, spec: &api::Tier) -> Result<Tier, FieldError> {
     if *spec == api::Tier::default() {
         return Err(FieldError::invalid(field, "selects no pool").help("add clusters, regions or a clusterSelector"));
     }

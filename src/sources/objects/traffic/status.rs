@@ -82,8 +82,22 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
         view.ipv6 = Some(tier_state(field, ipv6.active_tiers, &ipv6.failed_tiers, &ipv6.recovering_tiers)?.into());
     }
     view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
+    for rule in &status.client_rules {
+        view.rules.insert(rule.name.as_str().into(), rule_health(field, rule)?);
+    }
     let name = NamespacedName::new(namespace, &record.name);
     Ok(RecordHealth { record: record_id(field, &record.kind, &name, record.host.as_deref())?, view })
+}
+
+fn rule_health(field: &str, status: &internal::ClientRuleStatus) -> Result<HealthView, FieldError> {
+    let tiers =
+        |one: &internal::TierStatus| tier_state(field, one.active_tiers, &one.failed_tiers, &one.recovering_tiers);
+    Ok(HealthView {
+        tiers: tiers(&status.tiers)?,
+        ipv6: status.ipv6.as_ref().map(tiers).transpose()?.map(Box::new),
+        active_pools: status.active_pools.iter().map(|pool| pool.as_str().into()).collect(),
+        ..HealthView::default()
+    })
 }
 
 fn pin_status(namespace: &str, status: &internal::PinStatus) -> Result<PinStatus, FieldError> {
@@ -162,12 +176,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tiers_for_ipv6_are_read_and_stored() {
+    fn the_tiers_for_ipv6_and_for_client_rules_are_read_and_stored() {
         let written = json!({"kind": "ServiceDNSRecord", "name": "web", "failedTiers": [1],
+            "clientRules": [{"name": "europe", "activePools": ["paris"], "failedTiers": [0]}],
             "ipv6": {"recoveringTiers": [{"tier": 0, "until": "1970-01-01T00:00:01.007Z"}]}});
         let record = record_health("", "shop", &serde_json::from_value(written).unwrap()).unwrap();
         let ipv6 = TierState { recovering: [(0, Timestamp(1007))].into(), ..TierState::default() };
         assert_eq!((&record.view.tiers.failed, record.view.ipv6.as_deref()), (&[1].into(), Some(&ipv6)));
+        assert_eq!(record.view.rules["europe"].tiers.failed, [0].into());
         let views = [("internal".into(), vec![record.clone()]), ("public".into(), Vec::new())].into();
         let object =
             Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views, pins: Vec::new() }.into()));

@@ -168,6 +168,13 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
     "failover.tiers[0].clusterSelector.matchExpressions[0].values",
     "at least one value"
 )]
+#[case("clientRules: [{name: a, match: {countries: [DE]}}]", "clientRules[0].to", "selects no pool")]
+#[case("clientRules: [{match: {countries: [DE]}, to: {clusters: [a]}}]", "clientRules[0].name", "is missing")]
+#[case(
+    "clientRules: [{name: a, match: {countries: [DE]}, to: {clusters: [a]}}], failover: {failback: Manual}",
+    "clientRules",
+    "cannot be combined"
+)]
 #[case("readiness: {minEndpoints: 0}", "readiness.minEndpoints", "from 1 to")]
 #[case("readiness: {minEndpoints: 50%}", "readiness.minEndpoints", "number")]
 #[case("readiness: {minEndpoint: 2}", "readiness.minEndpoint", "minEndpoints")]
@@ -191,6 +198,29 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
 )]
 fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[case] fragment: &str) {
     assert_refused(&read_policy(fields), &format!("spec.{field}"), fragment);
+}
+
+#[rstest]
+#[case("match: {countries: [DE, UK]}", "[1].match.countries[1]", "write GB")]
+#[case("match: {countries: [EU]}", "[1].match.countries[0]", "`continents: [EU]`")]
+#[case("match: {countries: [de]}", "[1].match.countries[0]", "write DE")]
+#[case("match: {countries: [FR]}", "[1].match.countries[0]", "repeats spec.clientRules[0].match.countries[0]")]
+#[case("match: {continents: [Europe]}", "[1].match.continents[0]", "is not a known value")]
+#[case("match: {networks: [192.0.2.1/24]}", "[1].match.networks[0]", "write 192.0.2.0/24")]
+#[case("match: {networks: [10.0.0.0/8]}", "[1].match.networks[0]", "repeats spec.clientRules[0].match.networks[0]")]
+#[case("match: {}", "[1].match", "matches no client")]
+#[case("match: {country: [DE]}", "[1].match.country", "countries")]
+#[case("match: {countries: [DE]}, whenDown: stay", "[1].whenDown", "did you mean `Stay`?")]
+fn an_invalid_client_rule_is_refused(#[case] fields: &str, #[case] field: &str, #[case] fragment: &str) {
+    let first = "{name: a, match: {countries: [FR], networks: [10.0.0.0/8]}, to: {clusters: [a]}}";
+    let content = read_policy(&format!("clientRules: [{first}, {{name: b, to: {{regions: [eu]}}, {fields}}}]"));
+    assert_refused(&content, &format!("spec.clientRules{field}"), fragment);
+}
+
+#[test]
+fn the_code_of_norway_must_be_quoted() {
+    let content = read_policy("clientRules: [{name: north, match: {countries: [NO, SE]}, to: {regions: [eu]}}]");
+    assert_refused(&content, "spec.clientRules[0].match.countries[0]", "must be a string");
 }
 
 #[rstest]

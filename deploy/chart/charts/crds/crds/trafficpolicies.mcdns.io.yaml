@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "12"
+    mcdns.io/crd-version: "13"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -95,6 +95,134 @@ spec:
                 - None
                 - ClientSubnet
                 type: string
+              clientRules:
+                description: >-
+                  Sends the clients of some countries or networks to chosen pools. The most
+                  specific match wins.
+                items:
+                  description: >-
+                    Narrows the pools for some clients. The rest of the policy applies to those
+                    pools.
+                  properties:
+                    match:
+                      description: "The clients: those in any of these countries, continents or networks."
+                      properties:
+                        continents:
+                          description: "`AF`, `AN`, `AS`, `EU`, `NA`, `OC` or `SA`."
+                          items:
+                            enum:
+                            - AF
+                            - AN
+                            - AS
+                            - EU
+                            - NA
+                            - OC
+                            - SA
+                            type: string
+                          maxItems: 1000
+                          type: array
+                        countries:
+                          description: Two-letter codes of ISO 3166-1, such as `DE`.
+                          items:
+                            pattern: ^[A-Z]{2}$
+                            type: string
+                          maxItems: 1000
+                          type: array
+                        networks:
+                          description: Networks, such as `192.0.2.0/24`.
+                          items:
+                            maxLength: 64
+                            type: string
+                          maxItems: 1000
+                          type: array
+                      type: object
+                    name:
+                      description: Identifies the rule in statuses and explanations.
+                      maxLength: 63
+                      pattern: ^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$
+                      type: string
+                    to:
+                      description: The pools that the clients get.
+                      properties:
+                        clusterSelector:
+                          description: Selects clusters by the labels of their KubeFedCluster.
+                          properties:
+                            matchExpressions:
+                              description: Requirements with an operator.
+                              items:
+                                anyOf:
+                                - properties:
+                                    operator:
+                                      enum:
+                                      - In
+                                      - NotIn
+                                    values:
+                                      minItems: 1
+                                  required:
+                                  - operator
+                                  - values
+                                - properties:
+                                    operator:
+                                      enum:
+                                      - Exists
+                                      - DoesNotExist
+                                    values:
+                                      maxItems: 0
+                                  required:
+                                  - operator
+                                description: One requirement of a `LabelSelector`.
+                                properties:
+                                  key:
+                                    description: Label key.
+                                    type: string
+                                  operator:
+                                    description: "`In`, `NotIn`, `Exists` or `DoesNotExist`."
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      type: string
+                                    type: array
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels with exactly these values.
+                              type: object
+                          type: object
+                        clusters:
+                          description: Names of clusters and external targets.
+                          items:
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                          maxItems: 1000
+                          type: array
+                        regions:
+                          description: Regions of clusters and external targets.
+                          items:
+                            maxLength: 63
+                            pattern: ^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$
+                            type: string
+                          maxItems: 1000
+                          type: array
+                      type: object
+                    whenDown:
+                      description: >-
+                        If none of the pools can serve, `Leave` gives the clients other pools and
+                        `Stay` does not. The default is `Leave`.
+                      enum:
+                      - Leave
+                      - Stay
+                      type: string
+                  required:
+                  - name
+                  - match
+                  - to
+                  type: object
+                maxItems: 32
+                type: array
               externalTargets:
                 description: Pools outside clusters, such as virtual machines.
                 items:
@@ -559,6 +687,91 @@ spec:
                             type: string
                         type: object
                       type: array
+                    clientRules:
+                      description: The pools and tiers within each of `spec.clientRules`.
+                      items:
+                        description: The leader's view of one client rule of a record.
+                        properties:
+                          activePools:
+                            description: >-
+                              The pools that the rule's clients get. Absent if they have left the rule, or
+                              get no address.
+                            items:
+                              type: string
+                            type: array
+                          activeTiers:
+                            description: The tiers that receive traffic.
+                            properties:
+                              first:
+                                description: Index of the first tier, from 0.
+                                format: int64
+                                type: integer
+                              last:
+                                description: Index of the last tier.
+                                format: int64
+                                type: integer
+                            type: object
+                          failedTiers:
+                            description: Tiers that have failed and not recovered.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                          ipv6:
+                            description: The tiers for IPv6, if they differ.
+                            properties:
+                              activeTiers:
+                                description: The tiers that receive traffic.
+                                properties:
+                                  first:
+                                    description: Index of the first tier, from 0.
+                                    format: int64
+                                    type: integer
+                                  last:
+                                    description: Index of the last tier.
+                                    format: int64
+                                    type: integer
+                                type: object
+                              failedTiers:
+                                description: Tiers that have failed and not recovered.
+                                items:
+                                  format: int64
+                                  type: integer
+                                type: array
+                              recoveringTiers:
+                                description: Tiers that wait for their `failbackDelay`.
+                                items:
+                                  description: A tier that waits for its `failbackDelay`.
+                                  properties:
+                                    tier:
+                                      description: Index of the tier, from 0.
+                                      format: int64
+                                      type: integer
+                                    until:
+                                      description: When traffic returns to it.
+                                      type: string
+                                  type: object
+                                type: array
+                            type: object
+                          name:
+                            description: The name of the rule.
+                            type: string
+                          recoveringTiers:
+                            description: Tiers that wait for their `failbackDelay`.
+                            items:
+                              description: A tier that waits for its `failbackDelay`.
+                              properties:
+                                tier:
+                                  description: Index of the tier, from 0.
+                                  format: int64
+                                  type: integer
+                                until:
+                                  description: When traffic returns to it.
+                                  type: string
+                              type: object
+                            type: array
+                        type: object
+                      type: array
                     failedTiers:
                       description: Tiers that have failed and not recovered. Listed only with a `failbackDelay`.
                       items:
@@ -669,6 +882,91 @@ spec:
                                 verdict:
                                   description: "`Passing`, `Failing`, `Pending` (new, and without traffic until it passes) or `Unknown` (not probed)."
                                   type: string
+                              type: object
+                            type: array
+                          clientRules:
+                            description: The pools and tiers within each of `spec.clientRules`.
+                            items:
+                              description: The leader's view of one client rule of a record.
+                              properties:
+                                activePools:
+                                  description: >-
+                                    The pools that the rule's clients get. Absent if they have left the rule, or
+                                    get no address.
+                                  items:
+                                    type: string
+                                  type: array
+                                activeTiers:
+                                  description: The tiers that receive traffic.
+                                  properties:
+                                    first:
+                                      description: Index of the first tier, from 0.
+                                      format: int64
+                                      type: integer
+                                    last:
+                                      description: Index of the last tier.
+                                      format: int64
+                                      type: integer
+                                  type: object
+                                failedTiers:
+                                  description: Tiers that have failed and not recovered.
+                                  items:
+                                    format: int64
+                                    type: integer
+                                  type: array
+                                ipv6:
+                                  description: The tiers for IPv6, if they differ.
+                                  properties:
+                                    activeTiers:
+                                      description: The tiers that receive traffic.
+                                      properties:
+                                        first:
+                                          description: Index of the first tier, from 0.
+                                          format: int64
+                                          type: integer
+                                        last:
+                                          description: Index of the last tier.
+                                          format: int64
+                                          type: integer
+                                      type: object
+                                    failedTiers:
+                                      description: Tiers that have failed and not recovered.
+                                      items:
+                                        format: int64
+                                        type: integer
+                                      type: array
+                                    recoveringTiers:
+                                      description: Tiers that wait for their `failbackDelay`.
+                                      items:
+                                        description: A tier that waits for its `failbackDelay`.
+                                        properties:
+                                          tier:
+                                            description: Index of the tier, from 0.
+                                            format: int64
+                                            type: integer
+                                          until:
+                                            description: When traffic returns to it.
+                                            type: string
+                                        type: object
+                                      type: array
+                                  type: object
+                                name:
+                                  description: The name of the rule.
+                                  type: string
+                                recoveringTiers:
+                                  description: Tiers that wait for their `failbackDelay`.
+                                  items:
+                                    description: A tier that waits for its `failbackDelay`.
+                                    properties:
+                                      tier:
+                                        description: Index of the tier, from 0.
+                                        format: int64
+                                        type: integer
+                                      until:
+                                        description: When traffic returns to it.
+                                        type: string
+                                    type: object
+                                  type: array
                               type: object
                             type: array
                           failedTiers:
@@ -939,6 +1237,26 @@ spec:
             self.spec == oldSelf.spec || !has(self.spec.failover) ||
             !has(self.spec.failover.tiers) || self.spec.failover.tiers.all(one, has(one.clusters) &&
             size(one.clusters) > 0 || has(one.regions) && size(one.regions) > 0 || has(one.clusterSelector))
+        - message: "spec.clientRules cannot be combined with failback: Manual"
+          rule: >-
+            has(self.status) || !has(self.spec.clientRules) || size(self.spec.clientRules)
+            == 0 || !has(self.spec.failover) || !has(self.spec.failover.failback) ||
+            self.spec.failover.failback != 'Manual'
+        - message: "spec.clientRules cannot be combined with failback: Manual"
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.clientRules) ||
+            size(self.spec.clientRules) == 0 || !has(self.spec.failover) || !has(self.spec.failover.failback) ||
+            self.spec.failover.failback != 'Manual'
+        - message: spec.clientRules must not repeat an entry
+          rule: >-
+            has(self.status) || !has(self.spec.clientRules) || [0, 1, 2, 3, 4, 5, 6, 7, 8,
+            9, 10, 11, 12, 13, 14, 15].all(i, i >= size(self.spec.clientRules) ||
+            self.spec.clientRules.exists_one(one, one.name == self.spec.clientRules[i].name))
+        - message: spec.clientRules must not repeat an entry
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.clientRules) || [0, 1, 2, 3, 4, 5,
+            6, 7, 8, 9, 10, 11, 12, 13, 14, 15].all(i, i >= size(self.spec.clientRules) ||
+            self.spec.clientRules.exists_one(one, one.name == self.spec.clientRules[i].name))
         - message: spec.weights must give at least one pool a weight above 0
           rule: >-
             has(self.status) || !has(self.spec.weights) || has(self.spec.weights.from) &&

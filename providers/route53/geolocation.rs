@@ -1,0 +1,299 @@
+//! Translates `spec.clientRules` into geolocation sets, each of which leads to the tree of its rule's pools.
+//!
+//! ```text
+//!   www  DE, FR  stay/europe  ─► the tree of the rule's pools
+//!   www  *       default      ─► the tree of all pools
+//! ```
+//!
+//! If the set of a location is missing or unhealthy, Route 53 uses that of the next larger area, and finally `*`. That
+//! is `whenDown: Leave`. For `Stay`, the set must always exist and must never count as unhealthy.
+
+#![allow(deprecated, reason = "publishers receive the released spec")]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::RecordType;
+use mcdns_engine::{NamePolicy, RoutedPool, RoutedRule};
+use mcdns_model::{check::Severity, traffic::ClientRule};
+use mcdns_plan::{Group, RecordSet, WantedName};
+use mcdns_publish::{RoutedName, RulesAtName};
+
+use crate::{
+    nested,
+    policy::{Builder, Method, has_only_pools, unsupported_fields},
+    translate::Translator,
+    tree::{Branch, Emitter, Node, without_check},
+    wire::{CONTINENT, COUNTRY, EVALUATE},
+};
+
+const FAMILIES: [RecordType; 2] = [RecordType::A, RecordType::AAAA];
+/// The start of the identifiers of sets with `whenDown: Stay`.
+const STAY: &str = "stay/";
+/// Route 53 refuses these, because it knows no addresses there (API reference, `GeoLocation`).
+const UNSUPPORTED_COUNTRIES: [&str; 4] = ["BV", "CX", "EH", "HM"];
+
+/// A policy with client rules in the form of Route 53.
+#[derive(Default)]
+pub(crate) struct Located {
+    /// As in [`Native::sets`](crate::policy::Native::sets).
+    pub sets: Option<Vec<RecordSet>>,
+    /// What Route 53 cannot express, each as `FIELD: what happens instead`.
+    pub limitations: BTreeMap<String, Severity>,
+}
+
+/// The clients of one rule, or with `None`, all others.
+struct Audience<'a> {
+    rule: Option<&'a ClientRule>,
+    /// The policy with their pools.
+    policy: NamePolicy,
+}
+
+/// The tree of each address family that an audience has.
+type Trees = BTreeMap<RecordType, Node>;
+
+/// One attempt to build all sets of a name.
+struct Attempt<'a> {
+    translator: &'a Translator<'a>,
+    wanted: &'a WantedName,
+    published: Option<&'a Group>,
+    method: Method,
+    result: Located,
+}
+
+impl Translator<'_> {
+    /// Translates the policy of a name with its client rules, as far as Route 53 can express them.
+    pub(crate) fn located(&self, name: &RoutedName, RulesAtName { rules, published }: RulesAtName<'_>) -> Located {
+        let mut located = Located::default();
+        let Some(policy) = name.policy.as_deref() else { return located };
+        for rule in rules.iter().map(|one| &one.rule).filter(|rule| !rule.clients.networks.is_empty()) {
+            located.lose(rule, "Route 53 cannot match networks, so it goes by their country");
+        }
+        let rules: Vec<_> = rules.iter().filter(|one| !locations(&one.rule).is_empty()).collect();
+        if !rules.is_empty() {
+            let audiences = rules.iter().map(|rule| Audience::of(rule, policy));
+            let audiences: Vec<_> = audiences.chain([Audience { rule: None, policy: policy.clone() }]).collect();
+            match self.locate(name, &audiences, published) {
+                Ok(result) => {
+                    located.sets = result.sets;
+                    located.limitations.extend(result.limitations);
+                    located.warn(unsupported_fields(policy));
+                    return located;
+                }
+                Err(why) => {
+                    for one in rules {
+                        located.lose(&one.rule, &format!("{why}, so its clients get all pools"));
+                    }
+                }
+            }
+        }
+        let native = self.native(name);
+        located.sets = native.sets;
+        located.warn(native.limitations);
+        located
+    }
+
+    /// Builds the sets by the best method that works.
+    fn locate(
+        &self,
+        name: &RoutedName,
+        audiences: &[Audience<'_>],
+        published: Option<&Group>,
+    ) -> Result<Located, String> {
+        if !has_only_pools(name) {
+            return Err("the name also has addresses from another source".to_owned());
+        }
+        let wanted = &name.wanted;
+        let attempt = |method| Attempt { translator: self, wanted, published, method, result: Located::default() };
+        let mut failures = BTreeSet::new();
+        let mut native_methods = [Method::Checks, Method::LoadBalancers].into_iter();
+        let native = native_methods.find_map(|method| {
+            audiences.iter().find_map(|one| self.pools_for(method, &wanted.owner, &one.policy))?;
+            attempt(method).build(audiences).map_err(|why| failures.insert(method.limitation(&why))).ok()
+        });
+        let mut result = native.map_or_else(|| attempt(Method::Mcdns).build(audiences), Ok)?;
+        result.warn(failures);
+        Ok(result)
+    }
+}
+
+impl Located {
+    fn warn(&mut self, messages: BTreeSet<String>) {
+        self.limitations.extend(messages.into_iter().map(|message| (message, Severity::Warning)));
+    }
+
+    /// Notes that some clients of a rule get pools that it does not select.
+    fn lose(&mut self, rule: &ClientRule, what: &str) {
+        let severity = if rule.is_strict() { Severity::Error } else { Severity::Warning };
+        self.limitations.insert(limitation(rule, what), severity);
+    }
+}
+
+impl<'a> Audience<'a> {
+    fn of(routed: &'a RoutedRule, general: &NamePolicy) -> Self {
+        // Clients that may leave prefer other pools to those of weight 0, which have the odd ranks.
+        let usable = |pools: &[RoutedPool]| {
+            pools.iter().filter(|pool| routed.rule.is_strict() || pool.rank.is_multiple_of(2)).cloned().collect()
+        };
+        let policy = NamePolicy {
+            source: general.source.clone(),
+            spec: general.spec.clone(),
+            check: general.check.clone(),
+            is_level: false,
+            active: routed.active.clone(),
+            healthy: usable(&routed.healthy),
+            candidates: usable(&routed.candidates),
+        };
+        Self { rule: Some(&routed.rule), policy }
+    }
+
+    fn strict_rule(&self) -> Option<&'a ClientRule> {
+        self.rule.filter(|rule| rule.is_strict())
+    }
+}
+
+impl Attempt<'_> {
+    fn build(mut self, audiences: &[Audience<'_>]) -> Result<Located, String> {
+        let mut trees = Vec::new();
+        for audience in audiences {
+            let mut own = self.trees_of(audience)?;
+            if own.is_empty()
+                && let Some(rule) = audience.strict_rule()
+            {
+                own = self.published_trees(rule);
+                if own.is_empty() {
+                    self.result.lose(rule, "none of its pools has had an address yet, so its clients get other pools");
+                }
+            }
+            if !own.is_empty() {
+                trees.push((audience, own));
+            }
+        }
+        let mut sets = Vec::new();
+        for record_type in FAMILIES {
+            if !self.can_publish(record_type, &trees) {
+                continue;
+            }
+            let mut emitter = Emitter::new(self.translator, &self.wanted.owner, record_type);
+            let mut branches = Vec::new();
+            for (audience, own) in &trees {
+                if let Some(tree) = own.get(&record_type) {
+                    branches.extend(branches_to(emitter.link(tree.clone())?, audience.rule));
+                }
+            }
+            sets.extend(emitter.emit(Node::Choice(branches), true)?);
+            sets.extend(emitter.nested);
+        }
+        if sets.is_empty() {
+            return Err("the rules with `whenDown: Stay` have no address family in common".to_owned());
+        }
+        self.translator.check_sets(self.wanted, &sets)?;
+        Ok(Located { sets: Some(sets), ..self.result })
+    }
+
+    /// Builds the trees of an audience by this attempt's method, or else by mcdns's choice.
+    fn trees_of(&mut self, audience: &Audience<'_>) -> Result<Trees, String> {
+        let pools_for = |method| self.translator.pools_for(method, &self.wanted.owner, &audience.policy);
+        let Some(published) = pools_for(self.method).or_else(|| pools_for(Method::Mcdns)) else {
+            return Ok(Trees::new());
+        };
+        let mut builder = Builder::new(self.translator, self.wanted, &audience.policy, published.check);
+        let mut trees = Trees::new();
+        for record_type in FAMILIES {
+            trees.extend(builder.tree(record_type, &published.pools)?.map(|tree| (record_type, tree)));
+        }
+        self.result.warn(builder.limitations);
+        Ok(trees)
+    }
+
+    /// Reads the trees that were last published for a rule with `whenDown: Stay`.
+    fn published_trees(&self, rule: &ClientRule) -> Trees {
+        let Some(group) = self.published else { return Trees::new() };
+        let prefix = identifier_prefix(rule);
+        let tree = |record_type| {
+            let set = group.sets_of(record_type).find(|set| has_prefix(set, &prefix))?;
+            Some((record_type, Node::published(group, set)))
+        };
+        FAMILIES.into_iter().filter_map(tree).collect()
+    }
+
+    /// Whether the name gets sets of a family. If a rule lacks it, Route 53 gives the rule's clients those of `*`.
+    fn can_publish(&mut self, record_type: RecordType, trees: &[(&Audience<'_>, Trees)]) -> bool {
+        let lacking: Vec<_> = trees.iter().filter(|(_, own)| !own.contains_key(&record_type)).collect();
+        if lacking.len() == trees.len() {
+            return false;
+        }
+        if let Some(rule) = lacking.iter().find_map(|(audience, _)| audience.strict_rule()) {
+            let what = format!("its pools have no {record_type} address, so no client gets one");
+            self.result.warn([limitation(rule, &what)].into());
+            return false;
+        }
+        for rule in lacking.iter().filter_map(|(audience, _)| audience.rule) {
+            self.result
+                .lose(rule, &format!("its pools have no {record_type} address, so its clients get those of others"));
+        }
+        true
+    }
+}
+
+/// Returns a branch for each location of a rule, or with `None`, the default branch.
+fn branches_to(mut set: RecordSet, rule: Option<&ClientRule>) -> Vec<Branch> {
+    let Some(rule) = rule else {
+        return vec![Branch {
+            identifier: "default".to_owned(),
+            routing: (COUNTRY, "*".to_owned()),
+            node: Node::Leaf(set),
+        }];
+    };
+    if rule.is_strict() {
+        set = without_check(set);
+        if let Some(evaluates) = set.properties.get_mut(EVALUATE) {
+            "false".clone_into(evaluates);
+        }
+    }
+    let branch = |(property, code): (&'static str, &str)| {
+        // Some continents have the code of a country.
+        let kind = if property == CONTINENT { "continent-" } else { "" };
+        let identifier = format!("{}{kind}{code}", identifier_prefix(rule));
+        Branch { identifier, routing: (property, code.to_owned()), node: Node::Leaf(set.clone()) }
+    };
+    locations(rule).into_iter().map(branch).collect()
+}
+
+/// Returns the routing property and its value for each place that a rule matches.
+fn locations(rule: &ClientRule) -> Vec<(&'static str, &'static str)> {
+    let countries = rule.clients.countries.iter().map(|country| country.code());
+    let countries = countries.filter(|code| !UNSUPPORTED_COUNTRIES.contains(code)).map(|code| (COUNTRY, code));
+    countries.chain(rule.clients.continents.iter().map(|continent| (CONTINENT, continent.code()))).collect()
+}
+
+fn identifier_prefix(rule: &ClientRule) -> String {
+    format!("{}{}/", if rule.is_strict() { STAY } else { "leave/" }, rule.name)
+}
+
+fn has_prefix(set: &RecordSet, prefix: &str) -> bool {
+    set.identifier.as_ref().is_some_and(|identifier| identifier.starts_with(prefix))
+}
+
+fn limitation(rule: &ClientRule, what: &str) -> String {
+    format!("spec.clientRules: rule {}: {what}", rule.name)
+}
+
+/// Puts back the sets with `whenDown: Stay`, and their helpers, that `reduced` has lost although it keeps other sets of
+/// their type.
+pub(crate) fn restore_strict_sets(published: &Group, reduced: Group) -> Group {
+    let is_lost = |set: &&RecordSet| {
+        let identifiers: Vec<_> = reduced.sets_of(set.record_type).map(|other| &other.identifier).collect();
+        has_prefix(set, STAY) && !identifiers.is_empty() && !identifiers.contains(&&set.identifier)
+    };
+    let mut pending: Vec<_> = published.sets().iter().filter(is_lost).collect();
+    if pending.is_empty() {
+        return reduced;
+    }
+    let mut sets: BTreeSet<_> = reduced.sets().iter().collect();
+    while let Some(set) = pending.pop() {
+        if sets.insert(set) {
+            pending.extend(nested::sets_behind(published, set));
+        }
+    }
+    Group::new(published.owner().clone(), sets.into_iter().cloned())
+}

@@ -1,0 +1,188 @@
+//! The findings about `spec.clientRules`, and the rule that a client gets.
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use mcdns_answer::clients::ClientMap;
+use mcdns_model::{
+    NamespacedName, ObjectKey, RecordId, ResourceKind,
+    check::{Diagnostic, Reason, Severity},
+    traffic::{ClientRule, Policy},
+};
+
+use super::{Inspector, StepExplanation, failback::list};
+use crate::traffic::{Coverage, Evaluation, RuleEvaluation, RuleFault};
+
+impl Inspector<'_> {
+    /// Returns the findings about the client rules of a policy, each with the reason of its condition.
+    pub(super) fn client_rule_findings(
+        &self,
+        name: &NamespacedName,
+        policy: &Policy,
+    ) -> Vec<(&'static str, Diagnostic)> {
+        let mut findings = Vec::new();
+        if self.traffic.lacks_countries() {
+            findings.extend(missing_database_finding(policy).map(|finding| ("CountriesUnknown", finding)));
+        }
+        for ((index, fault), records) in self.rule_faults(name, policy) {
+            let condition = match fault {
+                RuleFault::NoPool | RuleFault::NoWeight => "RuleWithoutPool",
+                RuleFault::NoAddress | RuleFault::Down => "RuleDown",
+            };
+            let finding = fault_finding(&policy.client_rules[index], fault, &records);
+            findings.push((condition, finding.field(format!("spec.clientRules[{index}]"))));
+        }
+        findings
+    }
+
+    /// Returns the findings about all policies whose rules need a database, for a caller that knows that there is none.
+    pub fn diagnose_missing_countries(&self) -> Vec<Diagnostic> {
+        let finding = |name: &NamespacedName| {
+            let (object, policy) = self.facts.policy_with_object(name)?;
+            let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
+            Some(missing_database_finding(policy)?.at_origin(object.origin.as_ref()).with_subject(&subject))
+        };
+        self.traffic.policy_names().filter_map(finding).collect()
+    }
+
+    /// Returns the records in which each rule of a policy has each fault.
+    fn rule_faults(&self, name: &NamespacedName, policy: &Policy) -> BTreeMap<(usize, RuleFault), Vec<String>> {
+        let mut faults = BTreeMap::<_, Vec<_>>::new();
+        if policy.client_rules.is_empty() {
+            return faults;
+        }
+        for inspector in self.served() {
+            let describe = |record: &RecordId| inspector.with_view_name(record.to_string());
+            for (record, tracked) in inspector.governed_by(name) {
+                // The record may not have been evaluated with the newest version of the policy yet.
+                for fault in tracked.rule_faults.iter().filter(|(index, _)| *index < policy.client_rules.len()) {
+                    faults.entry(*fault).or_default().push(describe(record));
+                }
+            }
+        }
+        faults
+    }
+}
+
+fn missing_database_finding(policy: &Policy) -> Option<Diagnostic> {
+    let rules = policy.client_rules.iter().enumerate().filter(|(_, rule)| rule.clients.needs_database());
+    let (index, rule) = rules.min_by_key(|(_, rule)| !rule.is_strict())?;
+    let message = format!(
+        "this server has no database with countries, so it cannot tell which clients belong to rule {}",
+        rule.name
+    );
+    let finding = Diagnostic::new(Reason::CountriesUnknown, message).with_severity(severity_if_lost(rule));
+    let help = "make clients.geoipDatabase name a readable country or city database, or match networks instead";
+    Some(finding.field(format!("spec.clientRules[{index}].match")).help(help))
+}
+
+fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Diagnostic {
+    let name = &rule.name;
+    let records = match records {
+        [first, others @ ..] if !others.is_empty() => format!("{first} and {} more", others.len()),
+        _ => records.concat(),
+    };
+    let repair = "repair or add a pool that the rule selects, or write `whenDown: Leave` to use the others";
+    let (reason, message, help) = match fault {
+        RuleFault::NoPool => {
+            let answer = if rule.is_strict() { "no address" } else { "other pools" };
+            let message = format!("rule {name} selects no pool of {records}, so its clients get {answer}");
+            (Reason::RuleWithoutPool, message, "deploy the workload where the rule's `to` points, or correct that")
+        }
+        RuleFault::NoWeight => (
+            Reason::RuleWithoutPool,
+            format!("every pool of rule {name} has weight 0 in {records}, so its clients get other pools"),
+            "give one of its pools a weight",
+        ),
+        RuleFault::NoAddress => (
+            Reason::RuleDown,
+            format!("no pool of rule {name} can answer for {records}, so its clients get no address"),
+            repair,
+        ),
+        RuleFault::Down => (
+            Reason::RuleDown,
+            format!("every pool of rule {name} is down for {records}, and its clients still get them"),
+            repair,
+        ),
+    };
+    Diagnostic::new(reason, message).with_severity(severity_if_lost(rule)).help(help)
+}
+
+fn severity_if_lost(rule: &ClientRule) -> Severity {
+    if rule.is_strict() { Severity::Error } else { Severity::Warning }
+}
+
+impl Evaluation {
+    /// Returns the rule whose pools a client gets at a name.
+    pub(super) fn rule_of(
+        &self,
+        coverage: &Coverage,
+        map: &ClientMap,
+        client: Option<IpAddr>,
+    ) -> Option<(&ClientRule, &RuleEvaluation)> {
+        if self.by_rule.is_empty() || matches!(coverage, Coverage::Level { .. }) {
+            return None;
+        }
+        let index = map.rule_of(&self.policy.client_rules, client?, |rule| !self.by_rule[rule].is_left())?;
+        self.client_rules().nth(index)
+    }
+
+    /// Says which rule a client gets; `None` if the policy has no rules.
+    pub(super) fn rule_step(
+        &self,
+        coverage: &Coverage,
+        map: &ClientMap,
+        client: Option<IpAddr>,
+    ) -> Option<StepExplanation> {
+        if self.by_rule.is_empty() {
+            return None;
+        }
+        let summary = match client {
+            _ if matches!(coverage, Coverage::Level { .. }) => {
+                "skipped at region and availability-zone names".to_owned()
+            }
+            Some(client) => self.describe_client(coverage, map, client),
+            None => {
+                let rules: Vec<_> = self.client_rules().map(|(rule, one)| describe_rule(rule, one)).collect();
+                format!("{}; the steps below are for clients without a rule", rules.join("; "))
+            }
+        };
+        let mut removed = BTreeMap::new();
+        if let Some((rule, one)) = self.rule_of(coverage, map, client) {
+            let others = self.pools.iter().filter(|pool| one.narrowed.pools.iter().all(|own| own.name != pool.name));
+            removed.extend(others.map(|pool| (pool.name.clone(), format!("rule {} does not select it", rule.name))));
+        }
+        Some(StepExplanation { step: "clients".to_owned(), summary, removed })
+    }
+
+    fn describe_client(&self, coverage: &Coverage, map: &ClientMap, client: IpAddr) -> String {
+        let place = match map.country_of(client) {
+            Some(country) => format!(" (country {}, continent {})", country.code(), country.continent().code()),
+            None if self.policy.client_rules.iter().any(|rule| rule.clients.needs_database()) => {
+                " (country unknown)".to_owned()
+            }
+            None => String::new(),
+        };
+        let matching = map.rule_of(&self.policy.client_rules, client, |_| true);
+        let Some((matching, evaluation)) = matching.and_then(|index| self.client_rules().nth(index)) else {
+            return format!("{client}{place} matches no rule, and gets all pools");
+        };
+        let outcome = match self.rule_of(coverage, map, Some(client)) {
+            Some(_) if !evaluation.is_left() => describe_rule(matching, evaluation),
+            Some((next, one)) => format!("its pools are down, drained or of weight 0, so {}", describe_rule(next, one)),
+            None => "its pools are down, drained or of weight 0, so the client gets all pools".to_owned(),
+        };
+        format!("{client}{place} matches rule {}; {outcome}", matching.name)
+    }
+}
+
+fn describe_rule(rule: &ClientRule, evaluation: &RuleEvaluation) -> String {
+    let name = &rule.name;
+    let pools = &evaluation.narrowed.health.active_pools;
+    match evaluation.leaving_percent {
+        100 => format!("the clients of rule {name} have left it, because its pools are down, drained or of weight 0"),
+        0 if pools.is_empty() && !evaluation.has_all_pools => format!("rule {name} waits for a cluster to be read"),
+        0 if pools.is_empty() => format!("rule {name} has no pool that can answer, so its clients get no address"),
+        0 => format!("rule {name} answers with {}", list(pools)),
+        percent => format!("rule {name} answers with {}, and a drain has moved {percent} % out of it", list(pools)),
+    }
+}

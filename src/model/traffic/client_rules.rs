@@ -1,0 +1,174 @@
+//! `spec.clientRules`: which pools the clients of some countries and networks may get.
+//!
+//! A rule narrows the pools, and the rest of the policy then runs on those. It cannot filter the finished decision,
+//! in which a healthy pool outside the rule has already displaced the rule's failing ones.
+
+use std::{collections::BTreeSet, ops::Deref, sync::Arc};
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{SteeredName, Tier};
+use crate::geography::{Continent, Country};
+
+/// The rules of a policy, in their written order. No country, continent or network is in two of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Vec<ClientRule>", into = "Vec<ClientRule>")]
+pub struct ClientRules {
+    rules: Arc<[ClientRule]>,
+    matches_digest: u64,
+}
+
+/// An entry of `spec.clientRules`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientRule {
+    /// Unique within the policy.
+    pub name: Arc<str>,
+    /// `match`.
+    pub clients: ClientMatch,
+    /// The pools that those clients get.
+    pub to: Tier,
+    /// What they get if none of those pools can serve.
+    pub when_down: WhenDown,
+}
+
+/// The clients that are in any of these places. The longest network wins, then the country, then the continent.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientMatch {
+    /// Countries, according to the geolocation database.
+    pub countries: BTreeSet<Country>,
+    /// The continents of such countries.
+    pub continents: BTreeSet<Continent>,
+    /// Networks, without host bits.
+    pub networks: BTreeSet<IpNet>,
+}
+
+/// What the clients of a rule get while none of its pools can serve.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WhenDown {
+    /// Their next less specific rule, and finally all pools.
+    #[default]
+    Leave,
+    /// Never another pool.
+    Stay,
+}
+
+/// This server's answers at one name, for all clients.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameAnswers {
+    /// For the clients that no rule applies to.
+    pub general: Arc<SteeredName>,
+    /// Set if the name's policy has rules.
+    pub by_rule: Option<Arc<RuleAnswers>>,
+}
+
+/// The answers for the clients of each rule at one name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RuleAnswers {
+    /// The rules.
+    pub rules: ClientRules,
+    /// One entry for each rule.
+    pub answers: Vec<RuleAnswer>,
+}
+
+/// What the clients of one rule get. `Pools` is generic so that the query path can hold its encoded form.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RuleAnswer<Pools = Arc<SteeredName>> {
+    /// The rule's pools.
+    Pools {
+        /// The answers of those pools.
+        answers: Pools,
+        /// The share of the answers that a drain has moved out of the rule. They come first among the stages.
+        leaving_percent: u8,
+    },
+    /// The answer of their next less specific rule.
+    Leave,
+    /// No address, because the rule has no pool and they must stay.
+    NoData,
+    /// A server failure, because the rule's pools may be in a cluster that has not been read.
+    Unread,
+}
+
+impl ClientRules {
+    /// The most rules in one policy. Each rule repeats the decision about every record of the policy.
+    pub const MAX: usize = 32;
+
+    /// Returns a number that is the same for two lists if the rules at each position match the same clients.
+    pub fn matches_digest(&self) -> u64 {
+        self.matches_digest
+    }
+
+    /// Whether no rule exists.
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
+    /// Whether the clients of any rule must never get another pool.
+    pub fn has_strict_rule(&self) -> bool {
+        self.iter().any(ClientRule::is_strict)
+    }
+}
+
+impl ClientRule {
+    /// Whether it has `whenDown: Stay`.
+    pub fn is_strict(&self) -> bool {
+        self.when_down == WhenDown::Stay
+    }
+}
+
+impl ClientMatch {
+    /// Whether it has countries or continents, which only a geolocation database can tell.
+    pub fn needs_database(&self) -> bool {
+        !self.countries.is_empty() || !self.continents.is_empty()
+    }
+}
+
+impl From<Vec<ClientRule>> for ClientRules {
+    fn from(rules: Vec<ClientRule>) -> Self {
+        if rules.is_empty() {
+            return Self::default();
+        }
+        // Teams choose the input, so the hash must resist collisions.
+        let matches: Vec<_> = rules.iter().map(|rule| &rule.clients).collect();
+        let digest: [u8; 32] = Sha256::digest(serde_json::json!(matches).to_string()).into();
+        let matches_digest = u64::from_be_bytes(std::array::from_fn(|index| digest[index]));
+        Self { rules: rules.into(), matches_digest }
+    }
+}
+
+impl From<ClientRules> for Vec<ClientRule> {
+    fn from(rules: ClientRules) -> Self {
+        rules.to_vec()
+    }
+}
+
+impl Deref for ClientRules {
+    type Target = [ClientRule];
+
+    fn deref(&self) -> &[ClientRule] {
+        &self.rules
+    }
+}
+
+impl From<Arc<SteeredName>> for NameAnswers {
+    fn from(general: Arc<SteeredName>) -> Self {
+        Self { general, by_rule: None }
+    }
+}
+
+impl<Pools> RuleAnswer<Pools> {
+    /// Converts its pools.
+    pub fn map<T>(&self, convert: impl FnOnce(&Pools) -> T) -> RuleAnswer<T> {
+        match self {
+            Self::Pools { answers, leaving_percent } => {
+                RuleAnswer::Pools { answers: convert(answers), leaving_percent: *leaving_percent }
+            }
+            Self::Leave => RuleAnswer::Leave,
+            Self::NoData => RuleAnswer::NoData,
+            Self::Unread => RuleAnswer::Unread,
+        }
+    }
+}
