@@ -85,6 +85,8 @@ pub(crate) enum Benchmark {
     Rfc2136,
     /// Weighted and proximity answers, compared with gdnsd and Knot.
     Traffic,
+    /// Answers by country against gdnsd, and a failover with client rules.
+    Countries,
     /// The time to fail over, and probes at scale against gdnsd.
     Probes,
     /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
@@ -103,6 +105,7 @@ pub(crate) fn measure(workspace_root: &Path, options: &Benchmarks) -> anyhow::Re
     let mut directories: Vec<PathBuf> = search_path();
     tools::debian::provide(workspace_root)?;
     if includes(Benchmark::Traffic)
+        || includes(Benchmark::Countries)
         || includes(Benchmark::Probes)
         || includes(Benchmark::Dnssec)
         || includes(Benchmark::Memory)

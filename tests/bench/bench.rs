@@ -140,6 +140,8 @@ enum Benchmark {
     Rfc2136,
     /// Steered answers against gdnsd and Knot.
     Traffic,
+    /// Answers by country against gdnsd, and a failover with client rules.
+    Countries,
     /// The time to fail over, and probes at scale against gdnsd.
     Probes,
     /// Online signing against Knot, and the delay of dynamic updates.
@@ -242,6 +244,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);
+                Ok(())
+            }
+            Benchmark::Countries => {
+                traffic::measure_countries(&setup, &mut report);
                 Ok(())
             }
             Benchmark::Probes => {

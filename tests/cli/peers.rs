@@ -2,6 +2,7 @@
 
 mod against_nsd;
 mod api_access;
+mod client_rules;
 mod compatibility;
 mod conformance_controls;
 mod delegation;

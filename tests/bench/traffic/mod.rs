@@ -1,6 +1,7 @@
 //! Traffic management: the cost and the shares of steered answers, the time to fail over, and probing at scale.
 
 mod answers;
+mod countries;
 pub(crate) mod dnssec;
 mod failover;
 mod peers;
@@ -42,6 +43,13 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     report.attempt("proximity answers", |report| answers::measure_proximity(setup, records, report));
 }
 
+/// Measures client rules.
+pub(crate) fn measure_countries(setup: &Setup, report: &mut Report) {
+    let records = if setup.small { 200 } else { 5_000 };
+    report.attempt("answers by country", |report| countries::measure_answers(setup, records, report));
+    report.attempt("failover with client rules", |report| countries::measure_failover(setup, records, report));
+}
+
 /// Measures health checks.
 pub(crate) fn measure_probes(setup: &Setup, report: &mut Report) {
     let records = if setup.small { 200 } else { 5_000 };
@@ -60,10 +68,6 @@ impl Federation {
         let names: Vec<String> = (0..records).map(|record| format!("{NAMESPACE}/service-{record}")).collect();
         let mut host = vec![objects::domain("galactic", APEX)];
         for (index, cluster) in (0..).zip(CLUSTERS) {
-            host.push(json!({"apiVersion": "core.kubefed.io/v1beta1", "kind": "KubeFedCluster",
-                "metadata": {"name": cluster, "namespace": SYSTEM},
-                "spec": {"apiEndpoint": format!("https://{cluster}.example.net"), "secretRef": {"name": cluster}},
-                "status": {"conditions": [{"type": "Ready", "status": "True"}], "region": cluster}}));
             let member = (0..).zip(&names).flat_map(|(record, name)| {
                 let mut service = objects::service(name);
                 service["status"]["loadBalancer"] = objects::load_balancer(&[&address(record, index).to_string()]);
@@ -75,7 +79,20 @@ impl Federation {
             host.extend([objects::service_record(name, "galactic", &json!({})), objects::traffic_policy(name, policy)]);
         }
         federation.write("host", &host)?;
+        federation.write_clusters(None)?;
         Ok(federation)
+    }
+
+    /// Writes the clusters, of which one may be cordoned.
+    fn write_clusters(&self, cordoned: Option<&str>) -> anyhow::Result<()> {
+        let cluster = |name: &str| {
+            let annotations = json!({mcdns_engine::CORDON_ANNOTATION: (cordoned == Some(name)).to_string()});
+            json!({"apiVersion": "core.kubefed.io/v1beta1", "kind": "KubeFedCluster",
+                "metadata": {"name": name, "namespace": SYSTEM, "annotations": annotations},
+                "spec": {"apiEndpoint": format!("https://{name}.example.net"), "secretRef": {"name": name}},
+                "status": {"conditions": [{"type": "Ready", "status": "True"}], "region": name}})
+        };
+        self.write("host/clusters", &CLUSTERS.map(cluster))
     }
 
     fn folder(&self) -> &Path {

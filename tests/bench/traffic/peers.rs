@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{dns::servers, process::Server};
 
-const ZONE: &str = "$TTL 180\n@ SOA ns1 hostmaster 1 3600 600 604800 30\n@ NS ns1\nns1 A 127.0.0.1\n";
+pub(super) const ZONE: &str = "$TTL 180\n@ SOA ns1 hostmaster 1 3600 600 604800 30\n@ NS ns1\nns1 A 127.0.0.1\n";
 
 /// Starts both with weighted names in as many clusters as there are weights.
 pub(crate) fn weighted_peers(
@@ -77,7 +77,7 @@ pub(super) fn probing_gdnsd(folder: &Path, records: u16, port: u16) -> anyhow::R
     )
 }
 
-fn start_gdnsd(folder: &Path, bind: Ipv4Addr, zone: &str, config: &str) -> anyhow::Result<Server> {
+pub(super) fn start_gdnsd(folder: &Path, bind: Ipv4Addr, zone: &str, config: &str) -> anyhow::Result<Server> {
     let home = folder.join("gdnsd");
     fs::create_dir_all(home.join("zones"))?;
     fs::write(home.join("zones").join(APEX), zone)?;

@@ -3,6 +3,7 @@
 mod abuse;
 mod abuse_of_memory;
 mod abuse_of_streams;
+mod countries;
 #[path = "../program/mod.rs"]
 mod program;
 mod reaction;
