@@ -11,6 +11,10 @@ use e2e::{
     programs, until_equal,
 };
 use serde_json::{Value, json};
+use support::{
+    countries::{Country, write_database},
+    watchdog::Scratch,
+};
 
 use crate::traffic::{ONE as OHIO, TWO as TOKYO, backends, command, replica};
 
@@ -68,7 +72,14 @@ fn follow(form: Form) {
         Form::Label => json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}}),
         Form::RecordObject => json!({}),
     };
-    let mcdns = replica(&world).settings(&sources).settings(&nearest.documents[1]).start();
+    let scratch = Scratch::new("countries");
+    let database = scratch.file("countries.mmdb");
+    write_database(
+        &database,
+        &[("192.0.2.0/24".parse().expect("a network"), Country::from_code("DE").expect("a country"))],
+    );
+    let countries = json!({"clients": {"geoipDatabase": database}});
+    let mcdns = replica(&world).settings(&sources).settings(&nearest.documents[1]).settings(&countries).start();
     mcdns.until_data(NAME, &[OHIO, TOKYO]);
 
     let mut moving = take("Move a service between clusters");
@@ -92,6 +103,20 @@ fn follow(form: Form) {
         until_equal(subnet, &address.to_owned(), || dns::ask_for_subnet(mcdns.server, NAME, subnet));
     }
     assert!(nearest.run(&world, &mcdns, 0).contains(TOKYO));
+
+    // Tokyo stands in for the clusters in the Union.
+    let mut union = take("Keep clients in the European Union");
+    union.documents[0]["spec"]["clientRules"][0]["to"]["regions"] = json!(["ap-northeast-1"]);
+    union.apply(&world, port);
+    until_equal("Germany gets Tokyo", &TOKYO.to_owned(), || dns::ask_for_subnet(mcdns.server, NAME, "192.0.2.0/24"));
+    assert!(union.run(&world, &mcdns, 0).contains("rule union answers with tokyo-1"));
+    until_equal("the status has the rule, also as the last valid version", &json!([["tokyo-1"], "Stay"]), || {
+        let status = world.status(kinds::TRAFFIC_POLICY, "shop/web");
+        json!([
+            status["records"][0]["clientRules"][0]["activePools"],
+            status["lastValid"]["spec"]["clientRules"][0]["whenDown"]
+        ])
+    });
 
     let active_passive = take("Active-passive");
     active_passive.apply(&world, port);
