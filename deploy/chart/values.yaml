@@ -96,7 +96,8 @@ hostReader:
 
 dnsEndpoints:
   # -- API groups in which DNSEndpoints are written. external-dns 0.21 and later reads externaldns.k8s.io and provides
-  # its CRD. With `[]`, none is created, but existing ones are still updated.
+  # its CRD. With `[]`, none is created, but existing ones are still updated. A `--label-filter` or
+  # `--annotation-filter` of external-dns that requires a key hides them.
   groups: [multiclusterdns.kubefed.io]
 
 # Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl

@@ -28,7 +28,10 @@ spec:
   # Each pod answers for itself and waits for nobody.
   podManagementPolicy: Parallel
   volumeClaimTemplates:
-    - metadata:
+    # The API server would add apiVersion and kind, which Argo CD reports as drift.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: state
       spec:
         accessModes: [ReadWriteOnce]

@@ -48,7 +48,7 @@ const SCHEMA_VIOLATIONS: &[(&str, &str)] = &[
     ("settings.log.level=loud", "level"),
 ];
 
-/// Null values, which must render the same objects as the defaults.
+/// Null and ignored values, which must render the same objects as the defaults.
 const EMPTY: &[&str] = &[
     "commonLabels=null",
     "serviceAccount.name=null",
@@ -67,6 +67,8 @@ const EMPTY: &[&str] = &[
     "dnsEndpoints.groups=null",
     "settings.misspelt=null,settings.serve.misspelt=null",
     "settingsInAnnotation=null",
+    // An umbrella chart passes on the value of its `condition`.
+    "enabled=true",
 ];
 
 /// Values that the templates must reject, because the rendered objects would not match them.
@@ -164,6 +166,7 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["user=null"], "runAsUser", 0),
     (&["user=null"], "fsGroup", 0),
     (&["fullnameOverride=a-b"], "--server=$(A_B_SERVICE_HOST)", 1),
+    (&["state.kind=persistent"], "- apiVersion: v1\n      kind: PersistentVolumeClaim\n", 1),
     // The sysctl for unprivileged ports is set to the lowest port that the pod listens on.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
