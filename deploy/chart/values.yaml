@@ -211,12 +211,15 @@ service:
   type: LoadBalancer
   # -- Local preserves the client address for access rules, rate limits and the query log. Views require it.
   externalTrafficPolicy: Local
-  # -- Service annotations. See examples/eks.yaml for a Network Load Balancer.
+  # -- Service annotations. See eks.yaml, gke.yaml, aks.yaml and internal.yaml in examples/.
   annotations: {}
   # -- Load balancer implementation. Immutable; docs/guides/upgrade.md has a workaround.
   loadBalancerClass: ""
   # -- Client networks to allow, if the load balancer supports filtering.
   loadBalancerSourceRanges: []
+  # -- Move the TCP ports to a second Service, NAME-tcp, for load balancers that cannot mix protocols. The annotations
+  # must give both the same address. `clusterIP` then answers only UDP. To change it later, upgrade with `--force`.
+  separateTcp: false
   # -- Fixed cluster IP, for use in CoreDNS and NodeLocal DNS stub domains.
   clusterIP: ""
   # -- SingleStack, PreferDualStack or RequireDualStack. Empty uses the cluster default.

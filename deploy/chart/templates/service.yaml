@@ -1,64 +1,85 @@
 {{- if include "mcdns.serves" . }}
+{{- $service := .Values.service }}
+{{- if and $service.separateTcp (ne $service.type "LoadBalancer") }}
+{{- fail "only a load balancer needs two Services; set service.separateTcp to false" }}
+{{- end }}
+{{- if ne $service.type "ClusterIP" }}
+{{- range dig "serve" "views" (list) (include "mcdns.settings" . | fromYaml) }}
+{{- if and (kindIs "map" .) .clients (ne (toString $service.externalTrafficPolicy) "Local") }}
+{{- fail "public clients would get the view of the nodes' addresses; set service.externalTrafficPolicy to Local" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $encrypted := ternary .Values.encrypted (dict) (not (empty .Values.encrypted.secretName)) }}
+{{- /* Each item is the list of protocols of one Service. */}}
+{{- $services := list (list "UDP" "TCP") }}
+{{- if $service.separateTcp }}{{ $services = list (list "UDP") (list "TCP") }}{{ end }}
+{{- range $protocols := $services }}
+{{- $hasUdp := has "UDP" $protocols }}
+{{- $hasTcp := has "TCP" $protocols }}
+---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "mcdns.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "mcdns.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
+  {{- if $hasUdp }}
+  name: {{ include "mcdns.fullname" $ }}
+  {{- else }}
+  name: {{ include "mcdns.fullname" $ | trunc 59 }}-tcp
+  {{- end }}
+  namespace: {{ $.Release.Namespace }}
+  labels: {{- include "mcdns.labels" $ | nindent 4 }}
+  {{- with $service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ .Values.service.type }}
-  {{- with .Values.service.clusterIP }}
+  type: {{ $service.type }}
+  {{- with and $hasUdp $service.clusterIP }}
   clusterIP: {{ . }}
   {{- end }}
-  {{- with .Values.service.ipFamilyPolicy }}
+  {{- with $service.ipFamilyPolicy }}
   ipFamilyPolicy: {{ . }}
   {{- end }}
-  {{- if ne .Values.service.type "ClusterIP" }}
-  {{- range dig "serve" "views" (list) (include "mcdns.settings" . | fromYaml) }}
-  {{- if and (kindIs "map" .) .clients (ne (toString $.Values.service.externalTrafficPolicy) "Local") }}
-  {{- fail "public clients would get the view of the nodes' addresses; set service.externalTrafficPolicy to Local" }}
+  {{- if ne $service.type "ClusterIP" }}
+  externalTrafficPolicy: {{ $service.externalTrafficPolicy }}
   {{- end }}
-  {{- end }}
-  externalTrafficPolicy: {{ .Values.service.externalTrafficPolicy }}
-  {{- end }}
-  {{- if eq .Values.service.type "LoadBalancer" }}
-  {{- with .Values.service.loadBalancerClass }}
+  {{- if eq $service.type "LoadBalancer" }}
+  {{- with $service.loadBalancerClass }}
   loadBalancerClass: {{ . }}
   {{- end }}
-  {{- with .Values.service.loadBalancerSourceRanges }}
+  {{- with $service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- end }}
-  selector: {{- include "mcdns.selector" . | nindent 4 }}
+  selector: {{- include "mcdns.selector" $ | nindent 4 }}
   ports:
+    {{- if $hasUdp }}
     - name: dns-udp
       port: 53
       protocol: UDP
       targetPort: dns-udp
-      {{- if and .Values.service.nodePorts.dnsUdp (ne .Values.service.type "ClusterIP") }}
-      nodePort: {{ .Values.service.nodePorts.dnsUdp }}
+      {{- if and $service.nodePorts.dnsUdp (ne $service.type "ClusterIP") }}
+      nodePort: {{ $service.nodePorts.dnsUdp }}
       {{- end }}
+    {{- end }}
+    {{- if $hasTcp }}
     - name: dns-tcp
       port: 53
       protocol: TCP
       targetPort: dns-tcp
-      {{- if and .Values.service.nodePorts.dnsTcp (ne .Values.service.type "ClusterIP") }}
-      nodePort: {{ .Values.service.nodePorts.dnsTcp }}
+      {{- if and $service.nodePorts.dnsTcp (ne $service.type "ClusterIP") }}
+      nodePort: {{ $service.nodePorts.dnsTcp }}
       {{- end }}
-    {{- if .Values.encrypted.secretName }}
-    {{- if .Values.encrypted.dot }}
+    {{- end }}
+    {{- if and $hasTcp $encrypted.dot }}
     - {name: dot, port: 853, protocol: TCP, targetPort: dot}
     {{- end }}
-    {{- if .Values.encrypted.doq }}
+    {{- if and $hasUdp $encrypted.doq }}
     - {name: doq, port: 853, protocol: UDP, targetPort: doq}
     {{- end }}
-    {{- if .Values.encrypted.doh }}
+    {{- if and $hasTcp $encrypted.doh }}
     - {name: doh, port: 443, protocol: TCP, targetPort: doh}
     {{- end }}
-    {{- end }}
+{{- end }}
 ---
 # Health and metrics, inside the cluster alone; without an address of its own, so that each pod is seen.
 apiVersion: v1

@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{BANNER, GeneratedFile, yaml};
 use crate::helm::Helm;
@@ -58,6 +58,7 @@ const EMPTY: &[&str] = &[
     "admin=null",
     "site=null",
     "report=null",
+    "service.separateTcp=null",
     "report.enabled=null",
     "admin.authenticate=null,admin.trustLoopback=null,admin.tlsSecret=null,admin.hostActions=null",
     "settings=null",
@@ -80,6 +81,7 @@ const UNSUPPORTED: &[&str] = &[
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",
     "domain.zone=example.com",
     "site.join=true",
+    "service.separateTcp=true,service.type=ClusterIP",
     "settings.serve.views[0].name=a,settings.serve.views[0].clients=private,service.externalTrafficPolicy=Cluster",
     "site.name=a,hostOnly.enabled=true",
     "site.name=a,site.role=agent,report.enabled=false",
@@ -215,8 +217,31 @@ pub(super) fn lint(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
         !helm.template(workspace_root, CHART, &[], &[&large])?.contains("downwardAPI"),
         "large settings are in an annotation"
     );
+    check_separate_tcp(workspace_root, helm)?;
     check_zone_permissions(workspace_root, helm)?;
     check_common_labels(workspace_root, helm)
+}
+
+/// Checks that `service.separateTcp` divides the ports by protocol, and that both Services request the same address.
+fn check_separate_tcp(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
+    const VALUES: &str = "service.separateTcp=true,service.annotations.address=static,service.clusterIP=10.96.0.53,\
+        encrypted.secretName=tls";
+    let objects = yaml::read_all(&helm.template(workspace_root, CHART, &[], &[VALUES])?)?;
+    let mut found = json!({});
+    for service in objects.iter().filter(|object| object["spec"]["type"] == "LoadBalancer") {
+        let ports = service["spec"]["ports"].as_array().into_iter().flatten();
+        found[text(&service["metadata"]["name"])] = json!({
+            "address": service["metadata"]["annotations"]["address"],
+            "clusterIP": service["spec"]["clusterIP"],
+            "ports": ports.map(|port| text(&port["name"])).collect::<Value>(),
+        });
+    }
+    let expected = json!({
+        "mcdns": {"address": "static", "clusterIP": "10.96.0.53", "ports": ["dns-udp", "doq"]},
+        "mcdns-tcp": {"address": "static", "clusterIP": null, "ports": ["dns-tcp", "dot", "doh"]},
+    });
+    ensure!(found == expected, "with service.separateTcp, the load balancers are {found}");
+    Ok(())
 }
 
 /// Checks exactly which RBAC permissions a zone's `update` and `dnssec` settings add, and for which service accounts.
@@ -384,7 +409,7 @@ fn pod_is_restricted(pod: &Value) -> anyhow::Result<()> {
         let security = &container["securityContext"];
         ensure!(security["allowPrivilegeEscalation"] == false, "it may gain privileges");
         ensure!(security["readOnlyRootFilesystem"] == true, "its root file system may be written");
-        ensure!(security["capabilities"]["drop"] == serde_json::json!(["ALL"]), "it keeps capabilities");
+        ensure!(security["capabilities"]["drop"] == json!(["ALL"]), "it keeps capabilities");
         let added = security["capabilities"]["add"].as_array().into_iter().flatten();
         ensure!(added.clone().all(|one| one == "NET_BIND_SERVICE"), "it adds capabilities");
         for key in ["requests", "limits"] {
@@ -400,8 +425,6 @@ fn text(value: &Value) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn role(kind: &str, resource: &str) -> Value {
