@@ -164,6 +164,8 @@ fn lookups_fall_back_and_work_through_a_stub_domain() {
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
     let (steps, check) = page.split_once("\n## 5.").expect("a fifth step");
     reader.follow(steps);
+    let service = reader.world.host().read(kinds::SERVICE, &format!("{SYSTEM}/mcdns")).expect("the DNS Service");
+    assert_eq!(service["metadata"]["annotations"]["service.beta.kubernetes.io/aws-load-balancer-scheme"], "internal");
 
     let (coredns, corefile) = (free_address(), reader.shell.home.join("Corefile"));
     let stub = blocks(&page, "text")[0]
@@ -172,7 +174,7 @@ fn lookups_fall_back_and_work_through_a_stub_domain() {
     fs::write(&corefile, stub).expect("a Corefile");
     let _process =
         Process::spawn_group(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
-    dns::until_data(coredns, "web.shop.galactic.svc.example.com", &["198.51.100.11"]);
+    dns::until_data(coredns, "web.shop.galactic.svc.fed.example.com", &["198.51.100.11"]);
     reader.follow(check);
 }
 

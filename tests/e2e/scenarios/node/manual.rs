@@ -6,6 +6,7 @@ use super::{NAME, PUBLISH, deploy_web, dig_target, read, until_served, until_two
 use crate::tutorials::{blocks, verdict_is_ok};
 
 const LOOKUP: &str = "docs/tutorials/lookup.md";
+const LOOKUP_ZONE: &str = "fed.example.com";
 
 #[test]
 fn the_readme_gives_a_name_that_a_pod_resolves() {
@@ -16,7 +17,7 @@ fn the_readme_gives_a_name_that_a_pod_resolves() {
         Terminal::new(&[("host", &host), ("ohio-1", &member)]).run(commands.expect("commands for Kubernetes"));
         host.provision_load_balancers();
         until_served(&host, &[member.location.web]);
-        until_a_pod_resolves(&member, member.location.web);
+        until_a_pod_resolves(&member, "example.com", member.location.web);
     });
 }
 
@@ -37,7 +38,7 @@ fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
                 terminal.until_output(command, output);
             }
         }
-        until_a_pod_resolves(&tokyo, TOKYO.web);
+        until_a_pod_resolves(&tokyo, LOOKUP_ZONE, TOKYO.web);
         let [restore, status] = blocks(check, "sh")[..] else { panic!("the last step has other commands") };
         terminal.run(restore);
         poll("the verdict is ok", || verdict_is_ok(terminal.try_run(status)?));
@@ -97,11 +98,12 @@ fn two_sites_with_two_replicas_each_survive_the_loss_of_a_region() {
     });
 }
 
-/// Gives the cluster's CoreDNS the tutorial's server block, and looks up [`NAME`] from a Pod.
-fn until_a_pod_resolves(cluster: &Cluster, address: &str) {
-    cluster.deploy_coredns(blocks(&read(LOOKUP), "text")[0]);
+/// Gives the cluster's CoreDNS the tutorial's server block for `zone`, and looks up `shop/web` from a Pod.
+fn until_a_pod_resolves(cluster: &Cluster, zone: &str, address: &str) {
+    cluster.deploy_coredns(&blocks(&read(LOOKUP), "text")[0].replace(LOOKUP_ZONE, zone));
     cluster.terminal.run("kubectl run client --image busybox:local");
-    let lookup = format!("kubectl exec client -- /busybox nslookup -type=a {NAME} | sed -n 's/^Address://p'");
+    let name = format!("web.shop.galactic.svc.{zone}");
+    let lookup = format!("kubectl exec client -- /busybox nslookup -type=a {name} | sed -n 's/^Address://p'");
     cluster.terminal.until_output(&lookup, &format!("10.96.0.10:53 {address}"));
 }
 
