@@ -169,6 +169,9 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["user=null"], "fsGroup", 0),
     (&["fullnameOverride=a-b"], "--server=$(A_B_SERVICE_HOST)", 1),
     (&["state.kind=persistent"], "- apiVersion: v1\n      kind: PersistentVolumeClaim\n", 1),
+    // The role for teams has no binding, and only a release that applies policies creates it.
+    (&[], "mcdns-team", 1),
+    (&["hostOnly.enabled=true"], "mcdns-team", 0),
     // The sysctl for unprivileged ports is set to the lowest port that the pod listens on.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],

@@ -1,10 +1,13 @@
-//! Events in members, objects that no watch selects, and commands that need the installed settings.
+//! Events in members, the role for teams, objects that no watch selects, and commands that need the installed settings.
+
+use std::fs;
 
 use e2e::{
     Mcdns, World,
     api::kinds,
     mcdns::{Wanted, command_with_code},
     objects::{SYSTEM, domain, service, service_record},
+    programs,
     server::ADMINISTRATOR,
     until_equal,
 };
@@ -14,6 +17,7 @@ use serde_json::json;
 use crate::{
     admin::{assert_contains, run},
     common::{GLOBAL, ONE, TWO, galactic},
+    tutorials::{Shell, blocks},
 };
 
 #[test]
@@ -63,6 +67,30 @@ fn a_member_gets_events_only_with_the_flag_of_join() {
     let domain = world.status(kinds::DOMAIN, &format!("{SYSTEM}/galactic"));
     let mut conditions = domain["conditions"].as_array().into_iter().flatten();
     assert!(conditions.any(|one| one["type"] == "InstallationHealthy" && one["reason"] != "Error"), "{domain}");
+}
+
+#[test]
+fn the_team_role_allows_policies_only_in_its_namespace() {
+    let page = fs::read_to_string(programs::repository().join("docs/guides/teams.md")).expect("the page");
+    let world = World::empty(0);
+    world.chart().install(world.host());
+    world.host().namespace("shop");
+    let shell = Shell::new(&world, &[("host", 0)]);
+    shell.run(blocks(&page, "sh").last().expect("a RoleBinding"));
+
+    let kubectl = "kubectl --as developer --as-group shop-developers";
+    let can = |request: &str| shell.run(&format!("{kubectl} auth can-i {request} || true")).trim() == "yes";
+    until_equal("the binding applies", &true, || can("list events -n shop"));
+    shell.run(&format!("{kubectl} apply -f - <<END\n{}END", blocks(&page, "yaml")[0]));
+    shell.run(&format!("{kubectl} -n shop describe trafficpolicy web"));
+    shell.run(&format!("{kubectl} -n shop delete trafficpolicy web"));
+    for request in [
+        "create trafficpolicies -n default",
+        "update trafficpolicies --subresource status -n shop",
+        "create dnsendpoints.multiclusterdns.kubefed.io -n shop",
+    ] {
+        assert!(!can(request), "{request}");
+    }
 }
 
 #[test]
