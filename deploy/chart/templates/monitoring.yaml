@@ -24,7 +24,16 @@ metadata:
   labels: {{- include "mcdns.labelsWith" (list . .Values.prometheusRule.labels) | nindent 4 }}
 spec:
   {{- $page := "docs/guides/alerts.md" }}
-  {{- .Files.Get "files/alerts.yaml" | replace $page (.Values.prometheusRule.runbookUrl | default $page) | nindent 2 }}
+  {{- $rules := .Files.Get "files/alerts.yaml" | replace $page (.Values.prometheusRule.runbookUrl | default $page) }}
+  {{- /*
+  Without matchers, another release would silence McdnsAbsent, and the alert would have no namespace to be routed by.
+  The labels of the pods' metrics are known only if the chart's ServiceMonitor scrapes them.
+  */}}
+  {{- if .Values.serviceMonitor.enabled }}
+  {{- $job := printf "%s-admin" (include "mcdns.fullname" . | trunc 57) }}
+  {{- $rules = replace "absent(mcdns_zones)" (printf "absent(mcdns_zones{job='%s',namespace='%s'})" $job .Release.Namespace) $rules }}
+  {{- end }}
+  {{- nindent 2 $rules }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---

@@ -172,6 +172,13 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     // The role for teams has no binding, and only a release that applies policies creates it.
     (&[], "mcdns-team", 1),
     (&["hostOnly.enabled=true"], "mcdns-team", 0),
+    // `McdnsAbsent` selects the pods of its release, unless the user's own scrape configuration labels them.
+    (
+        &["prometheusRule.enabled=true,serviceMonitor.enabled=true,fullnameOverride=dns"],
+        "absent(mcdns_zones{job='dns-admin',namespace='kube-federation-system'})",
+        1,
+    ),
+    (&["prometheusRule.enabled=true"], "absent(mcdns_zones)", 1),
     // The sysctl for unprivileged ports is set to the lowest port that the pod listens on.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],

@@ -317,7 +317,7 @@ pub(crate) fn test_alerts(workspace_root: &Path) -> anyhow::Result<()> {
     };
     // Evaluating all rules every simulated minute would be slow. The complete rule file is therefore evaluated every
     // five minutes, and exact timing is tested with one alert's rules at a time.
-    let tests: Value = CASES.iter().map(single_alert_test).collect();
+    let tests: Value = CASES.iter().map(single_alert_test).chain([team_labels_test()]).collect();
     let mut files = vec![write(
         "all",
         json!({"rule_files": [workspace_root.join(RULES_FILE)], "evaluation_interval": "5m", "tests": tests}),
@@ -359,6 +359,13 @@ fn single_alert_test(&(alert, fires_at, series): &Case) -> Value {
     // promtool identifies a failed test only by its query, so the query names the alert.
     let firing = format!("alertname!='McdnsAbsent',alertstate='firing',case!='{alert}'");
     test_group(failing, &firing, &[(MINUTES, (alert != "McdnsAbsent" && fires_at <= MINUTES).into())])
+}
+
+/// Tests that an alert for a team has the workload's namespace in both labels by which it can be routed.
+fn team_labels_test() -> Value {
+    let problem = "mcdns_workload_problem{namespace='dns',workload_namespace='shop',severity='error'}";
+    let routed = "alertstate='firing',namespace='shop',workload_namespace='shop'";
+    test_group([input(problem, "1", MINUTES)].into_iter(), routed, &[(MINUTES, 1)])
 }
 
 /// Builds a promtool test group. Each entry of `counts` is a minute, and the number of alerts with these label matchers

@@ -63,13 +63,15 @@ impl Rule {
     }
 
     /// Fires for each workload in `series`. Alertmanager routes by the label `namespace`, so that label is set to the
-    /// workload's namespace instead of that of the scraped Pod.
+    /// workload's namespace instead of that of the scraped Pod. The Prometheus Operator's `enforcedNamespaceLabel`
+    /// overwrites it again, so the alert also keeps `workload_namespace`.
     pub(super) fn workloads(wait: &'static str, series: &str) -> Self {
         let series = format!("label_replace({series}, 'namespace', '$1', 'workload_namespace', '(.*)')");
+        let labels = "job, namespace, workload_namespace, workload_kind, workload, reason";
         Self {
             scope: "namespace",
             subject: Some("{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"),
-            ..Self::new(wait, format!("max by (job, namespace, workload_kind, workload, reason) ({series})"))
+            ..Self::new(wait, format!("max by ({labels}) ({series})"))
         }
     }
 
