@@ -54,6 +54,11 @@ hostMember:
   # -- Write a Warning Event on each of the host's Services, Ingresses and routes that has a finding.
   events: false
 
+# -- ServiceAccount tokens for members that trust the host's issuer, each `{name, server, audience, expirationSeconds}`.
+# `server` is the HOST or HOST:PORT of the member's API server. `audience` defaults to `https://SERVER`, and
+# `expirationSeconds` to 3600. See docs/guides/member-tokens.md.
+memberTokens: []
+
 # This installation among linked sites. See docs/reference/sites/linking.md.
 site:
   # -- Name under which other sites know this one. Defaults to hostMember.name.

@@ -43,6 +43,7 @@ lameDuck: {{ min (max . 10) (div (mul (sub $.Values.terminationGracePeriodSecond
 {{- $termination := include "mcdns.termination" . | fromYaml }}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
 {{- $serves := include "mcdns.serves" . }}
+{{- $memberTokens := include "mcdns.memberTokens" . | fromYamlArray }}
 {{- /* By volume: a Secret, and the keys that are mounted. */ -}}
 {{- $secrets := dict }}
 {{- if $serves }}
@@ -168,6 +169,9 @@ spec:
         {{- range $name, $_ := $secrets }}
         - {name: {{ $name }}, mountPath: /etc/mcdns/{{ $name }}, readOnly: true}
         {{- end }}
+        {{- if $memberTokens }}
+        - {name: member-tokens, mountPath: /etc/mcdns/member-tokens, readOnly: true}
+        {{- end }}
         {{- if and $serves $traffic.clients.geoip.volume }}
         - {name: geoip, mountPath: /etc/mcdns/geoip, readOnly: true}
         {{- end }}
@@ -206,6 +210,17 @@ spec:
         items:
           {{- range rest $secret }}
           - {key: {{ . }}, path: {{ . }}}
+          {{- end }}
+    {{- end }}
+    {{- with $memberTokens }}
+    - name: member-tokens
+      projected:
+        sources:
+          {{- range . }}
+          - serviceAccountToken:
+              path: {{ .name | quote }}
+              audience: {{ .audience | quote }}
+              expirationSeconds: {{ int64 .expirationSeconds }}
           {{- end }}
     {{- end }}
     {{- with and $serves $traffic.clients.geoip.volume }}

@@ -13,7 +13,35 @@
 {{- toYaml $values }}
 {{- end }}
 
-{{- /* Adds to `sources` of the settings what the values of discovery imply. Takes a list: the root context and `sources`. */ -}}
+{{- /* The value `memberTokens` with its defaults, as a YAML list. No token may be valid at two API servers. */ -}}
+{{- define "mcdns.memberTokens" -}}
+{{- if and .Values.memberTokens .Values.hostOnly.enabled }}
+{{- fail "a host-only server reads no members; set memberTokens in the release of the host" }}
+{{- end }}
+{{- $tokens := list }}
+{{- range .Values.memberTokens }}
+{{- $token := dict "name" .name "server" (lower .server) }}
+{{- $_ := set $token "audience" (.audience | default (printf "https://%s" .server)) }}
+{{- $_ := set $token "expirationSeconds" (.expirationSeconds | default 3600) }}
+{{- if regexMatch `^https://kubernetes\.default\.svc(\.|$)` $token.audience }}
+{{- fail (printf "the member %s could use its token at the host; set another audience in memberTokens" .name) }}
+{{- end }}
+{{- range $earlier := $tokens }}
+{{- range $key := list "name" "server" "audience" }}
+{{- if eq (get $earlier $key) (get $token $key) }}
+{{- fail (printf "two memberTokens have the %s %s; set a different one for each member" $key (get $token $key)) }}
+{{- end }}
+{{- end }}
+{{- if hasPrefix (printf "%s:" $earlier.server) $token.server }}
+{{- fail (printf "the member %s would get the token of %s; set a port in both servers of memberTokens" $token.name $earlier.name) }}
+{{- end }}
+{{- end }}
+{{- $tokens = append $tokens $token }}
+{{- end }}
+{{- toYaml $tokens }}
+{{- end }}
+
+{{- /* Adds to `sources` of the settings what the other values imply. Takes a list: the root context and `sources`. */ -}}
 {{- define "mcdns.completeSources" -}}
 {{- $values := include "mcdns.discovery" (first .) | fromYaml }}
 {{- $sources := last . }}
@@ -27,6 +55,10 @@
 {{- end }}
 {{- if $values.nacos.passwordSecret }}
 {{- range $sources.nacos }}{{ if and .username (not .passwordFile) }}{{ $_ := set . "passwordFile" "/etc/mcdns/nacos/password" }}{{ end }}{{ end }}
+{{- end }}
+{{- range include "mcdns.memberTokens" (first .) | fromYamlArray }}
+{{- $entry := dict "file" (printf "/etc/mcdns/member-tokens/%s" .name) "servers" (list .server) }}
+{{- $_ := set $sources "tokenFiles" (append ($sources.tokenFiles | default (list)) $entry) }}
 {{- end }}
 {{- end }}
 

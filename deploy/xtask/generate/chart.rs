@@ -30,6 +30,14 @@ const SCHEMA_VIOLATIONS: &[(&str, &str)] = &[
     ("probes.peers[0]=http://tokyo.example", "peers"),
     ("clients.networks[0].cluster=ohio", "cidr"),
     ("domain.name=Not_A_Name,domain.zone=example.com", "domain"),
+    ("memberTokens[0].name=a", "missing property 'server'"),
+    ("memberTokens[0].name=../a,memberTokens[0].server=a.example", "name"),
+    ("memberTokens[0].name=a,memberTokens[0].server=*.example", "server"),
+    ("memberTokens[0].name=a,memberTokens[0].server=https://a.example", "server"),
+    (
+        "memberTokens[0].name=a,memberTokens[0].server=a.example,memberTokens[0].expirationSeconds=60",
+        "expirationSeconds",
+    ),
     ("admin.authenticate=none", "authenticate"),
     ("admin.trustLoopback=no", "trustLoopback"),
     ("report.enabled=no", "enabled"),
@@ -58,6 +66,7 @@ const EMPTY: &[&str] = &[
     "admin=null",
     "site=null",
     "report=null",
+    "memberTokens=null",
     "service.separateTcp=null",
     "report.enabled=null",
     "admin.authenticate=null,admin.trustLoopback=null,admin.tlsSecret=null,admin.hostActions=null",
@@ -227,9 +236,51 @@ pub(super) fn lint(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
         !helm.template(workspace_root, CHART, &[], &[&large])?.contains("downwardAPI"),
         "large settings are in an annotation"
     );
+    check_member_tokens(workspace_root, helm)?;
     check_separate_tcp(workspace_root, helm)?;
     check_zone_permissions(workspace_root, helm)?;
     check_common_labels(workspace_root, helm)
+}
+
+/// Checks that each of `memberTokens` is projected for its own server, and that no token is valid at another one.
+fn check_member_tokens(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
+    const TOKENS: &str = "memberTokens[0].name=a,memberTokens[0].server=a.example,\
+        memberTokens[1].name=b,memberTokens[1].server=b.example:6443,memberTokens[1].audience=tokyo,\
+        memberTokens[1].expirationSeconds=2592000";
+    const OWN: &str = "settings.sources.tokenFiles[0].file=/own,settings.sources.tokenFiles[0].servers[0]=c.example";
+    let objects = yaml::read_all(&helm.template(workspace_root, CHART, &[], &[TOKENS, OWN])?)?;
+    let deployment = objects.iter().find(|object| object["kind"] == "Deployment").context("there is no Deployment")?;
+    let pod = &deployment["spec"]["template"];
+    let settings: Value = serde_saphyr::from_str(text(&pod["metadata"]["annotations"]["mcdns.io/settings"]))?;
+    let item = |list: &Value| list.as_array()?.iter().find(|item| item["name"] == "member-tokens").cloned();
+    let volume = item(&pod["spec"]["volumes"]).context("memberTokens have no volume")?;
+    let mount = item(&pod["spec"]["containers"][0]["volumeMounts"]).context("memberTokens are not mounted")?;
+    let directory = text(&mount["mountPath"]);
+    let files = json!([
+        {"file": "/own", "servers": ["c.example"]},
+        {"file": format!("{directory}/a"), "servers": ["a.example"]},
+        {"file": format!("{directory}/b"), "servers": ["b.example:6443"]},
+    ]);
+    ensure!(settings["sources"]["tokenFiles"] == files, "with memberTokens, the settings are {settings}");
+    let sources = json!([
+        {"serviceAccountToken": {"path": "a", "audience": "https://a.example", "expirationSeconds": 3600}},
+        {"serviceAccountToken": {"path": "b", "audience": "tokyo", "expirationSeconds": 2_592_000}},
+    ]);
+    ensure!(volume["projected"]["sources"] == sources, "with memberTokens, the volume is {volume}");
+
+    for (mistake, message) in [
+        ("memberTokens[1].name=a", "have the name a"),
+        ("memberTokens[1].audience=https://a.example", "have the audience https://a.example"),
+        ("memberTokens[1].server=A.example", "have the server a.example"),
+        ("memberTokens[1].server=a.example:6443", "would get the token of a"),
+        ("memberTokens[1].audience=https://kubernetes.default.svc.cluster.local", "at the host"),
+        ("hostOnly.enabled=true", "reads no members"),
+    ] {
+        let error = helm.template(workspace_root, CHART, &[], &[TOKENS, mistake]).err();
+        let is_refused = error.is_some_and(|error| format!("{error:#}").contains(message));
+        ensure!(is_refused, "the chart must refuse memberTokens with {mistake}");
+    }
+    Ok(())
 }
 
 /// Checks that `service.separateTcp` divides the ports by protocol, and that both Services request the same address.
