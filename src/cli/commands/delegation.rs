@@ -274,7 +274,8 @@ fn soa_answer(apex: &Name, answer: &Message) -> SoaAnswer {
 
 async fn name_servers(server: SocketAddr, apex: &Name) -> Option<BTreeSet<OwnerName>> {
     let answer = dns_client::query(server, apex, RecordType::NS).await.ok()?;
-    let targets = answer.answers.iter().filter_map(|record| match &record.data {
+    let of_apex = answer.answers.iter().filter(|record| record.name == *apex);
+    let targets = of_apex.filter_map(|record| match &record.data {
         RData::NS(NS(name)) => owner_name(name),
         _ => None,
     });
@@ -316,7 +317,7 @@ pub(super) async fn servers_of_parent(
     let mut above = apex.parent();
     while let Some(parent) = above {
         let name = Name::from_labels(parent.labels()).context("the name cannot be queried")?;
-        let found = dns_client::resolve_strictly(resolver, &name, RecordType::NS)
+        let found = dns_client::resolve_name_servers(resolver, &name)
             .await
             .with_context(|| format!("the resolver {resolver} cannot find the servers of {parent}"))?;
         let names: NameServers = found
@@ -365,4 +366,52 @@ async fn resolve_servers(
 
 fn owner_name(name: &Name) -> Option<OwnerName> {
     OwnerName::parse(&name.to_ascii()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_proto::{
+        op::MessageType,
+        rr::{
+            Record,
+            rdata::{A, CNAME},
+        },
+    };
+    use tokio::net::UdpSocket;
+
+    use super::*;
+
+    /// What a resolver answers if `apps.example` is a CNAME to the apex of another zone.
+    fn answers(name: &str, record_type: RecordType) -> Vec<Record> {
+        let parse = |text: &str| Name::from_ascii(text).expect("a name");
+        let record = |owner: &str, data: RData| Record::from_rdata(parse(owner), 60, data);
+        match (name, record_type) {
+            ("apps.example.", RecordType::NS) => vec![
+                record(name, RData::CNAME(CNAME(parse("other.test.")))),
+                record("other.test.", RData::NS(NS(parse("ns.other.test.")))),
+            ],
+            ("example.", RecordType::NS) => vec![record(name, RData::NS(NS(parse("ns.example."))))],
+            (_, RecordType::A) => vec![record(name, RData::A(A::new(127, 0, 0, 1)))],
+            _ => Vec::new(),
+        }
+    }
+
+    #[tokio::test]
+    async fn the_target_of_a_cname_above_the_zone_is_not_its_parent() {
+        let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
+        let resolver = socket.local_addr().expect("an address");
+        tokio::spawn(async move {
+            let mut buffer = [0; 512];
+            while let Ok((length, client)) = socket.recv_from(&mut buffer).await {
+                let mut message = Message::from_vec(&buffer[..length]).expect("a query");
+                message.metadata.message_type = MessageType::Response;
+                message.answers = answers(&message.queries[0].name().to_ascii(), message.queries[0].query_type());
+                socket.send_to(&message.to_vec().expect("a response"), client).await.expect("a client");
+            }
+        });
+        let apex = OwnerName::parse("gslb.apps.example").expect("a name");
+        let servers = servers_of_parent(Some(resolver), &apex).await.expect("the parent's servers");
+        let names: Vec<_> = servers.into_iter().map(|(name, _)| name).collect();
+        assert_eq!(names, ["ns.example (127.0.0.1)"]);
+    }
 }

@@ -74,9 +74,23 @@ pub(super) async fn resolve(resolver: SocketAddr, name: &Name, record_type: Reco
 /// Like [`resolve`], but SERVFAIL and REFUSED are errors, so an empty result means that there is no such record.
 pub(super) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, record_type, true)).await?;
+    ensure_resolved(&answer)?;
+    Ok(answer_data(answer, record_type))
+}
+
+/// Like [`resolve_strictly`], for the NS records of the name itself. A resolver follows a CNAME and returns those of
+/// its target, but a name with a CNAME is no zone apex (RFC 2181 section 10.1).
+pub(super) async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
+    let mut answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
+    ensure_resolved(&answer)?;
+    answer.answers.retain(|record| record.name == *name);
+    Ok(answer_data(answer, RecordType::NS))
+}
+
+fn ensure_resolved(answer: &Message) -> Result<()> {
     let code = answer.metadata.response_code;
     ensure!(matches!(code, ResponseCode::NoError | ResponseCode::NXDomain), "it answers {}", mnemonic(code));
-    Ok(answer_data(answer, record_type))
+    Ok(())
 }
 
 fn answer_data(answer: Message, record_type: RecordType) -> Vec<RData> {
