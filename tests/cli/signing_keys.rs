@@ -229,6 +229,25 @@ fn check_follows_the_ds_of_the_parent_to_the_signatures() {
 }
 
 #[test]
+fn check_does_not_reject_an_algorithm_or_digest_that_it_cannot_verify() {
+    let signer = OfflineSigner::with_algorithm(APEX, "ED448");
+    let wrong_ds = OfflineSigner::with_algorithm(APEX, "ED448").ds;
+    let unknown_digest = signer.ds.replace(" 16 2 ", " 16 200 ");
+    let expired = ["-P", "-s", "20200101000000", "-e", "20200201000000"];
+    for (flags, ds, code, message) in [
+        (&[][..], &signer.ds, 0, "does not support DNSSEC algorithm 16"),
+        (&[][..], &unknown_digest, 0, "does not support the digest type"),
+        (&[][..], &wrong_ds, 1, "no key that matches the DS"),
+        (&expired[..], &signer.ds, 1, "expired"),
+    ] {
+        signer.sign(&master_file(APEX, 1, ""), flags);
+        let finished = check_delegation(&Program::serve(&[&signer.file]), APEX, ds).expect_code(code);
+        assert!(finished.stdout.contains(message), "{}", finished.summary());
+        assert_eq!(finished.stdout.contains("not checked"), code == 0, "{}", finished.summary());
+    }
+}
+
+#[test]
 fn check_verifies_a_signed_master_file_and_its_expiry() {
     let signer = OfflineSigner::new(APEX);
     for (flags, code) in [(&[][..], 0), (&["-P", "-s", "20200101000000", "-e", "20200201000000"], 1)] {

@@ -21,6 +21,14 @@ use super::dns_client;
 /// The DNSKEY and SOA RRsets at a server, with their signatures.
 pub(super) struct ApexRecords(Vec<Record>);
 
+/// Why a server's records were not found to be valid.
+enum Problem {
+    /// The chain of trust breaks. Contains the place.
+    Broken(String),
+    /// Resolvers may validate the records, but mcdns cannot. Contains what it does not support.
+    Unsupported(String),
+}
+
 pub(super) async fn query_parent(server: SocketAddr, apex: Name) -> Result<Vec<DS>> {
     Ok(data(&records(server, &apex, RecordType::DS).await?).cloned().collect())
 }
@@ -42,7 +50,8 @@ fn data<'r, T: RecordData + 'r>(records: &'r [Record]) -> impl Iterator<Item = &
     records.iter().filter_map(|record| T::try_borrow(&record.data))
 }
 
-/// Checks a signed zone: each set of DS records must validate each server.
+/// Checks a signed zone: each set of DS records must validate each server. A finding with the severity `Info` says
+/// what could not be checked.
 pub(super) fn verify(
     apex: &OwnerName,
     name: &Name,
@@ -64,17 +73,34 @@ pub(super) fn verify(
     for (server, response) in servers {
         let problem = match response {
             Ok(response) if anchors.is_empty() => response.problem(name, None, now),
-            Ok(response) => anchors.iter().find_map(|anchor| response.problem(name, Some(anchor), now)),
-            Err(error) => Some(format!("{error:#}")),
+            Ok(response) => worst(anchors.iter().filter_map(|anchor| response.problem(name, Some(anchor), now))),
+            Err(error) => Some(Problem::Broken(format!("{error:#}"))),
         };
-        let help =
-            "compare the DS at the parent with `mcdns dnssec ds`, and check the keys and the clock of this server";
-        findings.extend(problem.map(|problem| {
-            let finding = Finding::new(FindingCode::DelegationChain, format!("{apex} does not validate: {problem}"));
-            finding.about(format!("server {server}")).help(help)
-        }));
+        findings.extend(problem.map(|problem| problem.into_finding(apex).about(format!("server {server}"))));
     }
     findings
+}
+
+/// The first break in the chain of trust, or else the first other problem.
+fn worst(problems: impl Iterator<Item = Problem>) -> Option<Problem> {
+    problems.min_by_key(|problem| matches!(problem, Problem::Unsupported(_)))
+}
+
+impl Problem {
+    fn into_finding(self, apex: &OwnerName) -> Finding {
+        match self {
+            Self::Broken(place) => {
+                let help = "compare the DS at the parent with `mcdns dnssec ds`, and check the keys and the clock of \
+                            this server";
+                Finding::new(FindingCode::DelegationChain, format!("{apex} does not validate: {place}")).help(help)
+            }
+            Self::Unsupported(what) => {
+                let message = format!("not checked: the signatures of {apex}: mcdns does not support {what}");
+                let finding = Finding::new(FindingCode::DelegationChain, message);
+                Finding { severity: Severity::Info, ..finding.help(format!("validate them with `delv {apex} SOA`")) }
+            }
+        }
+    }
 }
 
 /// Whether a DS refers to a key of the zone `name`.
@@ -92,36 +118,58 @@ impl ApexRecords {
     }
 
     /// Describes where the chain of trust breaks, if it does. Without an `anchor`, any key may sign the DNSKEY RRset.
-    fn problem(&self, name: &Name, anchor: Option<&[DS]>, now: u32) -> Option<String> {
+    fn problem(&self, name: &Name, anchor: Option<&[DS]>, now: u32) -> Option<Problem> {
         let keys: Vec<&DNSKEY> = data(&self.0).collect();
+        if keys.is_empty() {
+            return Some(Problem::Broken("it has no DNSKEY, unlike other servers".to_owned()));
+        }
         let is_anchored = |key: &&DNSKEY| anchor.is_none_or(|anchor| anchor.iter().any(|ds| matches(name, ds, key)));
         let anchored: Vec<_> = keys.iter().copied().filter(is_anchored).collect();
-        if keys.is_empty() {
-            Some("it has no DNSKEY, unlike other servers".to_owned())
-        } else if anchored.is_empty() {
-            let tags: Vec<_> = anchor.into_iter().flatten().map(|ds| ds.key_tag().to_string()).collect();
-            Some(format!("it has no key that matches the DS of the parent (key tag {})", tags.join(", ")))
-        } else {
-            self.signature_problem(name, RecordType::DNSKEY, &anchored, now)
-                .or_else(|| self.signature_problem(name, RecordType::SOA, &keys, now))
+        if anchored.is_empty() {
+            return Some(unmatched_anchor(anchor.unwrap_or_default()));
         }
+        let problems = [
+            self.signature_problem(name, RecordType::DNSKEY, &anchored, now),
+            self.signature_problem(name, RecordType::SOA, &keys, now),
+        ];
+        worst(problems.into_iter().flatten())
     }
 
     /// Describes the problem if an RRset has no currently valid signature from any of `keys`.
-    fn signature_problem(&self, name: &Name, record_type: RecordType, keys: &[&DNSKEY], now: u32) -> Option<String> {
+    fn signature_problem(&self, name: &Name, record_type: RecordType, keys: &[&DNSKEY], now: u32) -> Option<Problem> {
         let rrset = || self.0.iter().filter(|record| record.record_type() == record_type);
-        let verifies = |signature: &&RRSIG| {
-            signature.input().type_covered == record_type
-                && keys.iter().any(|key| key.verify_rrsig(name, DNSClass::IN, signature, rrset()).is_ok())
+        // With an unsupported algorithm, only the key tag and the validity period can be checked.
+        let is_made_by = |signature: &RRSIG, key: &DNSKEY| {
+            if key.algorithm().is_supported() {
+                key.verify_rrsig(name, DNSClass::IN, signature, rrset()).is_ok()
+            } else {
+                signature.input().algorithm == key.algorithm()
+                    && key.calculate_key_tag().is_ok_and(|tag| tag == signature.input().key_tag)
+            }
         };
-        let valid: Vec<&RRSIG> = data(&self.0).filter(verifies).collect();
-        let is_current =
-            |one: &&RRSIG| (one.input().sig_inception.get()..=one.input().sig_expiration.get()).contains(&now);
-        let why = if valid.is_empty() {
-            "no valid signature"
-        } else {
-            "only signatures that have expired or are not valid yet"
-        };
-        (!valid.iter().any(is_current)).then(|| format!("its {record_type} has {why}"))
+        let mut signatures: Vec<&RRSIG> = data(&self.0).collect();
+        signatures.retain(|one| one.input().type_covered == record_type && keys.iter().any(|key| is_made_by(one, key)));
+        if signatures.is_empty() {
+            return Some(Problem::Broken(format!("its {record_type} has no valid signature")));
+        }
+        signatures.retain(|one| (one.input().sig_inception.get()..=one.input().sig_expiration.get()).contains(&now));
+        if signatures.iter().any(|one| one.input().algorithm.is_supported()) {
+            return None;
+        }
+        Some(match signatures.first() {
+            Some(one) => Problem::Unsupported(format!("DNSSEC algorithm {}", u8::from(one.input().algorithm))),
+            None => {
+                Problem::Broken(format!("its {record_type} has only signatures that have expired or are not valid yet"))
+            }
+        })
     }
+}
+
+/// The problem of a server whose keys match none of these DS records.
+fn unmatched_anchor(anchor: &[DS]) -> Problem {
+    if anchor.iter().all(|ds| !ds.digest_type().is_supported()) {
+        return Problem::Unsupported("the digest type of the parent's DS".to_owned());
+    }
+    let tags: Vec<_> = anchor.iter().map(|ds| ds.key_tag().to_string()).collect();
+    Problem::Broken(format!("it has no key that matches the DS of the parent (key tag {})", tags.join(", ")))
 }

@@ -168,9 +168,14 @@ pub(crate) struct OfflineSigner {
 impl OfflineSigner {
     #[track_caller]
     pub(crate) fn new(apex: &str) -> Self {
+        Self::with_algorithm(apex, "ECDSAP256SHA256")
+    }
+
+    #[track_caller]
+    pub(crate) fn with_algorithm(apex: &str, algorithm: &str) -> Self {
         let scratch = Scratch::new();
         let keygen = |flags: &[&str]| {
-            bind_tool(&scratch.path(""), "dnssec-keygen", &[&["-q", "-a", "ECDSAP256SHA256"], flags, &[apex]].concat())
+            bind_tool(&scratch.path(""), "dnssec-keygen", &[&["-q", "-a", algorithm], flags, &[apex]].concat())
         };
         keygen(&[]);
         let ds = bind_tool(&scratch.path(""), "dnssec-dsfromkey", &["-2", &keygen(&["-f", "KSK"])]);

@@ -127,8 +127,8 @@ impl Zone {
         }
         let differences = self.differences(&parent, &responses, &unresolved);
         findings.extend(differences.into_iter().map(|one| self.about_zone(one).with_severity(Severity::Warning)));
-        findings
-            .extend(self.check_chain(parent.delegating, answering).await.into_iter().map(|one| self.about_zone(one)));
+        let chain = self.check_chain(parent.delegating, answering).await;
+        findings.extend(chain.into_iter().map(|one| self.about_zone(chain_diagnostic(one))));
         let is_in_parent = addresses_of(&parent.name_servers).iter().any(|address| own.addresses.contains(address));
         let is_broken = has_error(&findings) || !is_in_parent;
         (findings, is_broken)
@@ -270,6 +270,17 @@ impl Zone {
     }
 }
 
+/// Gives a note about signatures that could not be checked the reason that `mcdns status` shows. The note applies to
+/// the zone and not to one server.
+fn chain_diagnostic(finding: Finding) -> Diagnostic {
+    if finding.severity != Severity::Info {
+        return finding.into();
+    }
+    let mut note = Diagnostic::new(Reason::DelegationNotChecked, finding.message).with_severity(Severity::Info);
+    note.finding.help = finding.help;
+    note
+}
+
 fn is_authoritative(response: &ServerSays) -> bool {
     response.udp.as_ref().is_ok_and(|answer| answer.authoritative)
 }
@@ -291,4 +302,18 @@ fn parse_key(data: &[u8]) -> Option<DNSKEY> {
     let [high, low, _protocol, algorithm, key @ ..] = data else { return None };
     let key = PublicKeyBuf::new(key.to_vec(), Algorithm::from_u8(*algorithm));
     Some(DNSKEY::with_flags(u16::from_be_bytes([*high, *low]), key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unchecked_signatures_are_a_note_and_broken_ones_an_error() {
+        let broken = Finding::new(FindingCode::DelegationChain, "");
+        let note = chain_diagnostic(Finding { severity: Severity::Info, ..broken.clone() });
+        assert_eq!(note.reason, Reason::DelegationNotChecked);
+        assert_eq!(note.severity, Severity::Info);
+        assert_eq!(chain_diagnostic(broken).severity, Severity::Error);
+    }
 }
