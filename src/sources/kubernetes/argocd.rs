@@ -9,7 +9,7 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use super::{eks, member_client, proxy};
+use super::{credentials::eks, member_client, proxy};
 
 /// Deserializes a struct as Go does: keys are case-insensitive, and the last duplicate wins. `T` must use lower-case
 /// keys.

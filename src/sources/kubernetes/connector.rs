@@ -4,40 +4,33 @@
 //! or an Argo CD cluster Secret.
 //!
 //! ```text
-//!   KubeFedCluster ──┐
-//!   Secret ──────────┴──► changed? ──► new client ──► watches and probes
-//!     └─ a fifth of the token's life is over ──► TokenRequest ──► a token that only this replica has
+//!   inventory entry ──┐
+//!   Secret ───────────┼──► changed? ──► new client ──► watches and probes
+//!   credential ───────┘
 //! ```
-//!
-//! The leader normally renews the token in a Secret before a fifth of its lifetime has passed; after that, the renewal
-//! is *overdue*. This happens, for example, while the host is down. Each replica then requests its own token, so that
-//! healthy members are not lost as their tokens expire. A replica returns to the Secret as soon as that holds a new,
-//! unexpired token.
 
 use std::{
     sync::{Arc, PoisonError},
-    time::{Duration, Instant, SystemTime},
+    time::Duration,
 };
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
-use mcdns_api::{
-    MemberToken,
-    token::{IssuedToken, Validity},
-};
+use mcdns_api::token::Validity;
 use mcdns_backoff::Backoff;
-use mcdns_model::{ClusterName, Inventory};
+use mcdns_model::{ClusterName, Inventory, discovery::InventoryOptions};
+use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 
 use super::{
-    MemberClient,
+    Clients, Connect, MemberClient,
     aggregator::{Message, Sender},
-    eks,
-    error::{ApiError, Server},
-    member::MemberContext,
-    member_client::{self, BuiltClient, CONNECT_TIMEOUT},
+    credentials::{Credential, has_expired},
+    error::ApiError,
+    member_client::{self, BuiltClient, CONNECT_TIMEOUT, ClientConfig},
     member_spec::{ConnectionSettings, Route},
+    report::WatchStats,
     request::{self, ResponseFormat},
     resource::escape,
     watch::{Session, jittered},
@@ -53,19 +46,26 @@ const SECRET_PERIOD: Duration = Duration::from_mins(10);
 const SECRET_POLL: Duration = Duration::from_secs(30);
 /// Delays while a Secret is unreadable or invalid, before jitter.
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: SECRET_POLL };
-/// Time limit for requesting a token.
-const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum size of a `TokenRequest` response, in octets.
-const MAX_TOKEN: u64 = 256 << 10;
-/// Pause between two requests for a token.
-const TOKEN_PAUSE: Duration = Duration::from_mins(5);
-/// How long after start-up token renewal is left to the leader.
-const LEADER_GRACE: Duration = Duration::from_secs(20);
+
+/// What the connectors of all members share.
+pub(super) struct ConnectorContext {
+    pub(super) host: Client,
+    /// The Karmada API server, which may be the host.
+    pub(super) karmada: Client,
+    /// The system namespace.
+    pub(super) namespace: String,
+    pub(super) inventories: InventoryOptions,
+    /// Shows whether changes of Secrets are being watched.
+    pub(super) secrets: Arc<WatchStats>,
+    pub(super) connect: Option<Connect>,
+    /// Receives each new client.
+    pub(super) clients: Clients,
+}
 
 /// Keeps the client of a member up to date with its inventory entry and Secret.
 pub(super) struct Connector {
     name: ClusterName,
-    common: Arc<MemberContext>,
+    common: Arc<ConnectorContext>,
     session: Arc<watch::Sender<Session>>,
     sender: Sender,
     /// Digest of the current client's settings and credentials.
@@ -74,13 +74,7 @@ pub(super) struct Connector {
     settings: Option<ConnectionSettings>,
     /// Namespace, name and content of the Secret as last read.
     secret: Option<(String, Value)>,
-    /// The Secret's overdue token, and this replica's replacement for it.
-    own_token: Option<(Value, IssuedToken)>,
-    /// When the token's renewal becomes overdue; `None` if it is not renewable.
-    overdue: Option<jiff::Timestamp>,
-    /// The earliest time for the next `TokenRequest`.
-    request_at: Instant,
-    iam: eks::Tokens,
+    credential: Credential,
     /// Digest of the API server whose `kube-system` UID has already been looked up.
     identified: Option<u64>,
 }
@@ -99,7 +93,7 @@ pub(super) struct Signals {
 impl Connector {
     pub(super) fn new(
         name: &ClusterName,
-        common: &Arc<MemberContext>,
+        common: &Arc<ConnectorContext>,
         session: &Arc<watch::Sender<Session>>,
         sender: &Sender,
     ) -> Self {
@@ -111,10 +105,7 @@ impl Connector {
             digest: None,
             settings: None,
             secret: None,
-            own_token: None,
-            overdue: None,
-            request_at: Instant::now() + LEADER_GRACE,
-            iam: eks::Tokens::default(),
+            credential: Credential::default(),
             identified: None,
         }
     }
@@ -137,7 +128,7 @@ impl Connector {
                 Err(_) => after_failure,
             };
             after_failure = if result.is_ok() { BACKOFF.first } else { BACKOFF.after(after_failure) };
-            let pause = pause.min(self.until_overdue()).min(self.iam.until_due(SystemTime::now()).max(BACKOFF.first));
+            let pause = pause.min(self.credential.until_due().max(BACKOFF.first));
             let misconfigured = match result {
                 Ok(()) => Some(None),
                 Err(ConnectError::Misconfigured(why)) => Some(Some(why)),
@@ -159,7 +150,7 @@ impl Connector {
             tokio::select! {
                 changed = updates.changed() => if changed.is_err() { return },
                 () = signals.secret_changed.notified() => {}
-                () = signals.refused.notified() => self.iam.refuse(SystemTime::now()),
+                () = signals.refused.notified() => self.credential.reject(),
                 () = tokio::time::sleep(jittered(pause)) => {}
             }
         }
@@ -173,7 +164,8 @@ impl Connector {
             Route::Direct | Route::None => None,
         };
         if let Some(access) = borrowed {
-            (self.settings, self.overdue, self.iam) = (None, None, eks::Tokens::default());
+            self.settings = None;
+            self.credential = Credential::Borrowed;
             return if self.digest == Some(access.digest) { Ok(()) } else { self.switch_to(access, None).await };
         }
         if settings.secret_ref.name.is_empty() {
@@ -185,20 +177,7 @@ impl Connector {
         let read = self.read(settings).await.map(|secret| self.secret = Some((name.clone(), secret)));
         // If the Secret cannot be read, its last known content is used.
         if let Some((_, secret)) = self.secret.clone().filter(|(known, _)| known == name) {
-            // mcdns renews only the tokens of KubeFedClusters. Karmada and Argo CD manage their own.
-            if settings.inventory.is_some() {
-                return self.connect(settings, secret).await.and(read);
-            }
-            let validity = Validity::of_secret(&secret);
-            let secret = self.with_valid_token(settings, secret).await;
-            // An expired token must not replace the current client, whose token may still be valid.
-            if self.settings.as_ref() != Some(settings) || !has_expired(&secret) {
-                self.connect(settings, secret).await?;
-            }
-            let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
-            if let Some(member) = clients.get_mut(&self.name) {
-                member.validity = validity;
-            }
+            self.connect(settings, secret).await?;
         }
         read
     }
@@ -231,21 +210,53 @@ impl Connector {
         secret.ok().filter(|secret| secret["kind"] == "Secret").ok_or_else(not_a_secret)
     }
 
-    /// Creates a client, unless the settings and credentials are unchanged.
+    /// Creates a client with the credential that the Secret asks for, unless nothing has changed.
     async fn connect(&mut self, settings: &ConnectionSettings, secret: Value) -> Result<(), ConnectError> {
-        let secret: Secret = serde_json::from_value(secret).map_err(|_| not_a_secret())?;
-        let config = member_client::configure(settings, &secret, self.namespace(settings), &self.common.inventories);
-        let mut config = config.map_err(ConnectError::Misconfigured)?;
-        match config.eks.clone() {
-            Some(request) => config.set_token(self.iam.get(&request).await.map_err(ConnectError::Misconfigured)?),
-            None => self.iam = eks::Tokens::default(),
+        let mut config = self.configure(settings, &secret)?;
+        if let Some(request) = config.eks.clone() {
+            config.set_token(self.credential.use_iam().get(&request).await.map_err(ConnectError::Misconfigured)?);
+            return self.apply(settings, config, None).await;
         }
+        // mcdns renews only the tokens of KubeFedClusters. Karmada and Argo CD manage their own.
+        if settings.inventory.is_some() {
+            self.credential.use_secret();
+            return self.apply(settings, config, None).await;
+        }
+        let validity = Validity::of_secret(&secret);
+        // With other settings, the current client may point at a different cluster.
+        let is_same_member = self.settings.as_ref() == Some(settings);
+        let client = if is_same_member { self.session.borrow().client.clone() } else { None };
+        let secret = self.credential.use_secret().with_valid_token(&self.name, client, secret).await;
+        // An expired token must not replace the current client, whose token may still be valid.
+        if !is_same_member || !has_expired(&secret) {
+            let config = self.configure(settings, &secret)?;
+            self.apply(settings, config, Some(settings.secret_ref.name.clone())).await?;
+        }
+        let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(member) = clients.get_mut(&self.name) {
+            member.validity = validity;
+        }
+        Ok(())
+    }
+
+    fn configure(&self, settings: &ConnectionSettings, secret: &Value) -> Result<ClientConfig, ConnectError> {
+        let secret = Secret::deserialize(secret).map_err(|_| not_a_secret())?;
+        let config = member_client::configure(settings, &secret, self.namespace(settings), &self.common.inventories);
+        config.map_err(ConnectError::Misconfigured)
+    }
+
+    /// Builds a client unless `config` is that of the current one. `secret` is the Secret whose token mcdns renews.
+    async fn apply(
+        &mut self,
+        settings: &ConnectionSettings,
+        config: ClientConfig,
+        secret: Option<String>,
+    ) -> Result<(), ConnectError> {
         self.settings = Some(settings.clone());
         if self.digest == Some(config.digest) {
             return Ok(());
         }
-        let renewed = (settings.inventory.is_none() && config.eks.is_none()).then(|| settings.secret_ref.name.clone());
-        self.switch_to(member_client::build(config).map_err(ConnectError::Misconfigured)?, renewed).await
+        self.switch_to(member_client::build(config).map_err(ConnectError::Misconfigured)?, secret).await
     }
 
     /// Hands a new client to the watches and probes. `secret` is the Secret whose token mcdns renews.
@@ -284,76 +295,6 @@ impl Connector {
         self.identified = Some(server);
         true
     }
-
-    /// Returns the Secret, with this replica's own token substituted if the stored token's renewal is overdue.
-    async fn with_valid_token(&mut self, settings: &ConnectionSettings, mut secret: Value) -> Value {
-        let written = secret["data"]["token"].clone();
-        let is_renewed = |replaced: &Value| *replaced != written && !has_expired(&secret);
-        self.own_token.take_if(|(replaced, _)| is_renewed(replaced));
-        if let Some((_, own)) = &self.own_token {
-            own.put_into(&mut secret);
-        }
-        // The current client may request a token only if the settings are unchanged. Otherwise it may point at a
-        // different cluster.
-        let client = self.session.borrow().client.clone().filter(|_| self.settings.as_ref() == Some(settings));
-        if let Ok(Some(token)) = MemberToken::of_secret(&secret)
-            && until(token.overdue()).is_zero()
-            && self.request_at <= Instant::now()
-            && let Some(client) = client
-        {
-            // The next attempt waits for at least a twentieth of the token's remaining lifetime.
-            self.request_at = Instant::now() + TOKEN_PAUSE.max(until(token.expires) / 20);
-            let cluster = &*self.name;
-            match request(&client, &token).await {
-                Ok(next) => {
-                    tracing::info!(
-                        cluster,
-                        "nobody has replaced the token for a member; this replica uses one of its own"
-                    );
-                    next.put_into(&mut secret);
-                    self.own_token = Some((written, next));
-                }
-                Err(error) => {
-                    tracing::warn!(cluster, error, "a member issued no new token; the old token stays in use");
-                }
-            }
-        }
-        self.overdue = MemberToken::of_secret(&secret).ok().flatten().map(|token| token.overdue());
-        secret
-    }
-
-    /// Returns the time until this replica may need to request its own token.
-    fn until_overdue(&self) -> Duration {
-        let pause = self.request_at.saturating_duration_since(Instant::now()).max(BACKOFF.first);
-        self.overdue.map_or(Duration::MAX, until).max(pause)
-    }
-}
-
-/// Requests a new token from the member.
-async fn request(client: &Client, token: &MemberToken) -> Result<IssuedToken, String> {
-    let (namespace, name) = (escape(&token.account_namespace), escape(&token.account_name));
-    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token");
-    let response = request::create(client, &path, &token.request(), TOKEN_TIMEOUT, MAX_TOKEN).await;
-    let response = response.map_err(|failure| match failure {
-        ApiError::Forbidden(_) | ApiError::NotFound => {
-            format!("service account {namespace}/{name} is missing or may not create its token; join the cluster again")
-        }
-        failure => failure.message_for(Server::Member(None)),
-    })?;
-    // The parser's error is discarded, because its message could quote the token.
-    let response = serde_json::from_slice(&response).map_err(|_| "the answer is not JSON".to_owned())?;
-    token.next(&response).map_err(str::to_owned)
-}
-
-/// Time from now until then; zero if that is past.
-fn until(then: jiff::Timestamp) -> Duration {
-    then.duration_since(jiff::Timestamp::now()).try_into().unwrap_or_default()
-}
-
-/// Whether the token in a Secret has certainly expired.
-fn has_expired(secret: &Value) -> bool {
-    let token = MemberToken::of_secret(secret).ok().flatten();
-    token.is_some_and(|token| token.has_run_out(jiff::Timestamp::now()))
 }
 
 fn not_a_secret() -> ConnectError {

@@ -21,7 +21,7 @@ use mcdns_api::has_valid_port;
 use mcdns_model::{Inventory, discovery::InventoryOptions, text};
 use tower::BoxError;
 
-use super::{argocd, eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
+use super::{argocd, credentials::eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
 
 /// Time limit for connecting, including TLS. It equals the default timeout of a health probe.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);

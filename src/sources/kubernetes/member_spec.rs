@@ -96,6 +96,11 @@ impl ConnectionSettings {
         };
     }
 
+    /// Whether the member has a KubeFedCluster, whose status mcdns can write.
+    pub(super) fn is_kubefed(&self) -> bool {
+        self.inventory.is_none()
+    }
+
     /// Says how to replace missing or refused credentials.
     pub(super) fn advice(&self) -> &'static str {
         match self.inventory {

@@ -27,10 +27,11 @@ mod argocd;
 pub(crate) mod batch;
 mod cache;
 mod client;
+mod cluster;
 mod connector;
 mod cordon_evidence;
 mod crd;
-mod eks;
+mod credentials;
 pub(crate) mod error;
 mod health;
 pub(crate) mod host_status;
@@ -278,10 +279,11 @@ impl Kubernetes {
         batches: mpsc::Sender<T>,
         message: fn(KubernetesBatch) -> T,
     ) -> Handle {
-        let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
-        let aggregator = aggregator::Aggregator::new(self, Arc::clone(&clients), report);
-        let (diagnostics, first_lists) = (aggregator.diagnostics.subscribe(), aggregator.lists());
+        let aggregator = aggregator::Aggregator::new(self, Arc::clone(&clients));
+        let reports = aggregator.reports();
+        let diagnostics = aggregator.diagnostics();
+        let first_lists = aggregator.lists();
         let inbox = aggregator.sender();
         let aggregator = tokio::spawn(aggregator.run(batches, message));
         Handle { aggregator, reports, diagnostics, clients: SharedClients(clients), inbox, first_lists }

@@ -1,62 +1,16 @@
-//! Start-up and findings of the discovery watches, which find DNS names in objects such as Services and routes.
-//!
-//! A replica without a state directory does not know those names until it has listed the objects, so start-up waits for
-//! the initial lists in all clusters. It does not wait for a kind that is missing or forbidden, for an unresponsive
-//! cluster, or for a cluster whose content the leader has saved in the host's SiteReport objects.
+//! The findings and saved objects of the discovery watches, which find DNS names in objects such as Services and routes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
-    Object, ObjectKey, ObjectRef, ResourceKind, Scope,
+    Object, ObjectKey, ObjectRef, ResourceKind,
     check::{Diagnostic, Reason, Severity},
 };
 
-use super::Aggregator;
 use crate::{
-    kubernetes::member::{Cluster, WatchState},
+    kubernetes::cluster::{Cluster, WatchState},
     objects::DiscoveryResource,
 };
-
-/// How long an initial list may take to start. A started list is awaited until it completes or fails.
-const LIST_START_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// Progress of the initial lists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
-    Listing,
-    /// Every list has completed or been abandoned. Members that join later do not change this.
-    Done,
-}
-
-impl Aggregator {
-    /// Ends the listing phase once no initial list is awaited.
-    pub(super) fn update_discovery_phase(&mut self) {
-        let Some(since) = self.host_ready_at.filter(|_| self.discovery == Phase::Listing) else { return };
-        // The host has responded by now, so an earlier connection failure does not end the wait for its lists. A 403
-        // does.
-        let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
-        let for_host = for_host && !self.is_reported(&Scope::Host);
-        let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
-        let mut members = self.members.iter().filter(|(name, member)| {
-            !member.known_before
-                && member.client_error().is_none()
-                && !self.is_reported(&Scope::Member(Arc::clone(name)))
-        });
-        let for_member = members.any(|(_, member)| {
-            member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
-        });
-        if !for_host && !for_member {
-            (self.discovery, self.has_progress) = (Phase::Done, true);
-        }
-    }
-}
-
-/// Whether to keep waiting for the initial list of a watch. A failure with a `definite` reason ends the wait.
-fn is_awaited(watched: &WatchState, waited: Duration, definite: &[&str]) -> bool {
-    let report = watched.stats.report();
-    let is_listing = report.heard.is_some() && report.errors == 0 && !report.missing;
-    (is_listing || waited < LIST_START_TIMEOUT) && !report.error.is_some_and(|error| definite.contains(&error.reason))
-}
 
 /// Whether a member's ServiceImports and their EndpointSlices have been listed.
 pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {

@@ -16,8 +16,8 @@ use mcdns_model::{
 };
 use mcdns_report::{Unusable, Version};
 
-use super::Aggregator;
-use crate::kubernetes::{member::Cluster, report::WatchStats};
+use super::{Host, MemberInventory, Members, Pending};
+use crate::kubernetes::{cluster::Cluster, report::WatchStats};
 
 /// The watch of the SiteReports.
 pub(super) struct ReportWatch {
@@ -47,103 +47,48 @@ impl ReportWatch {
         };
         self.has_workloads = self.has_workloads || standings.iter().any(is_of_workload);
     }
-}
 
-/// Whether a report shows that its host has TrafficPolicies or Drains.
-fn has_traffic_objects(report: &SiteReport) -> bool {
-    report.statements.iter().flat_map(|shard| shard.values()).any(|statement| {
-        let Statement::Config(config::Statement::Object(statement)) = &**statement else { return false };
-        let kind = statement.copy.as_ref().map(|copy| copy.content.key.kind);
-        matches!(kind, Some(ResourceKind::TrafficPolicy | ResourceKind::Drain))
-    })
-}
-
-impl Aggregator {
-    /// Whether the site report covers all lists of a cluster, so that start-up need not wait for that cluster.
-    pub(super) fn is_reported(&self, scope: &Scope) -> bool {
-        let report = self.site_report.as_ref().and_then(|watch| watch.latest.as_ref()?.scopes.get(scope));
-        report.is_some_and(|report| report.lists.values().all(|state| *state != ListState::Unread))
+    /// The last usable report.
+    pub(super) fn latest(&self) -> Option<&SiteReport> {
+        self.latest.as_deref()
     }
 
-    pub(super) fn apply_report(&mut self, result: Result<Option<Version>, Unusable>) {
-        let Some(watch) = &mut self.site_report else { return };
-        self.has_progress |= watch.latest.is_none();
-        self.pending.is_report_unusable |= result.is_err();
-        watch.problem = result.as_ref().err().cloned();
+    /// Queues a new version of the report, or notes why there is none.
+    pub(super) fn apply(&mut self, result: Result<Option<Version>, Unusable>, pending: &mut Pending) {
+        pending.has_progress |= self.latest.is_none();
+        pending.is_report_unusable |= result.is_err();
+        self.problem = result.as_ref().err().cloned();
         let Ok(Some(mut version)) = result else { return };
-        watch.latest = Some(Arc::clone(&version.report));
-        // A replica without saved state must wait for TrafficPolicies and Drains if any exist. A Domain's status
-        // normally shows that, but a linked site may have no Domain, so the report is checked too.
-        if !self.first_sent && !self.has_recovered && has_traffic_objects(&version.report) {
-            self.host.await_traffic();
-            self.host_ready_at.take_if(|_| !self.host.can_answer());
-        }
-        if let Some(unsent) = self.pending.report.take() {
+        self.latest = Some(Arc::clone(&version.report));
+        if let Some(unsent) = pending.report.take() {
             let is_replaced = |name: &String| version.objects.iter().any(|(other, _)| other == name);
             let unsent: Vec<_> = unsent.objects.into_iter().filter(|(name, _)| !is_replaced(name)).collect();
             version.objects.splice(..0, unsent);
         }
-        self.pending.report = Some(version);
-    }
-
-    /// Returns the lists if they differ from those last sent.
-    pub(super) fn changed_lists(&self) -> Option<Lists> {
-        let sent = &self.site_report.as_ref()?.sent;
-        Some(self.lists()).filter(|lists| Some(lists) != sent.as_ref())
-    }
-
-    /// Returns the state of each list for which the site report can substitute.
-    pub(in crate::kubernetes) fn lists(&self) -> Lists {
-        let mut lists = Lists { is_host_only: self.options.host_only, ..Lists::default() };
-        lists.states.extend(states(&self.host, Scope::Host, true, self.has_recovered));
-        let kinds = self.common.resources.iter().map(|(row, _)| row.resource_kind);
-        let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
-        if let Some(watch) = self.site_report.as_ref().filter(|watch| self.options.host_only && watch.has_workloads) {
-            kinds.push(ResourceKind::DiscoveredService);
-            // With neither a report nor a known cluster, there is no member whose list could be marked unread. Members
-            // may still exist, for example in Karmada, so a list of the host is marked instead.
-            if watch.latest.is_none() && self.entries.is_empty() {
-                lists
-                    .states
-                    .insert(ListId { scope: Scope::Host, kind: ResourceKind::DiscoveredService }, ListState::Unread);
-            }
-        }
-        for name in self.entries.keys() {
-            let scope = Scope::Member(Arc::clone(name));
-            if let Some(member) = self.members.get(name) {
-                let is_responding = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
-                lists.states.extend(states(&member.cluster, scope, is_responding, member.known_before));
-            } else {
-                // This replica does not watch the member. Unless the replica is host-only, that means no replica does,
-                // so there is nothing to wait for.
-                let state = if self.options.host_only { ListState::Unread } else { ListState::Current };
-                lists.states.extend(kinds.iter().map(|&kind| (ListId { scope: scope.clone(), kind }, state)));
-            }
-        }
-        lists.states.retain(|list, _| self.common.is_site || !list.kind.is_for_records());
-        lists
+        pending.report = Some(version);
     }
 
     /// Returns the finding about the report, if it is needed and cannot be used.
-    pub(super) fn report_finding(&self) -> Option<Diagnostic> {
-        let watch = self.site_report.as_ref().filter(|watch| {
-            watch.latest.is_some()
-                || watch.sent.as_ref().is_some_and(|lists| lists.states.keys().any(|list| !list.kind.is_for_records()))
-        })?;
-        let (report, install) = (watch.stats.report(), "apply the CRDs of this release, and upgrade the chart");
-        let (why, help) = if let Some(refusal) = watch.stats.refusal() {
+    pub(super) fn finding(&self, is_host_only: bool) -> Option<Diagnostic> {
+        let mut sent = self.sent.iter().flat_map(|lists| lists.states.keys());
+        if self.latest.is_none() && sent.all(|list| list.kind.is_for_records()) {
+            return None;
+        }
+        let report = self.stats.report();
+        let install = "apply the CRDs of this release, and upgrade the chart";
+        let (why, help) = if let Some(refusal) = self.stats.refusal() {
             (refusal, install)
         } else if report.missing {
             ("the API server does not have this kind".to_owned(), install)
         } else {
             // A new installation has no report until its first leader writes one. That is not a problem, except for a
             // host-only server.
-            let problem = watch.problem.as_ref().filter(|problem| {
-                watch.latest.is_some() || self.options.host_only || !matches!(problem, Unusable::Missing(_))
-            });
+            let problem = self.problem.as_ref();
+            let problem = problem
+                .filter(|problem| self.latest.is_some() || is_host_only || !matches!(problem, Unusable::Missing(_)));
             (problem?.to_string(), "the leader writes the report again; check its log if this lasts")
         };
-        let effect = match watch.latest {
+        let effect = match self.latest {
             Some(_) => "the last good report stays in use",
             None => "a new replica knows only the members that it can read",
         };
@@ -154,8 +99,49 @@ impl Aggregator {
     }
 }
 
+/// Whether a report shows that its host has TrafficPolicies or Drains.
+pub(super) fn has_traffic_objects(report: &SiteReport) -> bool {
+    report.statements.iter().flat_map(|shard| shard.values()).any(|statement| {
+        let Statement::Config(config::Statement::Object(statement)) = &**statement else { return false };
+        let kind = statement.copy.as_ref().map(|copy| copy.content.key.kind);
+        matches!(kind, Some(ResourceKind::TrafficPolicy | ResourceKind::Drain))
+    })
+}
+
+/// Returns the state of each list for which the site report can substitute.
+pub(super) fn states(host: &Host, inventory: &MemberInventory, members: &Members, has_recovered: bool) -> Lists {
+    let is_host_only = inventory.is_host_only();
+    let mut lists = Lists { is_host_only, ..Lists::default() };
+    lists.states.extend(states_of(&host.cluster, Scope::Host, true, has_recovered));
+    let kinds = members.context().resources.iter().map(|(row, _)| row.resource_kind);
+    let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
+    if let Some(watch) = host.site_report.as_ref().filter(|watch| is_host_only && watch.has_workloads) {
+        kinds.push(ResourceKind::DiscoveredService);
+        // With neither a report nor a known cluster, there is no member whose list could be marked unread. Members may
+        // still exist, for example in Karmada, so a list of the host is marked instead.
+        if watch.latest.is_none() && inventory.names().next().is_none() {
+            let list = ListId { scope: Scope::Host, kind: ResourceKind::DiscoveredService };
+            lists.states.insert(list, ListState::Unread);
+        }
+    }
+    for name in inventory.names() {
+        let scope = Scope::Member(Arc::clone(name));
+        if let Some(member) = members.get(name) {
+            let is_responding = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
+            lists.states.extend(states_of(&member.cluster, scope, is_responding, member.known_before));
+        } else {
+            // This replica does not watch the member. Unless the replica is host-only, that means no replica does, so
+            // there is nothing to wait for.
+            let state = if is_host_only { ListState::Unread } else { ListState::Current };
+            lists.states.extend(kinds.iter().map(|&kind| (ListId { scope: scope.clone(), kind }, state)));
+        }
+    }
+    lists.states.retain(|list, _| members.context().is_site || !list.kind.is_for_records());
+    lists
+}
+
 /// Returns the state of the lists of one cluster. Each list has the worst state of the watches that it depends on.
-fn states(
+fn states_of(
     cluster: &Cluster,
     scope: Scope,
     is_responding: bool,

@@ -1,159 +1,198 @@
-//! Reports the state of all watches and members once a second, and computes each member's *verdict*: the health status
-//! to write to its KubeFedCluster.
+//! Reports the state of all watches and members, with their findings.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_model::{
-    ClusterFact, ClusterName, Inventory, Locality, MemberFacts, ObjectRef, ResourceKind, Unreadable,
+    ClusterName, Inventory, ObjectKey, ObjectRef, Resource, ResourceKind, Unreadable,
     check::{Diagnostic, Reason, Severity},
     health::ProbeOutcome,
 };
+use tokio::sync::watch;
 
-use super::{Aggregator, Member, discovery};
+use super::{HealthStatus, Host, MemberInventory, Members, Pending, discovery};
 use crate::kubernetes::{
-    ClusterReport, HealthMode, HealthReport, KindReport, Report, WatchError,
+    ClusterReport, HealthReport, KindReport, Report, WatchError,
     cache::lock,
+    cluster::{Cluster, WatchState},
     error::Server,
-    member::{Cluster, WatchState},
+    member::Member,
     now,
 };
 
 /// How long a watch may fail without a finding, in milliseconds. API servers restart, load balancers cut connections,
 /// and probes already report unreachable members.
 const ERROR_GRACE_MS: i64 = 60_000;
+const UNREAD_INVENTORY: &str = "its address and credentials are in an inventory that has not been read since the start";
 
-impl Aggregator {
-    /// Builds the report, and publishes it if it has changed.
-    pub(super) fn publish_report(&mut self) {
-        let mut findings = Vec::new();
-        let mut host = cluster_report(&self.host, &mut findings);
-        let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
-        findings.extend(of_kubefed.filter_map(|(one, report)| host_finding(one, report, self.host.awaits_traffic)));
-        let watches_of = |server: Server| self.host.watches.iter().filter(move |one| one.stats.server == server);
-        let fix = "bind a ClusterRole with this permission in the Karmada API server";
-        findings.extend(discovery::findings(watches_of(Server::Karmada), true, fix, |kinds| {
-            ObjectRef::KarmadaResource(kinds.into())
-        }));
-        let fix = "upgrade the chart with the same sources";
-        findings.extend(discovery::findings(watches_of(Server::Host), !host.is_lost(), fix, |kinds| {
-            ObjectRef::HostResource(kinds.into())
-        }));
-        if !self.options.host_only {
-            let secrets = self.common.secrets.report();
-            findings.extend(secrets_finding(&secrets));
-            host.kinds.push(secrets);
-        }
-        findings.extend_from_slice(self.inventories.findings());
-        findings.extend(self.report_finding());
-        let mut report = Report { host, ..Report::default() };
-        let owns_health = self.mode().0 == HealthMode::Own;
+/// The kinds that cannot be read in a member, each with the reason.
+type UnreadableKinds = BTreeMap<ResourceKind, Unreadable>;
+
+/// Publishes the reports.
+#[derive(Default)]
+pub(super) struct Reporter {
+    report: watch::Sender<Arc<Report>>,
+    diagnostics: watch::Sender<Vec<Diagnostic>>,
+    /// The members that the engine has been told cannot be contacted.
+    uncontacted: BTreeSet<ClusterName>,
+}
+
+/// What a report describes.
+#[derive(Clone, Copy)]
+pub(super) struct Watched<'a> {
+    pub(super) host: &'a Host,
+    pub(super) inventory: &'a MemberInventory,
+    pub(super) members: &'a Members,
+    pub(super) health: &'a HealthStatus,
+    /// Whether the first batch has been sent.
+    pub(super) has_sent: bool,
+}
+
+impl Reporter {
+    pub(super) fn reports(&self) -> watch::Receiver<Arc<Report>> {
+        self.report.subscribe()
+    }
+
+    pub(super) fn diagnostics(&self) -> watch::Receiver<Vec<Diagnostic>> {
+        self.diagnostics.subscribe()
+    }
+
+    /// Builds the report, and publishes it if it has changed. Returns the members whose unreadable kinds have changed.
+    pub(super) fn publish(
+        &mut self,
+        watched: Watched<'_>,
+        pending: &mut Pending,
+    ) -> Vec<(ClusterName, UnreadableKinds)> {
+        let mut findings = watched.inventory.findings().to_vec();
+        let mut report = Report { host: host_report(watched, &mut findings), ..Report::default() };
         let mut changed = Vec::new();
-        for (name, member) in &self.members {
-            let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
-            let is_kubefed = member.settings().inventory.is_none();
-            let mut of_member = cluster_report(&member.cluster, &mut findings);
-            let problems = unreadable(member, &of_member.kinds);
-            let about = |reason: Reason, unreadable: &Unreadable| {
-                Diagnostic::new(reason, &*unreadable.message).with_subject(&object)
-            };
-            findings
-                .extend(problems.iter().map(|(kind, (reason, why))| about(*reason, why).with_watched(kind.as_str())));
-            let unreadable = problems.into_iter().map(|(kind, (_, unreadable))| (kind, unreadable)).collect();
-            let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
-            let fix = if is_kubefed {
-                format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
-            } else {
-                member.settings().advice().to_owned()
-            };
-            findings.extend(discovery::findings(&member.cluster.watches, is_ready, &fix, |_| (&object).into()));
-            // If another controller writes the member's health, the member can be Ready although mcdns cannot reach it.
-            // A failing probe then needs a finding of its own.
-            let probe_failure = probe_failure(member).filter(|_| !(owns_health && is_kubefed));
-            match member.client_error() {
-                Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(object)),
-                None => findings.extend(
-                    probe_failure.as_ref().map(|probe_failure| about(Reason::MemberProbeFailing, probe_failure)),
-                ),
-            }
-            // Marks the member's Services and Ingresses as unreadable, so that the statuses of DNS records show that
-            // their targets are stale.
-            let all = probe_failure
-                .map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
-            if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
-                changed.push((Arc::clone(name), all));
-            }
-            of_member.misconfigured = member.client_error().cloned();
-            of_member.health = Some(self.health(member));
+        for (name, member) in watched.members.iter() {
+            let Some((entry, _)) = watched.inventory.chosen(name) else { continue };
+            let (of_member, unreadable) = member_report(name, entry, member, watched.health, &mut findings);
             report.members.insert(Arc::clone(name), of_member);
-            // The set of unreadable kinds is updated only while the member is ready, and once every kind has been
-            // tried.
-            if is_ready && member.cluster.is_tried() && member.unreadable.as_ref() != Some(&unreadable) {
-                changed.push((Arc::clone(name), unreadable));
-            }
+            let unreadable = unreadable.filter(|kinds| member.unreadable.as_ref() != Some(kinds));
+            changed.extend(unreadable.map(|kinds| (Arc::clone(name), kinds)));
         }
-        self.report_uncontacted(&mut report);
-        for (name, unreadable) in changed {
-            if let Some(member) = self.members.get_mut(&name) {
-                member.unreadable = Some(unreadable);
-            }
-            self.update_cluster(&name);
+        if watched.has_sent && !watched.inventory.is_host_only() {
+            self.add_uncontacted(watched, &mut report, pending);
         }
         findings.sort_unstable();
         report.findings = findings.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
         // Stored first, so that a receiver of the report never reads older diagnostics.
         self.diagnostics.send_replace(findings);
         self.report.send_if_modified(|current| {
-            let changed = **current != report;
-            if changed {
+            let is_changed = **current != report;
+            if is_changed {
                 *current = Arc::new(report);
             }
-            changed
+            is_changed
         });
+        changed
     }
 
-    /// Computes the status of a KubeFedCluster from probes and Nodes, if mcdns maintains that status.
-    pub(super) fn update_verdict(&mut self, name: &ClusterName) {
-        let has_no_status = self.members.get(name).is_some_and(|member| member.settings().inventory.is_some());
-        if self.mode().0 != HealthMode::Own || has_no_status {
-            return;
-        }
-        let nodes = self.nodes.get(name).cloned().unwrap_or_default();
-        let facts = MemberFacts { observed: true, origin: None, nodes };
-        let location = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
-        let monitor = self.members.get(name).map(|member| &member.monitor);
-        let verdict =
-            monitor.and_then(|monitor| monitor.verdict(location.written_region, location.written_availability_zones));
-        if verdict.is_some() {
-            self.with_verdict.insert(Arc::clone(name));
-            self.pending.verdicts.insert(Arc::clone(name), verdict);
-        }
-    }
-
-    /// Withdraws all verdicts once another controller writes the status of KubeFedClusters. The withdrawal must not
-    /// come later than the batch that reports that controller's write, or mcdns would overwrite it.
-    pub(super) fn withdraw_verdicts(&mut self) {
-        if self.mode().0 != HealthMode::Own {
-            let with_verdict = std::mem::take(&mut self.with_verdict);
-            self.pending.verdicts.extend(with_verdict.into_iter().map(|name| (name, None)));
-        }
-    }
-
-    fn health(&self, member: &Member) -> HealthReport {
-        let (mode, why) = self.mode();
-        let why = match member.settings().inventory {
-            None => why,
-            Some(Inventory::Karmada) => "Karmada maintains the status of its Clusters".to_owned(),
-            Some(Inventory::ArgoCd | Inventory::Flomesh) => {
-                "its inventory has no status that mcdns could write".to_owned()
+    /// Reports the members that are known only from the state directory. They cannot be contacted, because their
+    /// credentials are never saved there.
+    fn add_uncontacted(&mut self, watched: Watched<'_>, report: &mut Report, pending: &mut Pending) {
+        let inventory = watched.inventory;
+        for name in watched.members.retained_names().filter(|name| !inventory.contains(name)) {
+            let Some((_, object)) = inventory.chosen(name) else { continue };
+            let misconfigured = Some(UNREAD_INVENTORY.to_owned());
+            report.members.insert(Arc::clone(name), ClusterReport { misconfigured, ..ClusterReport::default() });
+            if let Resource::Cluster(fact) = &object.resource
+                && self.uncontacted.insert(Arc::clone(name))
+            {
+                let message = format!("mcdns cannot read this cluster: {UNREAD_INVENTORY}").into();
+                let mut fact = fact.clone();
+                fact.unreadable = nothing_readable(Unreadable { reason: "InventoryUnread".into(), message });
+                let object = Arc::new(object.with_resource(Resource::Cluster(fact)));
+                pending.observations.insert(inventory.cluster_key(name), Some(object));
             }
-        };
-        HealthReport {
-            mode,
-            why,
-            outcome: member.monitor.outcome().cloned(),
-            probed: member.probed,
-            written_counts: member.written_counts,
         }
+    }
+}
+
+fn host_report(watched: Watched<'_>, findings: &mut Vec<Diagnostic>) -> ClusterReport {
+    let Host { cluster, site_report, secrets, .. } = watched.host;
+    let mut report = cluster_report(cluster, findings);
+    let of_kubefed = cluster.watches.iter().zip(&report.kinds).filter(|(one, _)| !one.row.is_discovery());
+    findings.extend(of_kubefed.filter_map(|(one, report)| host_finding(one, report, cluster.awaits_traffic)));
+    let watches_of = |server: Server| cluster.watches.iter().filter(move |one| one.stats.server == server);
+    let fix = "bind a ClusterRole with this permission in the Karmada API server";
+    findings.extend(discovery::findings(watches_of(Server::Karmada), true, fix, |kinds| {
+        ObjectRef::KarmadaResource(kinds.into())
+    }));
+    let fix = "upgrade the chart with the same sources";
+    findings.extend(discovery::findings(watches_of(Server::Host), !report.is_lost(), fix, |kinds| {
+        ObjectRef::HostResource(kinds.into())
+    }));
+    if let Some(secrets) = secrets {
+        let secrets = secrets.report();
+        findings.extend(secrets_finding(&secrets));
+        report.kinds.push(secrets);
+    }
+    findings.extend(site_report.as_ref().and_then(|watch| watch.finding(watched.inventory.is_host_only())));
+    report
+}
+
+/// Returns the report of a member, and its unreadable kinds if those are known. `entry` is the object that registers it.
+fn member_report(
+    name: &ClusterName,
+    entry: &ObjectKey,
+    member: &Member,
+    health: &HealthStatus,
+    findings: &mut Vec<Diagnostic>,
+) -> (ClusterReport, Option<UnreadableKinds>) {
+    let mut report = cluster_report(&member.cluster, findings);
+    report.misconfigured = member.client_error().cloned();
+    report.health = Some(health_report(member, health));
+
+    let about = |reason: Reason, why: &Unreadable| Diagnostic::new(reason, &*why.message).with_subject(entry);
+    let problems = unreadable(member, &report.kinds);
+    findings.extend(problems.iter().map(|(kind, (reason, why))| about(*reason, why).with_watched(kind.as_str())));
+    let is_kubefed = member.settings().is_kubefed();
+    let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
+    let fix = if is_kubefed {
+        format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
+    } else {
+        member.settings().advice().to_owned()
+    };
+    findings.extend(discovery::findings(&member.cluster.watches, is_ready, &fix, |_| entry.into()));
+    // If another controller writes the member's health, the member can be Ready although mcdns cannot reach it. A
+    // failing probe then needs a finding of its own.
+    let probe_failure = if health.is_own() && is_kubefed { None } else { probe_failure(member) };
+    match member.client_error() {
+        Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(entry)),
+        None => findings.extend(probe_failure.as_ref().map(|why| about(Reason::MemberProbeFailing, why))),
+    }
+    // The errors of single kinds count only while the member is ready, and once every kind has been tried.
+    let unreadable = if is_ready && member.cluster.is_tried() {
+        Some(problems.into_iter().map(|(kind, (_, why))| (kind, why)).collect())
+    } else {
+        probe_failure.map(nothing_readable)
+    };
+    (report, unreadable)
+}
+
+/// Marks a member's Services and Ingresses as unreadable, so that record statuses show that their targets are stale.
+fn nothing_readable(why: Unreadable) -> UnreadableKinds {
+    [(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)].into()
+}
+
+fn health_report(member: &Member, health: &HealthStatus) -> HealthReport {
+    let (mode, why) = health.mode();
+    let why = match member.settings().inventory {
+        None => why,
+        Some(Inventory::Karmada) => "Karmada maintains the status of its Clusters".to_owned(),
+        Some(Inventory::ArgoCd | Inventory::Flomesh) => "its inventory has no status that mcdns could write".to_owned(),
+    };
+    HealthReport {
+        mode,
+        why,
+        outcome: member.monitor.outcome().cloned(),
+        probed: member.probed,
+        written_counts: member.written_counts,
     }
 }
 

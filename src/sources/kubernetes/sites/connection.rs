@@ -32,8 +32,7 @@ use super::{
 };
 use crate::kubernetes::{
     aggregator::{Message, Sender, SenderId},
-    connector::{Connector, Signals},
-    member::MemberContext,
+    connector::{Connector, ConnectorContext, Signals},
     member_spec::ConnectionSettings,
     resource::Resource,
     site_report::read_report,
@@ -95,7 +94,7 @@ impl Connection {
     pub(super) fn open(
         site: &SiteName,
         settings: &ConnectionSettings,
-        common: &Arc<MemberContext>,
+        common: &Arc<ConnectorContext>,
         inbox: String,
     ) -> Self {
         let (mut this, (sender, mut messages)) = (Self::new(None), mpsc::channel(1));
@@ -212,7 +211,7 @@ impl Connection {
 }
 
 /// Returns a client that uses the current address and token of a server for each request.
-pub(super) fn client(site: &SiteName, common: &MemberContext) -> Client {
+pub(super) fn client(site: &SiteName, common: &ConnectorContext) -> Client {
     let (site, clients) = (site.clone(), Arc::clone(&common.clients));
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = clients.read().unwrap_or_else(PoisonError::into_inner).get(&site).map(|one| one.client.clone());

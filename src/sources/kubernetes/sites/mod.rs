@@ -39,7 +39,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{Connect, HealthOptions, member::MemberContext, now, watch::Session};
+use super::{Connect, connector::ConnectorContext, now, watch::Session};
 use connection::Connection;
 use mirror::{Mirror, WatchTarget};
 use objects::{Site, SiteDirectory};
@@ -60,7 +60,7 @@ type Listener = dyn Fn(&SiteName, BTreeMap<SiteName, (SiteSpec, SiteStatus)>, BT
 /// Follows the Sites in the host, and the reports and heartbeats at every server.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteReader {
-    common: Arc<MemberContext>,
+    common: Arc<ConnectorContext>,
     is_host_only: bool,
     wake: Arc<Notify>,
     host: watch::Sender<Session>,
@@ -119,19 +119,14 @@ impl SiteReader {
         let target = WatchTarget { site: "", session: &host, wake: &wake };
         let sites = Mirror::start(&target, objects::sites(&namespace), |site| Site::parse(&site));
         let unlinked = SiteDirectory::new(settings.site_options().name, &namespace);
-        let common = MemberContext {
-            annotation_prefix: None,
-            interner: Arc::default(),
-            is_site: false,
+        let common = ConnectorContext {
             host: client.clone(),
             karmada: client,
-            inventories: InventoryOptions::default(),
             namespace,
-            health: HealthOptions::default(),
+            inventories: InventoryOptions::default(),
+            secrets: Arc::default(),
             connect,
             clients: Arc::default(),
-            secrets: Arc::default(),
-            resources: Vec::new(),
         };
         Self {
             common: Arc::new(common),

@@ -10,7 +10,7 @@ use std::{
 };
 
 use kube::Config;
-pub(super) use mcdns_aws::eks::Request;
+pub(in crate::kubernetes) use mcdns_aws::eks::Request;
 use mcdns_aws::{Partition, eks::Token};
 use mcdns_model::{check::shorten, discovery::InventoryOptions};
 
@@ -24,7 +24,7 @@ const OTHER_DOMAINS: [&str; 4] =
 
 /// Parses a credential command such as `aws eks get-token` into a token request, without running it. Returns `None` for
 /// an unknown command, option or environment variable.
-pub(super) fn parse_command(
+pub(in crate::kubernetes) fn parse_command(
     command: &str,
     arguments: &[String],
     variables: &BTreeMap<String, String>,
@@ -59,7 +59,11 @@ pub(super) fn parse_command(
 }
 
 /// Checks a request against the settings and completes its region. The error says what to correct.
-pub(super) fn admit(mut request: Request, config: &Config, options: &InventoryOptions) -> Result<Request, String> {
+pub(in crate::kubernetes) fn admit(
+    mut request: Request,
+    config: &Config,
+    options: &InventoryOptions,
+) -> Result<Request, String> {
     let server = config.cluster_url.host().unwrap_or_default().to_ascii_lowercase();
     let endpoint = region_and_domain(&server);
     if !options.eks_servers.iter().any(|pattern| matches(&pattern.to_ascii_lowercase(), &server)) {
@@ -108,7 +112,7 @@ fn matches(pattern: &str, text: &str) -> bool {
 
 /// The current token of a member.
 #[derive(Default)]
-pub(super) struct Tokens {
+pub(in crate::kubernetes) struct Tokens {
     current: Option<(Request, Token)>,
     /// When a token was last dropped because the member had refused it.
     refused: Option<SystemTime>,
@@ -116,7 +120,7 @@ pub(super) struct Tokens {
 
 impl Tokens {
     /// Returns a token that is not about to expire.
-    pub(super) async fn get(&mut self, request: &Request) -> Result<&str, String> {
+    pub(in crate::kubernetes) async fn get(&mut self, request: &Request) -> Result<&str, String> {
         let is_due = self.until_due(SystemTime::now()).is_zero();
         let current = match self.current.take().filter(|(known, _)| known == request && !is_due) {
             Some(current) => current,
@@ -126,13 +130,13 @@ impl Tokens {
     }
 
     /// How long until the token must be replaced.
-    pub(super) fn until_due(&self, now: SystemTime) -> Duration {
+    pub(in crate::kubernetes) fn until_due(&self, now: SystemTime) -> Duration {
         let left = |(_, token): &(Request, Token)| token.expires.duration_since(now + MARGIN).unwrap_or_default();
         self.current.as_ref().map_or(Duration::MAX, left)
     }
 
     /// Drops a token that the member has refused, so that a new one is signed. This happens at most once a minute.
-    pub(super) fn refuse(&mut self, now: SystemTime) {
+    pub(in crate::kubernetes) fn refuse(&mut self, now: SystemTime) {
         if self.refused.is_none_or(|last| !(last..last + MARGIN).contains(&now)) {
             (self.current, self.refused) = (None, Some(now));
         }

@@ -1,0 +1,74 @@
+//! Collects the changes for the next batch, and keeps only the latest state of each object.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_api::{Standing, StandingChange, StandingKey};
+use mcdns_model::{ClusterName, InventoryReport, Object, ObjectKey, Observation, Resource, health::Verdict};
+use mcdns_report::Version;
+use mcdns_sites::operations::Sightings;
+use tokio::{sync::mpsc, time::Instant};
+
+use crate::kubernetes::KubernetesBatch;
+
+/// The changes since the last batch. [`KubernetesBatch`] describes the fields.
+#[derive(Default)]
+pub(super) struct Pending {
+    pub(super) observations: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+    pub(super) standings: BTreeMap<StandingKey, Option<Standing>>,
+    pub(super) verdicts: BTreeMap<ClusterName, Option<Verdict>>,
+    pub(super) inventory: InventoryReport,
+    pub(super) report: Option<Version>,
+    pub(super) is_report_unusable: bool,
+    pub(super) sightings: Sightings,
+    pub(super) renewals: Vec<mpsc::Sender<()>>,
+    /// Whether the progress of the initial lists may have changed.
+    pub(super) has_progress: bool,
+    /// Arrival time of the oldest change.
+    pub(super) since: Option<Instant>,
+}
+
+impl Pending {
+    pub(super) fn observe(&mut self, observations: impl IntoIterator<Item = Observation>) {
+        self.observations.extend(observations.into_iter().map(|one| (one.key, one.object)));
+    }
+
+    /// Tells the engine that the Services and endpoints of a member are known.
+    pub(super) fn mark_observed(&mut self, member: &ClusterName) {
+        let object = Arc::new(Object::new(Resource::Member));
+        self.observations.insert(ObjectKey::observed_member(member), Some(object));
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.observations.is_empty()
+            && self.standings.is_empty()
+            && self.verdicts.is_empty()
+            && self.report.is_none()
+            && !self.is_report_unusable
+            && self.sightings.is_empty()
+            && self.renewals.is_empty()
+            && !self.may_change_lists()
+    }
+
+    /// Whether a list may have become current, stale or unread.
+    pub(super) fn may_change_lists(&self) -> bool {
+        self.has_progress || self.inventory != InventoryReport::default()
+    }
+
+    /// Returns a batch that lacks only the lists and the progress.
+    pub(super) fn into_batch(self, is_first: bool) -> KubernetesBatch {
+        KubernetesBatch {
+            observations: self.observations.into_iter().map(|(key, object)| Observation { key, object }).collect(),
+            standings: self.standings.into_iter().map(|(key, standing)| StandingChange { key, standing }).collect(),
+            verdicts: self.verdicts.into_iter().collect(),
+            inventory: self.inventory,
+            report: self.report,
+            is_report_unusable: self.is_report_unusable,
+            // The first batch has no arrival time, because its delay would measure the API servers rather than mcdns.
+            since: if is_first { None } else { self.since.map(Instant::into_std) },
+            first: is_first,
+            sightings: self.sightings,
+            renewals: self.renewals,
+            ..KubernetesBatch::default()
+        }
+    }
+}
