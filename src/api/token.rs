@@ -167,8 +167,9 @@ fn lifetime(issued: Option<Timestamp>, expires: Timestamp) -> i64 {
     issued.map_or(USUAL_LIFE, |issued| expires.as_second().saturating_sub(issued.as_second()))
 }
 
-/// The claims of a JSON web token (RFC 7519). Only their times are used.
-fn claims_of(token: &[u8]) -> Option<Value> {
+/// The claims of a JSON web token (RFC 7519), without verifying its signature.
+#[doc(hidden)]
+pub fn claims_of(token: &[u8]) -> Option<Value> {
     let payload = token.split(|byte| *byte == b'.').nth(1)?;
     serde_json::from_slice(&BASE64URL_NOPAD.decode(payload).ok()?).ok()
 }

@@ -33,6 +33,7 @@ mod self_check;
 mod server;
 mod site;
 mod skydns;
+mod token_files;
 mod traces;
 mod transfer;
 mod tree;
@@ -72,6 +73,8 @@ use mcdns_state::HistoryLimits;
 use parse::ParseError;
 use schema::Document;
 use thiserror::Error;
+#[doc(hidden)]
+pub use token_files::{TokenFile, matches_pattern};
 use tree::Node;
 
 #[doc(hidden)]
@@ -200,6 +203,7 @@ pub struct Settings {
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
     discovery_ttl: Setting<Ttl>,
+    token_files: Setting<Vec<TokenFile>>,
     publish_scopes: publish::DestinationScopes,
     /// The installation's `provider_zones`. [`Settings::with_installed`] stores them here, because it does not copy the
     /// `publish` section that they are computed from.
@@ -457,7 +461,7 @@ impl Settings {
         }
         let (sources, kubernetes) = (&document.sources, &document.sources.kubernetes);
         keep!(self, running, document => state_dir);
-        keep!(self, running, sources => directory, hosts);
+        keep!(self, running, sources => directory, hosts, token_files);
         keep!(self, running, kubernetes => system_namespace, writes_per_second);
         let (new, old) = (&mut self.kubernetes, &running.kubernetes);
         keep!(new, old, kubernetes => enabled, kubeconfig, context, host_only);
@@ -570,6 +574,7 @@ impl Settings {
             views: views::read(layers, document),
             annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
             discovery_ttl: layers.value(&document.sources.discovery.ttl, DEFAULT_TTL),
+            token_files: token_files::read(layers, &document.sources.token_files),
             admin: layers.value_or_flag(
                 &document.admin.listen,
                 SocketAddr::from(([127, 0, 0, 1], 8080)),

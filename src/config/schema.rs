@@ -93,6 +93,7 @@ sections! {
         karmada: Karmada, "Clusters and services of Karmada; {} if the host is its API server.";
         argocd: ArgoCd, "Members from the cluster Secrets of Argo CD; {} for the default namespace.";
         eks: Eks, "Limits of IAM authentication to EKS members.";
+        token_files: List<TokenFile>, "Tokens for the members that have no credential of their own.";
         nacos: List<Nacos>, "Services in Nacos.";
     }
     Discovery {
@@ -116,6 +117,10 @@ sections! {
     Eks {
         servers: Values<Text>, "Host names that may receive IAM tokens; * stands for any text.";
         roles: Values<Text>, "ARNs of the roles that may be assumed; * stands for any text.";
+    }
+    TokenFile {
+        file: FilePath, "File with a bearer token. It is reread as it rotates.";
+        servers: Values<Text>, "API servers that may receive it, as host or host:port; * stands for any text.";
     }
     Nacos {
         servers: Values<Text>, "Addresses of the servers, as host:port of their HTTP API.";

@@ -4,7 +4,10 @@ use std::path::Path;
 
 use clap::{
     Args, Parser, Subcommand,
-    builder::styling::{AnsiColor, Styles},
+    builder::{
+        NonEmptyStringValueParser,
+        styling::{AnsiColor, Styles},
+    },
 };
 
 use super::{
@@ -210,13 +213,18 @@ pub(crate) struct JoinArguments {
     /// Let mcdns write Warning Events on the member's Services, Ingresses and routes [default: as before, else false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub(crate) events: Option<bool>,
+    /// Store no token: mcdns presents one from sources.tokenFiles, which the member authenticates as this user. Only the
+    /// roles are created in the member
+    #[arg(long, value_name = "USER", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["eks_cluster", "non_expiring_token", "revoke_tokens"])]
+    pub(crate) token_user: Option<String>,
     #[command(flatten)]
     pub(crate) command: Join,
 }
 
 impl From<Join> for JoinArguments {
     fn from(command: Join) -> Self {
-        Self { events: None, command }
+        Self { events: None, token_user: None, command }
     }
 }
 

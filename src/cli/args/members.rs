@@ -236,7 +236,9 @@ Examples:
   mcdns join ohio-1 --host-cluster-context host --revoke-tokens
       Replace a leaked token
   mcdns join ohio-1 --host-cluster-context host --eks-cluster Ohio-1
-      Use IAM authentication, and store no token";
+      Use IAM authentication, and store no token
+  mcdns join ohio-1 --token-user host:system:serviceaccount:kube-federation-system:mcdns
+      Create only the roles, for a member that trusts the tokens of the host";
 
 const UNJOIN_EXAMPLES: &str = "\
 Examples:

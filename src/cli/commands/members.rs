@@ -17,13 +17,14 @@ use mcdns_sources::objects::{Rights, enabled_sources};
 
 use super::{Outcome, kube_clients, single_thread_runtime};
 use crate::{
-    args::{Join, TwoClusters, Unjoin},
+    args::{Join, TwoClusters, Unjoin, command_line::JoinArguments},
     output::{Output, Paint, plural},
     settings::Settings,
 };
 
 /// Joins a cluster, or prints what would be created.
-pub(super) fn join(arguments: &Join, events: Option<bool>, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> Result<Outcome> {
+    let arguments = &all.command;
     let member: MemberName = arguments.name.parse()?;
     let kubeconfig = kube_clients::kubeconfig(arguments.clusters.kubeconfig.as_deref(), "")?;
     let (member_context, host_context) = contexts(&kubeconfig, &arguments.name, &arguments.clusters)?;
@@ -43,7 +44,7 @@ pub(super) fn join(arguments: &Join, events: Option<bool>, settings: &Settings, 
     if arguments.dry_run {
         output.print(&render_dry_run(
             &request,
-            &access(arguments, named.unwrap_or_default(), events == Some(true)),
+            &access(all, named.unwrap_or_default(), all.events == Some(true)),
             arguments,
         )?)?;
         return Ok(Outcome::Fine);
@@ -59,7 +60,7 @@ pub(super) fn join(arguments: &Join, events: Option<bool>, settings: &Settings, 
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = kube_clients::client(&kubeconfig, member_context)?;
         join::require_crd(&host).await?;
-        let events = match events {
+        let events = match all.events {
             Some(events) => events,
             None => allows_events(&host, &request.namespace, &arguments.name).await.map_err(anyhow::Error::msg)?,
         };
@@ -67,7 +68,8 @@ pub(super) fn join(arguments: &Join, events: Option<bool>, settings: &Settings, 
             Some(sources) => sources,
             None => sources_in_host(&host, &request).await?,
         };
-        let (access, mut say) = (access(arguments, sources, events), step_reporter(&progress, output));
+        let access = access(all, sources, events);
+        let mut say = step_reporter(&progress, output);
         let joined = join::join_with_access(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
     });
@@ -127,7 +129,8 @@ async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<V
 }
 
 /// Returns the rights of the sources, and the credential that the flags ask for.
-fn access(arguments: &Join, sources: Vec<String>, events: bool) -> Access {
+fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
+    let arguments = &all.command;
     let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect();
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
@@ -143,7 +146,7 @@ fn access(arguments: &Join, sources: Vec<String>, events: bool) -> Access {
         }),
         (None, Some(true)) => Some(Credential::NonExpiringToken),
         (None, Some(false)) => Some(Credential::ExpiringToken),
-        (None, None) => None,
+        (None, None) => all.token_user.clone().map(|user| Credential::TokenFile { user }),
     };
     access
 }
@@ -158,6 +161,12 @@ fn summary(credential: &Credential, expires: &str) -> String {
                 "IAM authentication, which this command cannot verify; check it with `mcdns clusters`\n  help: map the \
                  role to the group {IAM_GROUP} once{setting}: aws eks create-access-entry --cluster-name {cluster} \
                  --principal-arn {principal} --kubernetes-groups {IAM_GROUP}"
+            );
+        }
+        Credential::TokenFile { user } => {
+            return format!(
+                "mcdns presents a token file as the user {user}, which this command cannot verify; check it with \
+                 `mcdns clusters`"
             );
         }
         Credential::NonExpiringToken => "the token does not expire".to_owned(),
@@ -250,7 +259,7 @@ fn render_dry_run(request: &JoinRequest, access: &Access, arguments: &Join) -> R
     let (in_member, mut token) = (access.member_objects(request), Token::placeholder());
     if let Some(secret) = in_member.iter().find(|object| object.kind() == "Secret") {
         token = Token { secret: format!("<token from {secret} in the member>"), expires: NEVER_EXPIRES.to_owned() };
-    } else if access.is_iam() {
+    } else if !access.has_account() {
         NEVER_EXPIRES.clone_into(&mut token.expires);
     }
     let in_host = access.host_objects(request, &token);

@@ -185,7 +185,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Findings(findings) => findings::findings(findings, settings, output),
         Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
-        Command::Join(join) => members::join(&join.command, join.events, settings, output),
+        Command::Join(join) => members::join(join, settings, output),
         Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),
         Command::Link(link) => link::link(link, settings, output),
         Command::Unlink(unlink) => unlink::unlink(unlink, settings, output),

@@ -18,6 +18,9 @@ pub const IAM_GROUP: &str = "mcdns";
 /// Keys of the Secret of a member with IAM authentication.
 pub(super) const EKS_KEYS: [&str; 3] = ["eks-cluster", "eks-region", "eks-role-arn"];
 
+/// Key of the Secret of a member that trusts a token file: the user that the member takes the token for.
+pub(super) const TOKEN_USER_KEY: &str = "token-user";
+
 /// The permissions and the credential for a member. The default suffices if no discovery source is enabled.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
@@ -53,15 +56,24 @@ pub enum Credential {
         /// A role to assume.
         role: Option<String>,
     },
+    /// A token in a file that the settings of mcdns name. None is stored.
+    TokenFile {
+        /// The Kubernetes user that the member authenticates the token as.
+        user: String,
+    },
 }
 
 impl Credential {
     /// Determines the kind of credential from the Secret that an earlier join created in the host.
     pub(super) fn of_secret(secret: &DynamicObject) -> Self {
-        let [cluster, region, role] = EKS_KEYS.map(|key| {
+        let text = |key: &str| {
             let bytes = data_encoding::BASE64.decode(secret.data["data"][key].as_str()?.as_bytes()).ok()?;
             String::from_utf8(bytes).ok()
-        });
+        };
+        if let Some(user) = text(TOKEN_USER_KEY) {
+            return Self::TokenFile { user };
+        }
+        let [cluster, region, role] = EKS_KEYS.map(text);
         let annotations = secret.metadata.annotations.as_ref();
         let expires = annotations.and_then(|all| all.get(objects::EXPIRES_ANNOTATION));
         match cluster {
@@ -78,26 +90,52 @@ impl Access {
         matches!(self.credential, Some(Credential::Iam { .. }))
     }
 
+    /// Whether the member gets a `ServiceAccount`, whose token is stored in the host.
+    pub fn has_account(&self) -> bool {
+        self.foreign_subject().is_none()
+    }
+
+    /// The RBAC subject that gets the rights in place of a `ServiceAccount`.
+    fn foreign_subject(&self) -> Option<Value> {
+        let (kind, name) = match self.credential.as_ref()? {
+            Credential::Iam { .. } => ("Group", IAM_GROUP),
+            Credential::TokenFile { user } => ("User", user.as_str()),
+            Credential::ExpiringToken | Credential::NonExpiringToken => return None,
+        };
+        Some(json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": name}))
+    }
+
+    /// The keys that replace the token in the Secret.
+    fn keys_without_token(&self) -> Vec<(&'static str, &str)> {
+        match &self.credential {
+            Some(Credential::Iam { cluster, region, role }) => {
+                let values = EKS_KEYS.into_iter().zip([Some(cluster), region.as_ref(), role.as_ref()]);
+                values.filter_map(|(key, value)| Some((key, value?.as_str()))).collect()
+            }
+            Some(Credential::TokenFile { user }) => vec![(TOKEN_USER_KEY, user)],
+            Some(Credential::ExpiringToken | Credential::NonExpiringToken) | None => Vec::new(),
+        }
+    }
+
     /// The objects for the member, in order of creation.
     pub fn member_objects(&self, request: &JoinRequest) -> Vec<Planned> {
         let mut all = objects::member_objects(request);
-        if self.is_iam() {
+        if !self.has_account() {
             all.retain(|object| object.namespace().is_none() && object.kind() != "Namespace");
         }
         for Planned(object) in &mut all {
             if object["kind"] == "ClusterRole" {
                 let rules = object["rules"].as_array().cloned().unwrap_or_default();
                 object["rules"] = rules.into_iter().chain(self.additional_rules()).collect();
-            } else if self.is_iam() {
-                object["subjects"] =
-                    json!([{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": IAM_GROUP}]);
+            } else if let Some(subject) = self.foreign_subject() {
+                object["subjects"] = json!([subject]);
             }
         }
         all.extend((self.credential == Some(Credential::NonExpiringToken)).then(|| objects::token_secret(request)));
         all
     }
 
-    /// The objects for the host, in order of creation. With IAM authentication, only the expiry of `token` is used.
+    /// The objects for the host, in order of creation. Without a `ServiceAccount`, only the expiry of `token` is used.
     pub fn host_objects(&self, request: &JoinRequest, token: &Token) -> Vec<Planned> {
         let mut all = objects::host_objects(request, token);
         for Planned(object) in &mut all {
@@ -107,12 +145,11 @@ impl Access {
             if object["kind"] == "KubeFedCluster" && self.events {
                 object["metadata"]["annotations"][crate::member_events::EVENTS_ANNOTATION] = "true".into();
             }
-            if let Some(Credential::Iam { cluster, region, role }) = &self.credential
+            if !self.has_account()
                 && let Some(data) = object.get_mut("stringData").and_then(Value::as_object_mut)
             {
                 data.remove("token");
-                let values = EKS_KEYS.into_iter().zip([Some(cluster), region.as_ref(), role.as_ref()]);
-                data.extend(values.filter_map(|(key, value)| Some((key.to_owned(), value?.as_str().into()))));
+                data.extend(self.keys_without_token().into_iter().map(|(key, value)| (key.to_owned(), value.into())));
             }
         }
         all

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use super::{
     Access, Clients, ControlError, Credential, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token,
-    access::EKS_KEYS,
-    duplicates,
+    access::{EKS_KEYS, TOKEN_USER_KEY},
+    duplicates, installed,
     objects::{
         self, CA_CERT_KEY, CONNECTION_FIELDS, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join,
         is_of_another_host, namespaced,
@@ -59,8 +59,9 @@ pub async fn join_with_access(
     let (request, previous) = &with_known_names(clients, request).await?;
     let credential = access.credential.as_ref().or(previous.as_ref()).cloned().unwrap_or(Credential::ExpiringToken);
     let access = Access { credential: Some(credential.clone()), ..access.clone() };
-    if access.is_iam() && (request.endpoint.insecure || request.endpoint.proxy.is_some()) {
-        let reason = "IAM authentication allows neither insecure-skip-tls-verify nor proxy-url".to_owned();
+    if !access.has_account() && (request.endpoint.insecure || request.endpoint.proxy.is_some()) {
+        let method = if access.is_iam() { "IAM authentication" } else { "a token file" };
+        let reason = format!("{method} allows neither insecure-skip-tls-verify nor proxy-url");
         return Err(ControlError::Shape { what: "the context of the member".to_owned(), reason });
     }
     let in_member = access.member_objects(request);
@@ -70,22 +71,29 @@ pub async fn join_with_access(
     if found.is_none() && options.existing != Existing::TakeOver {
         duplicates::refuse_duplicate(clients, request, &host).await?;
     }
+    if matches!(credential, Credential::TokenFile { .. }) {
+        // A repeated join keeps an address that an operator has edited.
+        let kept = if options.existing == Existing::Repeat { found.as_ref() } else { None };
+        let server = kept.and_then(|found| found.data["spec"]["apiEndpoint"].as_str());
+        installed::require_token_file(&clients.host, &request.namespace, server.unwrap_or(&request.endpoint.url))
+            .await?;
+    }
     let mut revocation = None;
-    if access.revoke && !access.is_iam() {
+    if access.revoke && access.has_account() {
         progress("revoking all earlier tokens".to_owned());
         revocation = Some(token::revoke(&clients.member, request, options.timeout).await?);
     }
     let (deferred, now): (Vec<_>, Vec<_>) =
         in_member.iter().cloned().partition(|object| access.revoke && object.kind() == "RoleBinding");
     apply_in_member(&clients.member, now, &host, progress).await?;
-    let token = if access.is_iam() {
-        Token { secret: String::new(), expires: NEVER_EXPIRES.to_owned() }
-    } else {
+    let token = if access.has_account() {
         progress("getting a token for the ServiceAccount".to_owned());
         match in_member.iter().find(|object| object.kind() == "Secret") {
             Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
             None => token::request(&clients.member, request).await?,
         }
+    } else {
+        Token { secret: String::new(), expires: NEVER_EXPIRES.to_owned() }
     };
     for object in access.host_objects(request, &token) {
         progress(format!("applying {object} in the host"));
@@ -104,14 +112,14 @@ pub async fn join_with_access(
         revocation.until_enforced().await;
         apply_in_member(&clients.member, deferred, &host, progress).await?;
     }
-    let (excess, (unanswered, missing)) = if access.is_iam() {
-        // With IAM, access cannot be verified: this command does not have the AWS identity of the mcdns Pods.
-        token::delete_account(&clients.member, request, &host).await?;
-        (None, (None, Vec::new()))
-    } else {
+    let (excess, (unanswered, missing)) = if access.has_account() {
         let excess = kubefedctl_binding(clients, request).await?;
         progress("waiting for the member to accept its token".to_owned());
         (excess, verify::verify(request, &in_member, &token, options.timeout, progress).await)
+    } else {
+        // Access cannot be verified, because only the Pods of mcdns have the credential.
+        token::delete_account(&clients.member, request, &host).await?;
+        (None, (None, Vec::new()))
     };
     let annotations = found.and_then(|found| found.metadata.annotations).unwrap_or_default();
     let is_cordoned = cordon::is_cordon(annotations.get(CORDON_ANNOTATION).map(String::as_str));
@@ -328,7 +336,7 @@ async fn remove_stale_keys(
     applied: &DynamicObject,
 ) -> Result<(), ControlError> {
     let is_stale = |key: &&str| !applied.data["data"][*key].is_null() && wanted.value()["stringData"][*key].is_null();
-    let keys = [CA_CERT_KEY, "token"].into_iter().chain(EKS_KEYS);
+    let keys = [CA_CERT_KEY, "token", TOKEN_USER_KEY].into_iter().chain(EKS_KEYS);
     let stale: BTreeMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
     if stale.is_empty() {
         return Ok(());

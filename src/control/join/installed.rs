@@ -1,12 +1,14 @@
 //! Reads from the host cluster which discovery sources (such as Gateway API) are enabled, so that `mcdns join` can
-//! grant read access to their resources in a member.
+//! grant read access to their resources in a member, and which servers get a token from a file.
 
 use std::collections::BTreeSet;
 
+use http::Uri;
 use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, ListParams},
 };
+use mcdns_config::{Settings, TokenFile};
 use mcdns_model::discovery::DiscoveryOptions;
 
 use super::{ControlError, JoinRequest, Place, access::SOURCES_ANNOTATION, objects::namespaced};
@@ -34,6 +36,30 @@ pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<
         })?);
     }
     Ok(all)
+}
+
+/// Fails if an installation has no token file for `server`. The member would be lost as soon as its token is removed.
+pub(super) async fn require_token_file(
+    host: &Client,
+    system_namespace: &str,
+    server: &str,
+) -> Result<(), ControlError> {
+    let address = server.parse::<Uri>().unwrap_or_default();
+    for map in settings_maps(host, system_namespace).await? {
+        let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+        let Ok(settings) = Settings::installed(text, "settings.yaml", []) else { continue };
+        let is_listed = |entry: &TokenFile| entry.admits(address.host().unwrap_or_default(), address.port_u16());
+        if !settings.token_files().iter().any(is_listed) {
+            return Err(ControlError::Shape {
+                what: format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any()),
+                reason: format!(
+                    "sources.tokenFiles has no entry for {server}\n  help: add the member to the chart's \
+                     memberTokens, upgrade the chart, and join again"
+                ),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// Returns each `ConfigMap` of the installations that use this system namespace.

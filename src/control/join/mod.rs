@@ -12,7 +12,7 @@
 //! The flags and objects are those of `kubefedctl join` (KubeFed v0.6.1), but the member grants only what mcdns needs,
 //! and by default the token comes from `TokenRequest`: Kubernetes 1.24 and later create no Secret for a
 //! `ServiceAccount`. [`Access`] adds the rights of the enabled sources, or replaces the `ServiceAccount` with IAM
-//! authentication.
+//! authentication or a token file.
 //!
 //! Invariants:
 //!

@@ -99,6 +99,7 @@ impl KubernetesSource {
         let in_karmada = rows.filter(|row| karmada.is_some() && row.is_in_karmada()).collect();
         let mut watches = Kubernetes::new(client, options)
             .with_karmada(karmada)
+            .with_token_files(settings.token_files().to_vec())
             .with_discovery(discovery)
             .with_annotation_prefix(settings.annotation_prefix())
             .with_report(reader)

@@ -18,17 +18,18 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use mcdns_api::token::Validity;
 use mcdns_backoff::Backoff;
+use mcdns_config::TokenFile;
 use mcdns_model::{ClusterName, Inventory, discovery::InventoryOptions};
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 
 use super::{
     Clients, Connect, MemberClient,
     aggregator::{Message, Sender},
-    credentials::{Credential, has_expired},
+    credentials::{Credential, FileToken, has_expired},
     error::ApiError,
-    member_client::{self, BuiltClient, CONNECT_TIMEOUT, ClientConfig},
+    member_client::{self, Authentication, BuiltClient, CONNECT_TIMEOUT, ClientConfig},
     member_spec::{ConnectionSettings, Route},
     report::WatchStats,
     request::{self, ResponseFormat},
@@ -55,6 +56,7 @@ pub(super) struct ConnectorContext {
     /// The system namespace.
     pub(super) namespace: String,
     pub(super) inventories: InventoryOptions,
+    pub(super) token_files: Vec<TokenFile>,
     /// Shows whether changes of Secrets are being watched.
     pub(super) secrets: Arc<WatchStats>,
     pub(super) connect: Option<Connect>,
@@ -151,6 +153,7 @@ impl Connector {
                 changed = updates.changed() => if changed.is_err() { return },
                 () = signals.secret_changed.notified() => {}
                 () = signals.refused.notified() => self.credential.reject(),
+                () = self.credential.changed() => {}
                 () = tokio::time::sleep(jittered(pause)) => {}
             }
         }
@@ -194,6 +197,15 @@ impl Connector {
             if settings.inventory == Some(Inventory::Karmada) { &self.common.karmada } else { &self.common.host };
         let path = format!("/api/v1/namespaces/{}/secrets/{}", escape(namespace), escape(name));
         let text = request::get_body(server, &path, ResponseFormat::Objects, SECRET_TIMEOUT, MAX_SECRET).await;
+        // A member with a token file needs no Secret. One whose Secret was deleted keeps the credential that it had.
+        let has_credential = self.secret.is_some() && !matches!(self.credential, Credential::File(_));
+        if matches!(text, Err(ApiError::NotFound))
+            && !has_credential
+            && member_client::has_token_file(settings, &self.common.token_files)
+        {
+            let known = self.secret.as_ref().map(|(_, secret)| secret.clone());
+            return Ok(known.unwrap_or_else(|| json!({"apiVersion": "v1", "kind": "Secret", "metadata": {}})));
+        }
         let text = text.map_err(|failure| match failure {
             ApiError::NotFound => ConnectError::Misconfigured(format!(
                 "Secret {namespace}/{name} does not exist; create it, or {}",
@@ -213,10 +225,29 @@ impl Connector {
     /// Creates a client with the credential that the Secret asks for, unless nothing has changed.
     async fn connect(&mut self, settings: &ConnectionSettings, secret: Value) -> Result<(), ConnectError> {
         let mut config = self.configure(settings, &secret)?;
-        if let Some(request) = config.eks.clone() {
-            config.set_token(self.credential.use_iam().get(&request).await.map_err(ConnectError::Misconfigured)?);
-            return self.apply(settings, config, None).await;
+        match config.authentication.clone() {
+            Authentication::Stored => return self.connect_with_secret(settings, config, secret).await,
+            Authentication::Iam(request) => {
+                config.set_token(self.credential.use_iam().get(&request).await.map_err(ConnectError::Misconfigured)?);
+            }
+            Authentication::File(path) => {
+                let file = FileToken::read(&path);
+                let token = file.token().map(|token| config.set_token(token));
+                config.rejection_help = Some(file.rejection_help().into());
+                // An unreadable file is watched too.
+                self.credential = Credential::File(file);
+                token.map_err(ConnectError::Misconfigured)?;
+            }
         }
+        self.apply(settings, config, None).await
+    }
+
+    async fn connect_with_secret(
+        &mut self,
+        settings: &ConnectionSettings,
+        config: ClientConfig,
+        secret: Value,
+    ) -> Result<(), ConnectError> {
         // mcdns renews only the tokens of KubeFedClusters. Karmada and Argo CD manage their own.
         if settings.inventory.is_some() {
             self.credential.use_secret();
@@ -241,7 +272,8 @@ impl Connector {
 
     fn configure(&self, settings: &ConnectionSettings, secret: &Value) -> Result<ClientConfig, ConnectError> {
         let secret = Secret::deserialize(secret).map_err(|_| not_a_secret())?;
-        let config = member_client::configure(settings, &secret, self.namespace(settings), &self.common.inventories);
+        let ConnectorContext { inventories, token_files, .. } = &*self.common;
+        let config = member_client::configure(settings, &secret, self.namespace(settings), inventories, token_files);
         config.map_err(ConnectError::Misconfigured)
     }
 
@@ -275,7 +307,8 @@ impl Connector {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");
         }
         self.session.send_modify(|session| {
-            *session = Session { client: Some(access.client), server: access.server, epoch: session.epoch + 1 }
+            let BuiltClient { client, server, rejection_help, .. } = access;
+            *session = Session { client: Some(client), server, epoch: session.epoch + 1, rejection_help };
         });
         Ok(())
     }

@@ -78,6 +78,14 @@ impl ApiError {
         self.message_for(Server::Host)
     }
 
+    /// Like [`ApiError::message_for`], but a rejected credential gets `rejection_help` if there is any.
+    pub(super) fn message_with(&self, server: Server, rejection_help: Option<&str>) -> String {
+        match (self, rejection_help) {
+            (Self::Unauthorized(detail), Some(help)) => format!("the token is not accepted ({detail}); {help}"),
+            _ => self.message_for(server),
+        }
+    }
+
     /// Returns the human-readable message, with advice where possible.
     pub(super) fn message_for(&self, server: Server) -> String {
         match self {

@@ -141,8 +141,16 @@ impl Member {
     /// Describes the result of the probes, with advice that fits the member's inventory. `ready` is the condition that
     /// a KubeFedCluster gets.
     pub(super) fn describe_health(&self, ready: VerdictCondition) -> String {
+        if let Some(ProbeOutcome::Unauthorized(detail)) = self.monitor.outcome()
+            && let Some(help) = &self.session.borrow().rejection_help
+        {
+            return format!("the API server rejected the token: {detail}; {help}");
+        }
         let settings = self.settings();
-        let (problem, detail) = match self.monitor.outcome().filter(|_| settings.inventory.is_some()) {
+        if settings.is_kubefed() {
+            return ready.message;
+        }
+        let (problem, detail) = match self.monitor.outcome() {
             Some(ProbeOutcome::NotReady(detail)) => ("the API server is not ready", detail),
             Some(ProbeOutcome::Unauthorized(detail)) => ("the API server rejected the token", detail),
             Some(ProbeOutcome::CertificateRejected(detail)) => ("the API server's certificate is not accepted", detail),
@@ -212,7 +220,9 @@ impl Member {
     pub(super) fn verdict(&self) -> Option<Verdict> {
         let facts = MemberFacts { observed: true, origin: None, nodes: self.nodes.clone() };
         let location = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
-        self.monitor.verdict(location.written_region, location.written_availability_zones)
+        let mut verdict = self.monitor.verdict(location.written_region, location.written_availability_zones)?;
+        verdict.ready.message = self.describe_health(verdict.ready.clone());
+        Some(verdict)
     }
 
     /// Adds what this replica has observed to the content of the member's inventory entry. Local probes replace the

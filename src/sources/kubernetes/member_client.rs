@@ -7,6 +7,8 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
+    path::PathBuf,
+    sync::Arc,
     time::Duration,
 };
 
@@ -18,6 +20,7 @@ use kube::{
     config::{AuthInfo, ExecConfig, Kubeconfig},
 };
 use mcdns_api::has_valid_port;
+use mcdns_config::TokenFile;
 use mcdns_model::{Inventory, discovery::InventoryOptions, text};
 use tower::BoxError;
 
@@ -36,14 +39,25 @@ pub(super) struct BuiltClient {
     pub(super) digest: u64,
     /// Digest of the server's address and certificate authorities.
     pub(super) server: u64,
+    /// What to do if the server rejects the credential, unless the inventory entry decides that.
+    pub(super) rejection_help: Option<Arc<str>>,
+}
+
+/// Where the credential of a member comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Authentication {
+    /// The configuration has it already.
+    Stored,
+    Iam(eks::Request),
+    File(PathBuf),
 }
 
 /// The connection settings of a member, before its client is made.
 pub(super) struct ClientConfig {
     config: Config,
     disabled_checks: tls::DisabledChecks,
-    /// Set if the member needs an IAM token.
-    pub(super) eks: Option<eks::Request>,
+    pub(super) authentication: Authentication,
+    pub(super) rejection_help: Option<Arc<str>>,
     pub(super) digest: u64,
     server: u64,
 }
@@ -59,7 +73,7 @@ impl ClientConfig {
 impl BuiltClient {
     /// Reuses the host's client, for a member that is the host.
     pub(super) fn of_host(host: &Client) -> Self {
-        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host") }
+        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host"), rejection_help: None }
     }
 
     /// Creates a client that uses Karmada's cluster proxy.
@@ -73,15 +87,15 @@ impl BuiltClient {
                 Ok::<_, BoxError>(karmada.send(request).await?)
             }
         });
-        Self { client: Client::new(service, "default"), digest: server, server }
+        Self { client: Client::new(service, "default"), digest: server, server, rejection_help: None }
     }
 }
 
 /// Makes the client of a member.
 pub(super) fn build(prepared: ClientConfig) -> Result<BuiltClient, String> {
-    let ClientConfig { config, disabled_checks, digest, server, .. } = prepared;
+    let ClientConfig { config, disabled_checks, digest, server, rejection_help, .. } = prepared;
     let client = tls::client(config, disabled_checks)?;
-    Ok(BuiltClient { client, digest, server })
+    Ok(BuiltClient { client, digest, server, rejection_help })
 }
 
 /// Builds the client configuration of a member. The error says what to correct.
@@ -90,6 +104,7 @@ pub(super) fn configure(
     secret: &Secret,
     namespace: &str,
     options: &InventoryOptions,
+    token_files: &[TokenFile],
 ) -> Result<ClientConfig, String> {
     let name = &settings.secret_ref.name;
     let data = secret.data.as_ref();
@@ -100,39 +115,78 @@ pub(super) fn configure(
         Ok::<_, String>(decoded.map(|text| text.trim().to_owned()))
     };
     let disabled_checks = tls::DisabledChecks::read(settings.disabled_tls_validations.as_deref().unwrap_or_default())?;
+    let has_own_keys = value("token").is_some() || value("eks-cluster").is_some();
+    let kubeconfig = KUBECONFIG_KEYS.iter().find_map(|key| value(key));
     let (mut config, request) = if settings.inventory == Some(Inventory::ArgoCd) {
         argocd::connection(&text("server")?.unwrap_or_default(), value("config").unwrap_or_default())?
-    } else if value("token").is_some() || value("eks-cluster").is_some() {
+    } else if !has_own_keys && let Some(bytes) = kubeconfig {
+        let text =
+            text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
+        parse_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
+    } else if has_own_keys || has_token_file(settings, token_files) {
         let mut config = Config::new(endpoint("spec.apiEndpoint", &settings.api_endpoint)?);
         config.auth_info = AuthInfo { token: text("token")?.map(Into::into), ..AuthInfo::default() };
         let of_secret = value("ca.crt").or_else(|| value("caBundle").filter(|_| settings.inventory.is_some()));
         config.root_cert = authorities("spec.caBundle", settings.ca_bundle.as_deref(), of_secret)?;
-        let (region, role) = (text("eks-region")?.unwrap_or_default(), text("eks-role-arn")?);
+        let region = text("eks-region")?.unwrap_or_default();
+        let role = text("eks-role-arn")?;
         (config, text("eks-cluster")?.map(|cluster| eks::Request { cluster, region, role }))
-    } else if let Some(bytes) = KUBECONFIG_KEYS.iter().find_map(|key| value(key)) {
-        let text =
-            text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
-        parse_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
+    } else if value("token-user").is_some() {
+        return Err("the member was joined without a token, but no entry of sources.tokenFiles lists its server; add \
+                    it there, or to the chart's memberTokens"
+            .to_owned());
     } else {
         return Err(format!("Secret {namespace}/{name} has no `token`; {}", settings.advice()));
     };
     if let Some(url) = settings.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         config.proxy_url = Some(proxy::parse("spec.proxyURL", url)?);
     }
-    let is_unverified = config.accept_invalid_certs || disabled_checks != tls::DisabledChecks::default();
-    if request.is_some() && (is_unverified || config.proxy_url.is_some()) {
-        return Err("an IAM token is not sent through a proxy that the entry names, or without verifying the server; \
-                    remove these settings, and set HTTPS_PROXY for mcdns if it needs one"
-            .to_owned());
-    }
-    let eks = request.map(|request| eks::admit(request, &config, options)).transpose()?;
+    let authentication = if let Some(request) = request {
+        refuse_interception("an IAM token", &config, disabled_checks)?;
+        Authentication::Iam(eks::admit(request, &config, options)?)
+    } else if !has_credential(&config.auth_info)
+        && let Some(entry) = token_file_for(&config.cluster_url, token_files)
+    {
+        refuse_interception("a token from a file", &config, disabled_checks)?;
+        Authentication::File(entry.file.clone())
+    } else {
+        Authentication::Stored
+    };
     proxy::add_from_environment(&mut config)?;
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     // Watches and probes wait and retry by themselves.
     config.default_retry = false;
     let server = digest(&(config.cluster_url.to_string(), &config.root_cert));
     let sorted: BTreeMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
-    Ok(ClientConfig { config, disabled_checks, eks, digest: digest(&(server, settings, sorted)), server })
+    let digest = digest(&(server, settings, sorted));
+    Ok(ClientConfig { config, disabled_checks, authentication, rejection_help: None, digest, server })
+}
+
+/// Whether the server in an inventory entry may receive the token in one of these files.
+pub(super) fn has_token_file(settings: &ConnectionSettings, token_files: &[TokenFile]) -> bool {
+    let server = endpoint("spec.apiEndpoint", &settings.api_endpoint);
+    server.is_ok_and(|server| token_file_for(&server, token_files).is_some())
+}
+
+fn token_file_for<'a>(server: &Uri, token_files: &'a [TokenFile]) -> Option<&'a TokenFile> {
+    let host = server.host()?;
+    token_files.iter().find(|entry| entry.admits(host, server.port_u16()))
+}
+
+fn has_credential(user: &AuthInfo) -> bool {
+    user.token.is_some() || user.username.is_some() || user.client_certificate_data.is_some()
+}
+
+/// Fails if whoever wrote the inventory entry could read a credential that belongs to mcdns itself.
+fn refuse_interception(credential: &str, config: &Config, disabled_checks: tls::DisabledChecks) -> Result<(), String> {
+    let is_verified = !config.accept_invalid_certs && disabled_checks == tls::DisabledChecks::default();
+    if is_verified && config.proxy_url.is_none() {
+        return Ok(());
+    }
+    Err(format!(
+        "{credential} is not sent through a proxy that the entry names, or without verifying the server; remove these \
+         settings, and set HTTPS_PROXY for mcdns if it needs one"
+    ))
 }
 
 fn digest(value: &impl Hash) -> u64 {
@@ -239,7 +293,7 @@ mod tests {
     }
 
     fn configure(settings: &ConnectionSettings, secret: &Secret, namespace: &str) -> Result<ClientConfig, String> {
-        super::configure(settings, secret, namespace, &InventoryOptions::default())
+        super::configure(settings, secret, namespace, &InventoryOptions::default(), &[])
     }
 
     fn why(result: Result<ClientConfig, String>) -> String {
@@ -324,13 +378,38 @@ mod tests {
         ] {
             let prepared = configure(&settings, &secret, "system").expect("valid settings");
             let expected = eks::Request { cluster: "prod".to_owned(), region: "eu-west-1".to_owned(), role: None };
-            assert_eq!((prepared.eks, prepared.config.auth_info.exec.is_none()), (Some(expected), true));
+            assert_eq!(prepared.authentication, Authentication::Iam(expected));
+            assert!(prepared.config.auth_info.exec.is_none());
             for intercepted in [
                 ConnectionSettings { proxy_url: Some("http://proxy.example".to_owned()), ..settings.clone() },
                 ConnectionSettings { disabled_tls_validations: Some(vec!["SubjectName".to_owned()]), ..settings },
             ] {
                 assert!(why(configure(&intercepted, &secret, "system")).contains("an IAM token is not sent"));
             }
+        }
+    }
+
+    #[test]
+    fn a_token_file_is_used_only_for_a_listed_and_verified_server_without_a_credential() {
+        let text = "{version: 1, sources: {tokenFiles: [{file: /run/token, servers: ['a.example:6443']}]}}";
+        let installed = mcdns_config::Settings::installed(text, "settings.yaml", []).expect("valid settings");
+        let configure = |settings: &ConnectionSettings, pairs: &[(&str, &str)]| {
+            super::configure(settings, &secret(pairs), "system", &InventoryOptions::default(), installed.token_files())
+        };
+        let listed = settings("https://a.example:6443");
+        let argocd = ConnectionSettings { inventory: Some(Inventory::ArgoCd), ..ConnectionSettings::default() };
+        let file = Authentication::File("/run/token".into());
+        assert_eq!(configure(&listed, &[]).unwrap().authentication, file);
+        assert_eq!(configure(&argocd, &[("server", "a.example:6443"), ("config", "{}")]).unwrap().authentication, file);
+        assert_eq!(configure(&listed, &[("token", "own")]).unwrap().authentication, Authentication::Stored);
+        for other in ["https://a.example", "https://a.example:6443@b.example"] {
+            assert!(why(configure(&settings(other), &[("token-user", "mcdns")])).contains("sources.tokenFiles"));
+        }
+        for intercepted in [
+            ConnectionSettings { proxy_url: Some("http://proxy.example".to_owned()), ..listed.clone() },
+            ConnectionSettings { disabled_tls_validations: Some(vec!["*".to_owned()]), ..listed },
+        ] {
+            assert!(why(configure(&intercepted, &[])).contains("a token from a file is not sent"));
         }
     }
 

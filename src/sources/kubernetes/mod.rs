@@ -65,6 +65,7 @@ use std::{
 use kube::Client;
 use mcdns_api::StandingKind;
 pub use mcdns_api::token::Validity;
+use mcdns_config::TokenFile;
 use mcdns_model::{
     ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, discovery::DiscoveryOptions,
     report::Lists,
@@ -161,6 +162,7 @@ pub struct Kubernetes {
     discovery: DiscoveryOptions,
     annotation_prefix: Option<Arc<str>>,
     karmada: Option<Client>,
+    token_files: Vec<TokenFile>,
     recovered: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
     report_reader: Option<mcdns_report::Reader>,
@@ -216,6 +218,7 @@ impl Kubernetes {
             discovery,
             annotation_prefix: None,
             karmada: None,
+            token_files: Vec::new(),
             recovered: BTreeMap::new(),
             connect: None,
             report_reader: None,
@@ -239,6 +242,13 @@ impl Kubernetes {
     #[must_use]
     pub fn with_karmada(self, karmada: Option<Client>) -> Self {
         Self { karmada, ..self }
+    }
+
+    /// Presents the tokens in these files to the members that have no credential of their own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_token_files(self, token_files: Vec<TokenFile>) -> Self {
+        Self { token_files, ..self }
     }
 
     /// Also follows the site's report.

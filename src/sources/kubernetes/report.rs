@@ -207,13 +207,12 @@ impl WatchStats {
         self.lock().resumes += 1;
     }
 
-    pub(super) fn failed(&self, failure: &ApiError, at: Timestamp) {
+    pub(super) fn failed(&self, failure: &ApiError, message: String, at: Timestamp) {
         let mut report = self.lock();
         report.errors += 1;
         report.missing &= *failure == ApiError::NotFound;
         let since = report.error.as_ref().map_or(at, |before| before.since);
-        report.error =
-            Some(WatchError { reason: failure.reason(), message: failure.message_for(self.server), at, since });
+        report.error = Some(WatchError { reason: failure.reason(), message, at, since });
     }
 
     /// Records that the kind is not served, or is forbidden with this message. Returns whether it was not missing

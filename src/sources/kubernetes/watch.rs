@@ -87,6 +87,8 @@ pub(super) struct Session {
     pub(super) server: u64,
     /// Incremented for each new client, but not for a mere reconnect.
     pub(super) epoch: u64,
+    /// What to do if the server rejects the credential, unless the kind of server decides that.
+    pub(super) rejection_help: Option<Arc<str>>,
 }
 
 /// Whether a cluster's server streams lists, shared by all watches there.
@@ -144,7 +146,7 @@ impl<S: Sink> Watch<S> {
             Reader { cluster: label, resource: &resource, streaming: &streaming, stats: &stats, sender: &sender, sink };
         let mut position = Position::default();
         loop {
-            let Session { client, server, epoch: _ } = session.borrow_and_update().clone();
+            let Session { client, server, rejection_help, .. } = session.borrow_and_update().clone();
             if server != position.server {
                 position =
                     Position { server, settled: position.settled, logged: position.logged, ..Position::default() };
@@ -197,8 +199,9 @@ impl<S: Sink> Watch<S> {
                     } else if failure != ApiError::NotFound || position.was_listed {
                         // A 404 for an API version that was never listed is not recorded as a failure, because an older
                         // version is tried next.
-                        stats.failed(&failure, now());
-                        position.log(&failure, label, stats.server, &resource.name);
+                        let message = failure.message_with(stats.server, rejection_help.as_deref());
+                        position.log(&failure, &message, label, &resource.name);
+                        stats.failed(&failure, message, now());
                     }
                     // Start-up stops waiting for a member whose error needs an operator. It keeps waiting for the host,
                     // whatever the error.

@@ -44,6 +44,7 @@ impl Aggregator {
             karmada: karmada.clone().unwrap_or_else(|| client.clone()),
             namespace: namespace.clone(),
             inventories: discovery.inventories,
+            token_files: setup.token_files,
             secrets: Arc::new(WatchStats::new("Secret")),
             connect: setup.connect,
             clients,

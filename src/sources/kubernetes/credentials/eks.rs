@@ -12,6 +12,7 @@ use std::{
 use kube::Config;
 pub(in crate::kubernetes) use mcdns_aws::eks::Request;
 use mcdns_aws::{Partition, eks::Token};
+use mcdns_config::matches_pattern;
 use mcdns_model::{check::shorten, discovery::InventoryOptions};
 
 /// How long before it expires a token is replaced.
@@ -66,7 +67,7 @@ pub(in crate::kubernetes) fn admit(
 ) -> Result<Request, String> {
     let server = config.cluster_url.host().unwrap_or_default().to_ascii_lowercase();
     let endpoint = region_and_domain(&server);
-    if !options.eks_servers.iter().any(|pattern| matches(&pattern.to_ascii_lowercase(), &server)) {
+    if !options.eks_servers.iter().any(|pattern| matches_pattern(&pattern.to_ascii_lowercase(), &server)) {
         let pattern = endpoint.map(|(region, domain)| format!(" or `*.{region}{domain}`")).unwrap_or_default();
         return Err(format!(
             "the server {server} may not receive an IAM token; add it{pattern} to sources.eks.servers"
@@ -74,7 +75,7 @@ pub(in crate::kubernetes) fn admit(
     }
     request.role.take_if(|role| role.is_empty());
     if let Some(role) = &request.role
-        && !options.eks_roles.iter().any(|pattern| matches(pattern, role))
+        && !options.eks_roles.iter().any(|pattern| matches_pattern(pattern, role))
     {
         return Err(format!("the role {} may not be assumed; add it to sources.eks.roles", shorten(role)));
     }
@@ -100,14 +101,6 @@ fn region_and_domain(server: &str) -> Option<(&str, &str)> {
         let is_usual = domain.strip_prefix(".eks.") == Some(Partition::of(region).domain);
         (is_usual || OTHER_DOMAINS.contains(&domain)).then_some((region, domain))
     })
-}
-
-/// Whether a text matches a pattern in which each `*` stands for any text.
-fn matches(pattern: &str, text: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else { return pattern == text };
-    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = text.strip_prefix(first).and_then(|text| text.strip_suffix(last));
-    inner.and_then(|inner| middle.split('*').try_fold(inner, |inner, part| Some(inner.split_once(part)?.1))).is_some()
 }
 
 /// The current token of a member.

@@ -2,10 +2,14 @@
 
 pub(super) mod eks;
 mod stored_token;
+mod token_file;
 
 use std::time::{Duration, SystemTime};
 
-pub(super) use self::stored_token::{StoredToken, has_expired};
+pub(super) use self::{
+    stored_token::{StoredToken, has_expired},
+    token_file::FileToken,
+};
 
 /// The kind of credential that a member's client uses, with the state needed to refresh it.
 #[derive(Default)]
@@ -17,22 +21,32 @@ pub(super) enum Credential {
     Secret(StoredToken),
     /// Tokens that are signed with the AWS identity of the Pod.
     Iam(eks::Tokens),
+    /// A token in a file that the settings name.
+    File(FileToken),
 }
 
 impl Credential {
     /// Returns the time until the credential must be refreshed.
     pub(super) fn until_due(&self) -> Duration {
         match self {
-            Self::Borrowed => Duration::MAX,
+            Self::Borrowed | Self::File(_) => Duration::MAX,
             Self::Secret(token) => token.until_overdue(),
             Self::Iam(tokens) => tokens.until_due(SystemTime::now()),
+        }
+    }
+
+    /// Waits until another program has replaced the credential.
+    pub(super) async fn changed(&self) {
+        match self {
+            Self::File(token) => token.changed().await,
+            _ => std::future::pending().await,
         }
     }
 
     /// Notes that the member has rejected the credential, so that the next refresh replaces it if possible.
     pub(super) fn reject(&mut self) {
         match self {
-            Self::Borrowed | Self::Secret(_) => {}
+            Self::Borrowed | Self::Secret(_) | Self::File(_) => {}
             Self::Iam(tokens) => tokens.refuse(SystemTime::now()),
         }
     }

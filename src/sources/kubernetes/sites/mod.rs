@@ -124,6 +124,7 @@ impl SiteReader {
             karmada: client,
             namespace,
             inventories: InventoryOptions::default(),
+            token_files: Vec::new(),
             secrets: Arc::default(),
             connect,
             clients: Arc::default(),

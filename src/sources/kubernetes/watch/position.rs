@@ -6,7 +6,7 @@ use mcdns_backoff::Backoff;
 use tokio::time::Instant;
 
 use super::PAGE;
-use crate::kubernetes::error::{ApiError, Server};
+use crate::kubernetes::error::ApiError;
 
 /// If a watch gets 410 Gone twice within this time, its backoff grows.
 const EXPIRED_AGAIN: Duration = Duration::from_mins(2);
@@ -127,8 +127,8 @@ impl Position {
         self.send_settled |= !self.settled;
     }
 
-    pub(super) fn log(&mut self, failure: &ApiError, cluster: &str, server: Server, kind: &str) {
-        let (reason, error) = (failure.reason(), failure.message_for(server));
+    pub(super) fn log(&mut self, failure: &ApiError, error: &str, cluster: &str, kind: &str) {
+        let reason = failure.reason();
         if self.logged == Some(reason) {
             tracing::debug!(cluster, kind, reason, error, "a kind still cannot be watched");
             return;
