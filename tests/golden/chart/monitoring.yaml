@@ -304,6 +304,40 @@ rules:
   - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.3"
+    helm.sh/chart: mcdns-0.1.3
+  name: mcdns-team
+rules:
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - update
+  - patch
+  - delete
+- apiGroups:
+  - ""
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - get
+  - list
+  - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   labels:
@@ -800,7 +834,7 @@ spec:
         description: Run `mcdns status`. If it is ok, check the ServiceMonitor and the NetworkPolicy.
         runbook_url: docs/guides/alerts.md#mcdnsabsent
         summary: "mcdns: no replica is scraped (absent)"
-      expr: absent(mcdns_zones)
+      expr: absent(mcdns_zones{job='mcdns-admin',namespace='kube-federation-system'})
       for: 5m
       labels:
         reason: absent

@@ -154,6 +154,15 @@ patches:
     {
       "$patch": "delete",
       "apiVersion": "rbac.authorization.k8s.io/v1",
+      "kind": "ClusterRole",
+      "metadata": {
+        "name": "mcdns-team"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "rbac.authorization.k8s.io/v1",
       "kind": "Role",
       "metadata": {
         "name": "mcdns-self-check",

@@ -151,7 +151,9 @@ spec:
           sizeLimit: 4Mi
         name: pinned-settings
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       name: state
     spec:
       accessModes:

@@ -79,7 +79,7 @@ spec:
         description: Run `mcdns status`. If it is ok, check the ServiceMonitor and the NetworkPolicy.
         runbook_url: docs/guides/alerts.md#mcdnsabsent
         summary: "mcdns: no replica is scraped (absent)"
-      expr: absent(mcdns_zones)
+      expr: absent(mcdns_zones{job='mcdns-admin',namespace='kube-federation-system'})
       for: 5m
       labels:
         reason: absent
