@@ -219,6 +219,17 @@ impl Output {
     }
 }
 
+/// Quotes a word for a POSIX shell, if it needs that.
+pub(crate) fn quote(word: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@".contains(character);
+    if !word.is_empty() && word.chars().all(is_plain) { word.to_owned() } else { always_quote(word) }
+}
+
+/// Quotes a word for a POSIX shell.
+pub(crate) fn always_quote(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 /// An error with its causes on one line, followed by the help texts of all parts.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
     const HELP: &str = "\n  help: ";

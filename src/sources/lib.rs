@@ -41,9 +41,10 @@ pub mod internal {
 
     pub use crate::{
         directory::{batch::FileBatch, strays::unused_hosts_file},
-        inputs::geoip::read_geoip,
+        inputs::{contexts::ContextSource, geoip::read_geoip},
         kubernetes::{
             batch::KubernetesBatch,
+            contexts::Contexts,
             host_status::member_objects,
             inventory_list::add_inventories,
             site_report::read_report,

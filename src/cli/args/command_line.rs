@@ -13,7 +13,7 @@ use clap::{
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, Host,
     Join, Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites, SkyDns, Status,
-    Uncordon, Undrain, Unjoin,
+    Try, Uncordon, Undrain, Unjoin,
     examples::TOP_EXAMPLES,
     link::{Coordinator, Link, Unlink},
 };
@@ -50,7 +50,7 @@ impl Describe for clap::Command {
 
 /// The commands under their headings in the help.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Serve", &["demo", "run", "serve"]),
+    ("Serve", &["demo", "try", "run", "serve"]),
     ("Inspect", &["status", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"]),
     ("Members and sites", &["clusters", "join", "unjoin", "sites", "link", "unlink", "coordinator"]),
     ("Operate", &["drain", "undrain", "cordon", "uncordon", "failback", "release", "dnssec"]),
@@ -90,6 +90,7 @@ pub struct CommandLine {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Demo(Demo),
+    Try(Try),
     Run(Run),
     Serve(Serve),
     Records(InView<Records>),
@@ -251,6 +252,7 @@ impl CommandLine {
         let (directory, server, listening) = match &self.command {
             Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening),
             Command::Demo(demo) => (None, &no_server, &demo.listening),
+            Command::Try(trial) => (None, &no_server, &trial.listening),
             Command::Serve(serve) => (None, &serve.server, &serve.server.listening),
             Command::Settings(settings) => (None, &settings.command.server, &settings.command.server.listening),
             Command::Records(records) => (records.command.directory.as_ref(), &no_server, &no_listeners),

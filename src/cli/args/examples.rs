@@ -4,6 +4,8 @@ pub(super) const TOP_EXAMPLES: &str = "\
 Examples:
   mcdns demo
       Serve the built-in demo federation on 127.0.0.1:5300
+  mcdns try --context ohio-1 --context tokyo-1 --zone example.com
+      Serve the names of your own clusters there, without changing them
   mcdns records deploy/demo/two-regions
       Print the zones of the demo federation
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions

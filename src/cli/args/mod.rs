@@ -32,6 +32,7 @@ mod members;
 mod release;
 mod skydns;
 mod traffic;
+mod trial;
 
 #[allow(deprecated, reason = "the released paths")]
 pub use crate::compat::{Arguments, Command};
@@ -51,6 +52,7 @@ pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, Tw
 pub use release::Release;
 pub use skydns::SkyDns;
 pub use traffic::{Drain, DrainTarget, Simulate, Undrain};
+pub(crate) use trial::Try;
 
 pub use plan::{Plan, PlanOutput};
 

@@ -42,6 +42,7 @@ mod server_choice;
 mod simulate;
 mod sites;
 mod status;
+mod trial;
 mod unlink;
 
 use std::{collections::BTreeMap, io, path::Path, process::ExitCode};
@@ -128,7 +129,7 @@ impl CommandLine {
 }
 
 fn resolve_settings(arguments: &CommandLine, output: Output) -> Result<Settings, SettingsError> {
-    if !matches!(arguments.command, Command::Demo(_)) {
+    if !matches!(arguments.command, Command::Demo(_) | Command::Try(_)) {
         let read = |file: Option<&Path>| {
             Settings::resolve_with(file, std::env::vars_os(), &arguments.flags(), check_providers)
         };
@@ -137,18 +138,24 @@ fn resolve_settings(arguments: &CommandLine, output: Output) -> Result<Settings,
             (_, file, _) => read(file),
         };
     }
-    // An operator's settings could publish the demo's records to a real zone, or overwrite real state.
+    // An operator's settings could publish these records to a real zone, or overwrite real state.
     if let Some(file) = arguments.settings_file() {
-        output.say(&format!("the demo ignores the settings file {}; use `mcdns run` to apply it", file.display()));
+        let command = if matches!(arguments.command, Command::Demo(_)) { "the demo" } else { "`mcdns try`" };
+        output.say(&format!("{command} ignores the settings file {}; use `mcdns run` to apply it", file.display()));
     }
     Settings::resolve(None, [], &arguments.flags())
 }
 
 fn with_telemetry(arguments: &CommandLine, settings: &Settings, output: Output) -> Result<Outcome> {
     // One-shot commands report errors themselves; a server logs the details.
-    let serves = matches!(arguments.command, Command::Demo(_) | Command::Run(_) | Command::Serve(_));
+    let serves = matches!(arguments.command, Command::Demo(_) | Command::Try(_) | Command::Run(_) | Command::Serve(_));
     let level = &settings.log_level.value;
-    let level = if serves { level.clone() } else { format!("{level},kube_client=off") };
+    let level = match arguments.command {
+        // It reports each cluster once, instead of each watch.
+        Command::Try(_) => format!("{level},kube_client=off,mcdns_sources::kubernetes=off"),
+        _ if serves => level.clone(),
+        _ => format!("{level},kube_client=off"),
+    };
     let traces = if matches!(arguments.command, Command::Run(_)) { Traces::start(&settings.tracing) } else { Ok(None) };
     let started = traces.as_ref().ok().and_then(Option::as_ref);
     telemetry::start(settings.log_format.value, &level, output.colours_stderr(), started)
@@ -171,6 +178,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
     }
     match &arguments.command {
         Command::Demo(_) => demo::run(arguments.flags(), output),
+        Command::Try(trial) => trial::run(trial, &arguments.flags(), output),
         Command::Run(_) if settings.is_agent() => agent::run(settings, output),
         Command::Run(_) => run::run(settings, output, &[], |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),

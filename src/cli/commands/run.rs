@@ -1,6 +1,6 @@
 //! `mcdns run`: connects the sources and publishers of the settings to the runtime.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
 
 use anyhow::{Result, ensure};
 use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
@@ -10,7 +10,7 @@ use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
 use mcdns_runtime::{
     ChangeLog, DnsServer, Overlay, Publishers, State,
-    internal::{ProblemLog, check_leases},
+    internal::{ProblemLog, SourceEvent, check_leases},
     plural,
 };
 use mcdns_sources::{
@@ -64,8 +64,7 @@ pub(super) fn run(
                 .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect());
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
-        builder.components.subscribers.push(Box::new(ChangeLog::new(|_| {})));
-        builder.components.subscribers.push(Box::new(ProblemLog::new(builder.runtime.clone(), output.is_log())));
+        add_logs(&mut builder, output);
         progress.set_message("computing names");
         let store = builder.runtime.store().clone();
         let (runtime, admin) = Box::pin(builder.start(settings)).await?;
@@ -116,12 +115,8 @@ async fn add_sources(
 
     let records = StaticRecords::launch(settings, state);
     records.0.ensure_signable()?;
+    add_options(builder, records, settings);
     let components = &mut builder.components;
-    components.setup.options = Some(records.0.options());
-    components.setup.traffic = settings.traffic_options();
-    components.setup.discovery = settings.discovery_options();
-    components.setup.deletion_guard = deletion_guard(settings);
-    components.add_source(records);
     components.add_source(ClientSource::launch(settings));
     if let Some(keys) = SkyDnsSource::launch(&settings.skydns)? {
         builder.admin.releases = Some(keys.0.releases());
@@ -146,14 +141,7 @@ async fn add_sources(
         ignored.clone_from(&source.ignored);
         components.add_source((source, first));
     }
-    if let Some(file) = hosts {
-        components.add_source(HostsSource::launch(&file, addresses)?);
-    } else {
-        let (resolver, host_names) = ResolverSource::launch(addresses);
-        let first = resolver.first_event();
-        components.add_source((resolver, first));
-        components.subscribers.push(Box::new(host_names));
-    }
+    add_resolver(builder, hosts.as_deref(), addresses)?;
     let (leadership, storage) =
         if kubernetes { Some(host::add(builder, settings, from_host).await?) } else { None }.unzip();
     if settings.webhook.is_on() {
@@ -167,6 +155,35 @@ async fn add_sources(
         builder.components.sources.push(Box::new(webhook));
     }
     Ok((leadership, ignored))
+}
+
+/// Gives the engine its options, which include the static records.
+pub(super) fn add_options(builder: &mut Builder, records: (StaticRecords, SourceEvent), settings: &Settings) {
+    let components = &mut builder.components;
+    components.setup.options = Some(records.0.options());
+    components.setup.traffic = settings.traffic_options();
+    components.setup.discovery = settings.discovery_options();
+    components.setup.deletion_guard = deletion_guard(settings);
+    components.add_source(records);
+}
+
+/// Adds the source of the addresses of load balancers that have host names: a hosts file, or else the resolvers.
+pub(super) fn add_resolver(builder: &mut Builder, hosts: Option<&Path>, recovered: RecoveredObjects) -> Result<()> {
+    if let Some(file) = hosts {
+        builder.components.add_source(HostsSource::launch(file, recovered)?);
+        return Ok(());
+    }
+    let (resolver, host_names) = ResolverSource::launch(recovered);
+    let first = resolver.first_event();
+    builder.components.add_source((resolver, first));
+    builder.components.subscribers.push(Box::new(host_names));
+    Ok(())
+}
+
+/// Logs changed answers and problems.
+pub(super) fn add_logs(builder: &mut Builder, output: Output) {
+    builder.components.subscribers.push(Box::new(ChangeLog::new(|_| {})));
+    builder.components.subscribers.push(Box::new(ProblemLog::new(builder.runtime.clone(), output.is_log())));
 }
 
 pub(super) fn deletion_guard(settings: &Settings) -> DeletionGuard {
@@ -194,7 +211,11 @@ pub(super) fn uses_kubernetes(settings: &Settings, has_host: bool) -> Result<boo
 }
 
 /// Adds the health checker, which every server runs, whatever its sources are.
-fn add_prober(builder: &mut Builder, settings: &Settings, redirects: &[(SocketAddr, SocketAddr)]) -> Result<()> {
+pub(super) fn add_prober(
+    builder: &mut Builder,
+    settings: &Settings,
+    redirects: &[(SocketAddr, SocketAddr)],
+) -> Result<()> {
     let (prober, results) = Prober::open_with_redirects(settings, redirects)?;
     builder.components.setup.renews_state = true;
     builder.components.subscribers.push(Box::new(prober));

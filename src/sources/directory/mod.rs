@@ -138,6 +138,8 @@ pub struct Directory {
     root: PathBuf,
     /// The path as the user gave it, without a trailing slash.
     display_path: String,
+    /// The files that are shown under another name than their path.
+    shown_names: BTreeMap<String, Arc<str>>,
     options: Options,
     discovery: Vec<DiscoveryResource>,
     annotation_prefix: Option<Arc<str>>,
@@ -175,6 +177,7 @@ impl Directory {
         Self {
             root,
             display_path,
+            shown_names: BTreeMap::new(),
             options,
             discovery: Vec::new(),
             annotation_prefix: None,
@@ -199,6 +202,11 @@ impl Directory {
     #[must_use]
     pub fn with_annotation_prefix(self, prefix: Option<&str>) -> Self {
         Self { annotation_prefix: prefix.map(Into::into), ..self }
+    }
+
+    /// Shows these names in findings and origins, in place of the paths that they are given for.
+    pub(crate) fn with_shown_names(self, shown_names: BTreeMap<String, Arc<str>>) -> Self {
+        Self { shown_names, ..self }
     }
 
     /// Adds the objects stored before a restart; call it before the first [`Directory::load`]. Objects of unreadable or
@@ -502,6 +510,9 @@ impl Directory {
 
     /// The path as the user would write it.
     fn display_path(&self, path: &str) -> Arc<str> {
+        if let Some(name) = self.shown_names.get(path) {
+            return Arc::clone(name);
+        }
         if path.is_empty() { self.display_path.as_str().into() } else { join(&self.display_path, path).into() }
     }
 }

@@ -1,6 +1,6 @@
 //! The runtime source that reads a federation directory: Kubernetes manifests in files, in place of live clusters.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
@@ -37,10 +37,24 @@ impl DirectorySource {
         settings: &Settings,
         recovered: RecoveredObjects,
     ) -> Result<(Self, SourceEvent), OpenError> {
-        let has_fallback = !recovered.is_empty();
-        let mut directory = Directory::new(path, directory_options(settings))
+        let directory = Directory::new(path, directory_options(settings))
             .with_discovery(&settings.discovery_options())
             .with_annotation_prefix(settings.annotation_prefix());
+        Self::follow(directory, recovered)
+    }
+
+    /// Reads and watches a directory of links. `names` has the name to show for each path in it.
+    #[doc(hidden)]
+    pub fn launch_with_names(
+        path: &Path,
+        names: BTreeMap<String, Arc<str>>,
+        settings: &Settings,
+    ) -> Result<(Self, SourceEvent), OpenError> {
+        Self::follow(Directory::new(path, directory_options(settings)).with_shown_names(names), Vec::new())
+    }
+
+    fn follow(mut directory: Directory, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
+        let has_fallback = !recovered.is_empty();
         directory.recover(recovered);
         let batch = match directory.load() {
             Ok(batch) => batch,

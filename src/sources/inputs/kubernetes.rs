@@ -24,7 +24,8 @@ use super::QUEUE;
 use crate::{
     internal::RecoveredObjects,
     kubernetes::{
-        Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Report,
+        CONTEXT_ADVICE, Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Report,
+        contexts::Contexts,
         sites::{CatchUp, SiteReader},
     },
     objects::{ResourceType, discovery_resources},
@@ -72,32 +73,14 @@ impl KubernetesSource {
         listener: impl Fn(Option<KubernetesBatch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
         let kubernetes = &settings.kubernetes;
-        let options = Options {
-            system_namespace: settings.system_namespace.value.clone(),
-            selector: settings.member_selector.value.clone(),
-            health: HealthOptions {
-                mode: match kubernetes.mode.value {
-                    mcdns_config::HealthMode::Auto => HealthMode::Auto,
-                    mcdns_config::HealthMode::Own => HealthMode::Own,
-                    mcdns_config::HealthMode::Observe => HealthMode::Observe,
-                },
-                period: kubernetes.period.value,
-                timeout: kubernetes.timeout.value,
-                failure_threshold: kubernetes.failure_threshold.value,
-                success_threshold: kubernetes.success_threshold.value,
-            },
-            host_only: kubernetes.host_only.value,
-            endpoint_groups: settings.endpoint_groups(),
-        };
-        let system_namespace = options.system_namespace.clone();
         let discovery = settings.discovery_options();
         let mut reader = saved_report.map(|_| mcdns_report::Reader::new(&kubernetes.lease_name.value));
         // A damaged saved report is ignored, because the host's version replaces it as soon as the host has been read.
         let saved = reader.as_mut().zip(saved_report).and_then(|(reader, saved)| reader.read(saved).ok()?);
-        let unread = (reader.is_none() && !discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
+        let tracks_unread = reader.is_none() && !discovery_resources(&discovery).is_empty();
         let rows = discovery_resources(&discovery).into_iter().map(|one| one.resource);
         let in_karmada = rows.filter(|row| karmada.is_some() && row.is_in_karmada()).collect();
-        let mut watches = Kubernetes::new(client, options)
+        let mut watches = Kubernetes::new(client, watch_options(settings))
             .with_karmada(karmada)
             .with_token_files(settings.token_files().to_vec())
             .with_discovery(discovery)
@@ -105,27 +88,41 @@ impl KubernetesSource {
             .with_report(reader)
             .with_site_facts(!settings.site_options().name.is_empty());
         watches.recover(recovered);
-        let (sender, batches) = mpsc::channel(QUEUE);
-        let handle = Arc::new(watches.start(sender));
-        let (reports, listener) = (handle.reports(), Arc::new(listener));
-        let source = Self {
-            handle,
-            batches,
-            reports,
-            listener,
-            system_namespace,
-            in_karmada,
-            has_first_batch: false,
-            knows_names: false,
-            unread,
-            sites: None,
-            delayed: None,
-            has_read_host: false,
-        };
+        let mut source = Self::start(watches, settings, Arc::new(listener));
+        source.in_karmada = in_karmada;
+        source.unread = tracks_unread.then(BTreeSet::new);
         let lists = saved_report.map(|_| Change::Lists(source.handle.first_lists.clone()));
         let changes = saved.map(Change::Report).into_iter().chain(lists).collect();
         let first = SourceEvent::new(Self::ID, changes, Some(source.status(&source.reports.borrow().clone())));
         (source, first)
+    }
+
+    /// Starts to watch kubeconfig contexts, without a host.
+    pub(super) fn of_contexts(contexts: Contexts, settings: &Settings) -> Self {
+        let watches =
+            Kubernetes::of_contexts(contexts, watch_options(settings)).with_discovery(settings.discovery_options());
+        let mut source = Self::start(watches, settings, Arc::new(|_, _| {}));
+        source.unread = Some(BTreeSet::new());
+        source
+    }
+
+    fn start(watches: Kubernetes, settings: &Settings, listener: Arc<Listener>) -> Self {
+        let (sender, batches) = mpsc::channel(QUEUE);
+        let handle = Arc::new(watches.start(sender));
+        Self {
+            reports: handle.reports(),
+            handle,
+            batches,
+            listener,
+            system_namespace: settings.system_namespace.value.clone(),
+            in_karmada: Vec::new(),
+            has_first_batch: false,
+            knows_names: false,
+            unread: None,
+            sites: None,
+            delayed: None,
+            has_read_host: false,
+        }
     }
 
     /// Adds the events about linked sites to this source. `first` is the event that `launch` returned.
@@ -243,7 +240,7 @@ impl KubernetesSource {
             findings.push(match member {
                 Some(member) if has_failed => Diagnostic::stale(format!("{problem}; {effect}"))
                     .about(name)
-                    .help("run `mcdns clusters -o wide`")
+                    .help(if report.host.kinds.is_empty() { CONTEXT_ADVICE } else { "run `mcdns clusters -o wide`" })
                     .caused_by(Cause::Cluster(member.clone())),
                 _ => Diagnostic::stale(format!("{name}: {problem}; {effect}")),
             });
@@ -254,7 +251,7 @@ impl KubernetesSource {
             findings.push(Diagnostic::stale(message));
         }
         let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
-        let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
+        let zones = self.has_first_batch && domains.is_none_or(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let gaps = self.unread.iter().flatten().map(|name| Gap::Upstream(format!("member {name}"))).collect();
         let lost = report.host.is_lost();
@@ -283,4 +280,25 @@ fn read_published(domain: &str, text: &str) -> Option<Published> {
             tracing::warn!(domain, %error, "the published serial of a Domain cannot be parsed and is replaced");
         })
         .ok()
+}
+
+fn watch_options(settings: &Settings) -> Options {
+    let kubernetes = &settings.kubernetes;
+    Options {
+        system_namespace: settings.system_namespace.value.clone(),
+        selector: settings.member_selector.value.clone(),
+        health: HealthOptions {
+            mode: match kubernetes.mode.value {
+                mcdns_config::HealthMode::Auto => HealthMode::Auto,
+                mcdns_config::HealthMode::Own => HealthMode::Own,
+                mcdns_config::HealthMode::Observe => HealthMode::Observe,
+            },
+            period: kubernetes.period.value,
+            timeout: kubernetes.timeout.value,
+            failure_threshold: kubernetes.failure_threshold.value,
+            success_threshold: kubernetes.success_threshold.value,
+        },
+        host_only: kubernetes.host_only.value,
+        endpoint_groups: settings.endpoint_groups(),
+    }
 }

@@ -1,6 +1,7 @@
 //! Implementations of [`mcdns_runtime::internal::Source`]. Each `launch` returns the source with its first event.
 
 mod addresses;
+pub(crate) mod contexts;
 mod directory;
 pub(crate) mod geoip;
 mod kubernetes;

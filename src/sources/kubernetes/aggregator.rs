@@ -110,6 +110,10 @@ impl Aggregator {
                 }
                 permit = batches.reserve(), if is_due => {
                     let Ok(permit) = permit else { return };
+                    // Whoever reads the first batch also finds out what it lacks.
+                    if !self.sync.has_sent() {
+                        self.publish_report();
+                    }
                     let batch = self.batch();
                     let has_observations = !batch.observations.is_empty();
                     permit.send(convert(batch));

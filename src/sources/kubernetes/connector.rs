@@ -27,7 +27,7 @@ use tokio::sync::{Notify, watch};
 use super::{
     Clients, Connect, MemberClient,
     aggregator::{Message, Sender},
-    credentials::{Credential, FileToken, has_expired},
+    credentials::{ContextRef, Credential, FileToken, Login, has_expired},
     error::ApiError,
     member_client::{self, Authentication, BuiltClient, CONNECT_TIMEOUT, ClientConfig},
     member_spec::{ConnectionSettings, Route},
@@ -50,9 +50,10 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: SECRET_PO
 
 /// What the connectors of all members share.
 pub(super) struct ConnectorContext {
-    pub(super) host: Client,
+    /// `None` if all members are kubeconfig contexts.
+    pub(super) host: Option<Client>,
     /// The Karmada API server, which may be the host.
-    pub(super) karmada: Client,
+    pub(super) karmada: Option<Client>,
     /// The system namespace.
     pub(super) namespace: String,
     pub(super) inventories: InventoryOptions,
@@ -161,9 +162,14 @@ impl Connector {
 
     /// Replaces the client if anything about it has changed.
     async fn refresh(&mut self, settings: &ConnectionSettings) -> Result<(), ConnectError> {
+        if let Some(context) = &settings.context {
+            return self.log_in(context).await;
+        }
         let borrowed = match settings.route {
-            Route::Host => Some(BuiltClient::of_host(&self.common.host)),
-            Route::KarmadaProxy => Some(BuiltClient::through_karmada(&self.common.karmada, &self.name)),
+            Route::Host => self.common.host.as_ref().map(BuiltClient::of_host),
+            Route::KarmadaProxy => {
+                self.common.karmada.as_ref().map(|one| BuiltClient::through_karmada(one, &self.name))
+            }
             Route::Direct | Route::None => None,
         };
         if let Some(access) = borrowed {
@@ -185,6 +191,16 @@ impl Connector {
         read
     }
 
+    /// Creates a client from a kubeconfig context, unless the current one still works.
+    async fn log_in(&mut self, context: &ContextRef) -> Result<(), ConnectError> {
+        if self.digest.is_some() && !self.credential.until_due().is_zero() {
+            return Ok(());
+        }
+        let (login, client) = Login::perform(context).await.map_err(ConnectError::Misconfigured)?;
+        self.credential = Credential::Context(login);
+        self.switch_to(client, None).await
+    }
+
     /// The namespace of the Secret.
     fn namespace<'a>(&'a self, settings: &'a ConnectionSettings) -> &'a str {
         settings.secret_ref.namespace.as_ref().unwrap_or(&self.common.namespace)
@@ -195,6 +211,8 @@ impl Connector {
         let (namespace, name) = (self.namespace(settings), &settings.secret_ref.name);
         let server =
             if settings.inventory == Some(Inventory::Karmada) { &self.common.karmada } else { &self.common.host };
+        let server =
+            server.as_ref().ok_or_else(|| ConnectError::Misconfigured("there is no host cluster".to_owned()))?;
         let path = format!("/api/v1/namespaces/{}/secrets/{}", escape(namespace), escape(name));
         let text = request::get_body(server, &path, ResponseFormat::Objects, SECRET_TIMEOUT, MAX_SECRET).await;
         // A member with a token file needs no Secret. One whose Secret was deleted keeps the credential that it had.

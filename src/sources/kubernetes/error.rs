@@ -18,6 +18,8 @@ pub(super) enum Server {
     Karmada,
     /// A member cluster, with the system that registers it, such as Argo CD; `None` for KubeFed.
     Member(Option<Inventory>),
+    /// A context of the user's kubeconfig.
+    Context,
     /// The host of another site.
     Site,
 }
@@ -96,6 +98,7 @@ impl ApiError {
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
                     Server::Member(_) => "join the cluster again with `mcdns join NAME` to renew it",
+                    Server::Context => "log in again, as for kubectl",
                     Server::Site => "run `mcdns link CONTEXT...` again to renew it",
                 };
                 format!("the token is not accepted ({detail}); {advice}")
@@ -111,6 +114,9 @@ impl ApiError {
                     "not allowed ({detail}); grant the rights for the cluster proxy in \
                      docs/reference/sources/karmada.md"
                 )
+            }
+            Self::Forbidden(detail) if server == Server::Context => {
+                format!("not allowed ({detail}); name the namespaces that you may read with --namespace")
             }
             Self::Forbidden(detail) if server == Server::Site => {
                 format!("not allowed ({detail}); run `mcdns link CONTEXT...` again")

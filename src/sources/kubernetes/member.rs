@@ -18,7 +18,6 @@ use super::{
     cache::SharedInterner,
     cluster::{Cluster, WatchContext, WatchState},
     connector::{Connector, ConnectorContext, Signals},
-    error::Server,
     health,
     member_spec::{ConnectionSettings, MemberSpec},
     resource::{self, Subscription},
@@ -96,7 +95,7 @@ impl Member {
             host_only: false,
             annotation_prefix: common.annotation_prefix.as_ref(),
             interner: &common.interner,
-            server: Server::Member(spec.settings.inventory),
+            server: spec.settings.server(),
         };
         cluster.spawn(resource::within(&common.resources, &spec.settings), recovered, &start, &mut tasks);
         let connector = Connector::new(name, &common.connector, &session, sender);

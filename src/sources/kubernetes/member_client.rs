@@ -76,6 +76,11 @@ impl BuiltClient {
         Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host"), rejection_help: None }
     }
 
+    /// Wraps the client of a kubeconfig context with this server.
+    pub(super) fn of_context(client: Client, server: &str) -> Self {
+        Self { client, digest: digest(&server), server: digest(&server), rejection_help: None }
+    }
+
     /// Creates a client that uses Karmada's cluster proxy.
     pub(super) fn through_karmada(karmada: &Client, name: &str) -> Self {
         let prefix = format!("/apis/cluster.karmada.io/v1alpha1/clusters/{}/proxy", escape(name));

@@ -9,8 +9,11 @@ use mcdns_model::{Inventory, ObjectKey, ResourceKind, Timestamp, discovery::Karm
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::{credentials::ContextRef, error::Server};
 use crate::objects::secret_text;
 
+/// What to do if a kubeconfig context cannot be read.
+pub(crate) const CONTEXT_ADVICE: &str = "check that `kubectl get services` works with this context";
 /// Marks the KubeFedCluster that represents the host itself.
 const IN_CLUSTER_ANNOTATION: &str = "mcdns.io/in-cluster";
 /// Argo CD's server URL for the cluster that it runs in.
@@ -46,6 +49,9 @@ pub(super) struct ConnectionSettings {
     pub(super) inventory: Option<Inventory>,
     #[serde(skip)]
     pub(super) route: Route,
+    /// The context of the user's kubeconfig that replaces the address and the Secret. No object can set this.
+    #[serde(skip)]
+    pub(super) context: Option<ContextRef>,
     /// The only namespaces that may be read; empty for all.
     #[serde(skip)]
     pub(super) namespaces: BTreeSet<String>,
@@ -98,12 +104,18 @@ impl ConnectionSettings {
 
     /// Whether the member has a KubeFedCluster, whose status mcdns can write.
     pub(super) fn is_kubefed(&self) -> bool {
-        self.inventory.is_none()
+        self.inventory.is_none() && self.context.is_none()
+    }
+
+    /// Returns the kind of API server, which decides the advice in error messages.
+    pub(super) fn server(&self) -> Server {
+        if self.context.is_some() { Server::Context } else { Server::Member(self.inventory) }
     }
 
     /// Says how to replace missing or refused credentials.
     pub(super) fn advice(&self) -> &'static str {
         match self.inventory {
+            None if self.context.is_some() => CONTEXT_ADVICE,
             None if self.is_site => "run `mcdns link CONTEXT...` again",
             None => "join the cluster again with `mcdns join NAME`",
             Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD, and the rights of its credentials",

@@ -29,6 +29,7 @@ mod cache;
 mod client;
 mod cluster;
 mod connector;
+pub(crate) mod contexts;
 mod cordon_evidence;
 mod crd;
 mod credentials;
@@ -77,6 +78,8 @@ use tokio::{
 
 pub(crate) use batch::KubernetesBatch;
 pub use client::{ClientError, client_of, host_client};
+use contexts::Contexts;
+pub(crate) use member_spec::CONTEXT_ADVICE;
 pub use report::{ClusterReport, HealthReport, KindReport, Report, WatchError};
 
 /// Which clusters and objects are observed, and how.
@@ -157,7 +160,10 @@ pub type Connect = Arc<dyn Fn(&ClusterName) -> Option<Client> + Send + Sync>;
 
 /// Configures and starts the watches of a host and its members.
 pub struct Kubernetes {
-    client: Client,
+    /// `None` if there is no host.
+    client: Option<Client>,
+    /// The members that no object registers.
+    contexts: Contexts,
     options: Options,
     discovery: DiscoveryOptions,
     annotation_prefix: Option<Arc<str>>,
@@ -211,11 +217,16 @@ impl fmt::Debug for SharedClients {
 impl Kubernetes {
     /// The host that `client` connects to.
     pub fn new(client: Client, options: Options) -> Self {
-        let discovery = DiscoveryOptions::default();
+        Self { client: Some(client), ..Self::of_contexts(Contexts::default(), options) }
+    }
+
+    /// These members, without a host.
+    pub(crate) fn of_contexts(contexts: Contexts, options: Options) -> Self {
         Self {
-            client,
+            client: None,
+            contexts,
             options,
-            discovery,
+            discovery: DiscoveryOptions::default(),
             annotation_prefix: None,
             karmada: None,
             token_files: Vec::new(),

@@ -105,6 +105,12 @@ pub(super) fn within(resources: &[Subscription], settings: &ConnectionSettings) 
             (*row, Resource { name, paths, namespace: Some(namespace.clone()), ..resource.clone() })
         }));
     }
+    // A user may read fewer kinds than an installation, but no name can be computed without Services and their slices.
+    if settings.context.is_some() {
+        for (row, resource) in &mut narrowed {
+            resource.may_be_forbidden = !matches!(row.kind_name(), "Service" | "EndpointSlice");
+        }
+    }
     narrowed
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use self::backends::Backend;
 use super::Outcome;
 use crate::{
-    output::Output,
+    output::{Output, always_quote},
     settings::{Flags, Settings},
 };
 
@@ -130,5 +130,5 @@ fn next_steps(
 
 /// Quotes a path for a POSIX shell.
 fn quote(path: &Path) -> String {
-    format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
+    always_quote(&path.to_string_lossy())
 }

@@ -1,6 +1,9 @@
 //! The findings and saved objects of the discovery watches, which find DNS names in objects such as Services and routes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_model::{
     Object, ObjectKey, ObjectRef, ResourceKind,
@@ -46,12 +49,15 @@ pub(super) fn findings<'a>(
     grant: &str,
     subject: impl Fn(&str) -> ObjectRef,
 ) -> Vec<Diagnostic> {
-    let (mut findings, mut absent) = (BTreeMap::new(), Vec::new());
+    let mut findings = BTreeMap::new();
+    let mut absent = BTreeSet::new();
+    let mut forbidden = BTreeSet::new();
     for watched in watches.into_iter().filter(|watched| watched.row.is_discovery()) {
         let (report, resource) = (watched.stats.report(), watched.row.resource_name());
         let is_known = report.synced || report.objects > 0;
         let finding = if report.missing && !is_known {
-            absent.push(resource);
+            let skipped = if watched.stats.refusal().is_some() { &mut forbidden } else { &mut absent };
+            skipped.insert(resource);
             continue;
         } else if report.missing {
             let message = format!("the API server no longer serves {resource}; the last known state stays");
@@ -75,10 +81,14 @@ pub(super) fn findings<'a>(
         // Several watches may read one resource.
         findings.entry(resource).or_insert(finding);
     }
-    absent.sort_unstable();
-    absent.dedup();
+    if !forbidden.is_empty() {
+        let resources = Vec::from_iter(forbidden).join(", ");
+        let finding =
+            Diagnostic::new(Reason::ResourceForbidden, format!("skipped {resources}, which you may not list"));
+        findings.insert(resources, finding.with_severity(Severity::Info));
+    }
     if !absent.is_empty() {
-        let resources = absent.join(", ");
+        let resources = Vec::from_iter(absent).join(", ");
         let message = format!("the API server does not serve {resources}, so no names are discovered from them");
         let finding = Diagnostic::new(Reason::ResourceNotServed, message)
             .help("to use them here, install their CRDs; mcdns notices that without a restart");

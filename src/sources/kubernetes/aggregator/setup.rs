@@ -41,7 +41,7 @@ impl Aggregator {
         let inventory = MemberInventory::new(inventories, discovery.inventories.karmada_members, options.host_only);
         let connector = ConnectorContext {
             host: client.clone(),
-            karmada: karmada.clone().unwrap_or_else(|| client.clone()),
+            karmada: karmada.clone().or_else(|| client.clone()),
             namespace: namespace.clone(),
             inventories: discovery.inventories,
             token_files: setup.token_files,
@@ -60,9 +60,10 @@ impl Aggregator {
         let (inbox, messages) = mpsc::channel(INBOX_CAPACITY);
         let sender = Sender::new(SenderId::default(), inbox.clone());
         let report_reader = setup.report_reader;
-        let host = HostSetup { client, karmada, resources: in_host, recovered: of_host, report_reader };
+        let host =
+            client.map(|client| HostSetup { client, karmada, resources: in_host, recovered: of_host, report_reader });
         let mut aggregator = Self {
-            host: Host::start(host, &options, &context, &sender),
+            host: host.map(|host| Host::start(host, &options, &context, &sender)).unwrap_or_default(),
             inventory,
             members: Members::new(context, inbox, of_members),
             health: HealthStatus::new(options.health),
@@ -73,6 +74,9 @@ impl Aggregator {
         };
         let observations = disabled.into_iter().map(|(key, object)| Observation { key, object }).collect();
         aggregator.apply_host_changes(Changes { observations, ..Changes::default() });
+        aggregator.apply_host_changes(setup.contexts.entries(namespace));
+        // Without a host, there is nothing to wait for.
+        aggregator.sync.check_host(&aggregator.host);
         aggregator
     }
 }

@@ -1,5 +1,6 @@
 //! The ways in which mcdns authenticates to a member. Each knows when its token must be replaced.
 
+mod context;
 pub(super) mod eks;
 mod stored_token;
 mod token_file;
@@ -7,6 +8,7 @@ mod token_file;
 use std::time::{Duration, SystemTime};
 
 pub(super) use self::{
+    context::{ContextRef, Login},
     stored_token::{StoredToken, has_expired},
     token_file::FileToken,
 };
@@ -23,6 +25,8 @@ pub(super) enum Credential {
     Iam(eks::Tokens),
     /// A token in a file that the settings name.
     File(FileToken),
+    /// Whatever a context of the user's own kubeconfig has.
+    Context(Login),
 }
 
 impl Credential {
@@ -32,6 +36,7 @@ impl Credential {
             Self::Borrowed | Self::File(_) => Duration::MAX,
             Self::Secret(token) => token.until_overdue(),
             Self::Iam(tokens) => tokens.until_due(SystemTime::now()),
+            Self::Context(login) => login.until_due(),
         }
     }
 
@@ -48,6 +53,7 @@ impl Credential {
         match self {
             Self::Borrowed | Self::Secret(_) | Self::File(_) => {}
             Self::Iam(tokens) => tokens.refuse(SystemTime::now()),
+            Self::Context(login) => login.reject(),
         }
     }
 

@@ -120,8 +120,8 @@ impl SiteReader {
         let sites = Mirror::start(&target, objects::sites(&namespace), |site| Site::parse(&site));
         let unlinked = SiteDirectory::new(settings.site_options().name, &namespace);
         let common = ConnectorContext {
-            host: client.clone(),
-            karmada: client,
+            host: Some(client),
+            karmada: None,
             namespace,
             inventories: InventoryOptions::default(),
             token_files: Vec::new(),
@@ -316,7 +316,7 @@ impl SiteReader {
             let is_same = |name: &SiteName| before.epoch_of(name) == directory.epoch_of(name);
             let mut connection = match known.remove(name).filter(|_| is_same(name) && is_same(&directory.own)) {
                 Some(connection) => connection,
-                None if is_own => Connection::new(Some(self.common.host.clone())),
+                None if is_own => Connection::new(self.common.host.clone()),
                 None => Connection::open(name, &site.settings, &self.common, own.spec.namespace.clone()),
             };
             connection.update_settings(&site.settings);
