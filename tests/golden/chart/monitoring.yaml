@@ -775,9 +775,9 @@ spec:
         runbook_url: docs/guides/alerts.md#mcdnsworkloadfailing
         summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is down, or mcdns refuses it ({{ $labels.reason }})"
       expr: >-
-        max by (job, namespace, workload_kind, workload, reason)
-        (label_replace(mcdns_workload_problem{severity='error'}, 'namespace', '$1', 'workload_namespace',
-        '(.*)'))
+        max by (job, namespace, workload_namespace, workload_kind, workload, reason)
+        (label_replace(mcdns_workload_problem{severity='error'}, 'namespace', '$1',
+        'workload_namespace', '(.*)'))
       for: 2m
       labels:
         scope: namespace
@@ -789,9 +789,9 @@ spec:
         runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
         summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended ({{ $labels.reason }})"
       expr: >-
-        max by (job, namespace, workload_kind, workload, reason)
-        (label_replace(mcdns_workload_problem{severity='warning',reason!='failed-over'}, 'namespace', '$1',
-        'workload_namespace', '(.*)'))
+        max by (job, namespace, workload_namespace, workload_kind, workload, reason)
+        (label_replace(mcdns_workload_problem{severity='warning',reason!='failed-over'},
+        'namespace', '$1', 'workload_namespace', '(.*)'))
       for: 15m
       labels:
         scope: namespace
@@ -803,10 +803,11 @@ spec:
         runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
         summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (failed-over)"
       expr: >-
-        max by (job, namespace, workload_kind, workload, reason)
+        max by (job, namespace, workload_namespace, workload_kind, workload, reason)
         (label_replace(mcdns_workload_problem{reason='failed-over'} unless
-        count_over_time((mcdns_workload_problem{reason='failed-over'} unless mcdns_workload_problem{reason='failed-over'}
-        offset 1m)[30m:1m]) > 3, 'namespace', '$1', 'workload_namespace', '(.*)'))
+        count_over_time((mcdns_workload_problem{reason='failed-over'} unless
+        mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3, 'namespace', '$1',
+        'workload_namespace', '(.*)'))
       for: 2m
       labels:
         reason: failed-over
@@ -819,10 +820,10 @@ spec:
         runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
         summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (flapping)"
       expr: >-
-        max by (job, namespace, workload_kind, workload, reason)
+        max by (job, namespace, workload_namespace, workload_kind, workload, reason)
         (label_replace(count_over_time((mcdns_workload_problem{reason='failed-over'} unless
-        mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3, 'namespace', '$1',
-        'workload_namespace', '(.*)'))
+        mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3,
+        'namespace', '$1', 'workload_namespace', '(.*)'))
       for: 0m
       labels:
         reason: flapping
