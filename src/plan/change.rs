@@ -284,10 +284,13 @@ impl std::fmt::Display for HeldWhy {
             Self::TurnedEmpty { of } => write!(f, "all {of} names of the zone would vanish"),
             Self::ApexChange => f.write_str("the NS or SOA of the apex would change"),
             Self::FormerOwner { owner } if owner.is_empty() => {
-                f.write_str("adoption would delete records, or drop routing, that mcdns does not reproduce")
+                f.write_str("adoption would delete records, routing or properties that mcdns does not reproduce")
             }
             Self::FormerOwner { owner } => {
-                write!(f, "the former owner {owner} published records, or routing, that mcdns does not reproduce")
+                write!(
+                    f,
+                    "the former owner {owner} published records, routing or properties that mcdns does not reproduce"
+                )
             }
         }
     }

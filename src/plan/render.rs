@@ -1,11 +1,11 @@
 //! Renders plans as text, JSON and Markdown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::check::{Finding, OneLine};
 use serde::Serialize;
 
-use super::{Change, Group, Plan, RecordSet, group::describe};
+use super::{Change, Group, Plan, RecordSet, group::describe, type_family};
 
 /// Plans, with the failures and findings that may make them incomplete. The JSON form extends that of [`to_json`].
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -112,11 +112,31 @@ pub fn to_markdown(plans: &[Plan]) -> String {
     out
 }
 
-/// Like [`describe`], with the routing properties of a set that has an identifier.
-fn with_routing(set: &RecordSet) -> String {
-    let properties = set.routing_properties().filter(|_| set.identifier.is_some());
-    let properties: Vec<String> = properties.map(|(name, value)| format!("{name}={value}")).collect();
-    if properties.is_empty() { describe(set) } else { format!("{} ({})", describe(set), properties.join(", ")) }
+/// Like [`describe`], with the properties that a reviewer needs. `other_side` has the sets before the change if `set`
+/// is new, and those after it if `set` is old.
+fn with_properties(set: &RecordSet, other_side: &[RecordSet]) -> String {
+    let mut shown = BTreeMap::new();
+    if set.identifier.is_some() {
+        shown.extend(set.routing_properties());
+    }
+    match counterpart(set, other_side) {
+        Some(other) => {
+            shown.extend(set.properties.iter().filter(|(name, value)| other.properties.get(*name) != Some(value)));
+        }
+        // Providers add options that are turned off to every set.
+        None => shown.extend(set.routing_properties().filter(|(_, value)| *value != "false")),
+    }
+    let shown: Vec<String> = shown.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    if shown.is_empty() { describe(set) } else { format!("{} ({})", describe(set), shown.join(", ")) }
+}
+
+/// The set that replaces `set` or is replaced by it: one of the same type, or else of the same family.
+fn counterpart<'a>(set: &RecordSet, other_side: &'a [RecordSet]) -> Option<&'a RecordSet> {
+    let family = type_family(set.record_type);
+    other_side
+        .iter()
+        .filter(|other| other.identifier == set.identifier && type_family(other.record_type) == family)
+        .min_by_key(|other| other.record_type != set.record_type)
 }
 
 /// Describes a difference: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
@@ -134,17 +154,29 @@ pub(super) fn difference(before: &Group, after: &Group) -> String {
             (Some(a), Some(b)) if a.content != b.content => {
                 parts.push(format!("{name} {} → {}", short(a), short(b)));
             }
-            (Some(a), Some(b)) if a.ttl != b.ttl => {
-                let ttl = |set: &RecordSet| set.ttl.map_or("unset".to_owned(), |ttl| ttl.to_string());
-                parts.push(format!("TTL of {name} {} → {}", ttl(a), ttl(b)));
-            }
-            (Some(_), Some(_)) => parts.push(format!("properties of {name}")),
+            (Some(a), Some(b)) => parts.extend(changed_attributes(&name, a, b)),
             (Some(_), None) => parts.push(format!("{name} gone")),
             (None, Some(b)) => parts.push(format!("{name} {} new", short(b))),
             (None, None) => {}
         }
     }
     parts.join(", ")
+}
+
+/// Describes each change of the TTL or of a property of the set `name`.
+fn changed_attributes(name: &str, old: &RecordSet, new: &RecordSet) -> Vec<String> {
+    const UNSET: &str = "unset";
+    let mut parts = Vec::new();
+    if old.ttl != new.ttl {
+        let [old, new] = [old, new].map(|set| set.ttl.map_or(UNSET.to_owned(), |ttl| ttl.to_string()));
+        parts.push(format!("TTL of {name} {old} → {new}"));
+    }
+    let properties: BTreeSet<_> = old.properties.keys().chain(new.properties.keys()).collect();
+    for property in properties.into_iter().filter(|one| old.properties.get(*one) != new.properties.get(*one)) {
+        let [old, new] = [old, new].map(|set| set.properties.get(property).map_or(UNSET, String::as_str));
+        parts.push(format!("{property} of {name} {old} → {new}"));
+    }
+    parts
 }
 
 /// The first values of a set, and the number of omitted values.
@@ -163,23 +195,25 @@ fn text_change(out: &mut String, change: &Change, indent: &str) {
     let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
     let after = change.after().map(Group::sets).unwrap_or_default();
     for set in before.iter().filter(|set| !after.contains(set)) {
-        text_line(out, &format!("{indent}  - {}", with_routing(set)));
+        text_line(out, &format!("{indent}  - {}", with_properties(set, after)));
     }
     for set in after {
         let sign = if before.contains(set) { ' ' } else { '+' };
-        text_line(out, &format!("{indent}  {sign} {}", with_routing(set)));
+        text_line(out, &format!("{indent}  {sign} {}", with_properties(set, before)));
     }
 }
 
 fn markdown_table(out: &mut String, changes: &[Change]) {
     line(out, "| change | name | before | after | why |\n|---|---|---|---|---|");
     for change in changes {
-        let side = |sets: &[RecordSet]| {
-            let sets: Vec<String> = sets.iter().map(|set| code(&with_routing(set))).collect();
+        let cell = |sets: &[RecordSet], other_side: &[RecordSet]| {
+            let sets: Vec<String> = sets.iter().map(|set| code(&with_properties(set, other_side))).collect();
             sets.join("<br>")
         };
-        let before = side(change.before().map(|before| before.group.sets()).unwrap_or_default());
-        let after = side(change.after().map(Group::sets).unwrap_or_default());
+        let old = change.before().map(|before| before.group.sets()).unwrap_or_default();
+        let new = change.after().map(Group::sets).unwrap_or_default();
+        let before = cell(old, new);
+        let after = cell(new, old);
         let name = code(&change.owner().fqdn());
         line(out, &format!("| {} | {name} | {before} | {after} | {} |", change.verb(), escaped(change.reason())));
     }

@@ -256,3 +256,49 @@ fn a_plan_prints_as_text_as_markdown_and_as_json() {
     insta::assert_snapshot!("plan_markdown", to_markdown(&plans));
     insta::assert_snapshot!("plan_json", serde_json::to_string_pretty(&to_json(&plans)).expect("JSON"));
 }
+
+#[rstest]
+#[case::with_the_ttl(
+    "www A@1 proxied=true tag=a 1.1.1.1 [ours]",
+    "www A proxied=false tag=a 1.1.1.1",
+    &["1 A 1.1.1.1 (proxied=true)", "300 A 1.1.1.1 (proxied=false)"]
+)]
+#[case::with_the_address(
+    "www A proxied=true 1.1.1.1 [ours]",
+    "www A 2.2.2.2",
+    &["300 A 1.1.1.1 (proxied=true)", "300 A 2.2.2.2"]
+)]
+#[case::with_the_type(
+    "www CNAME proxied=true lb.test. [ours]",
+    "www A proxied=false 1.1.1.1",
+    &["300 CNAME lb.test. (proxied=true)", "300 A 1.1.1.1 (proxied=false)"]
+)]
+#[case::of_an_alias(
+    "www A/eu aws/weight=1 aws/evaluate-target-health=true 1.1.1.1 [ours]",
+    "www A/eu aws/weight=1 1.1.1.1",
+    &["300 A [eu] 1.1.1.1 (aws/evaluate-target-health=true, aws/weight=1)", "300 A [eu] 1.1.1.1 (aws/weight=1)"]
+)]
+#[case::of_new_sets(
+    "",
+    "www A proxied=true 1.1.1.1; www TXT proxied=false a",
+    &["300 A 1.1.1.1 (proxied=true)", "300 TXT \"a\""]
+)]
+fn plans_and_holds_show_each_changed_property(#[case] existing: &str, #[case] wanted: &str, #[case] sets: &[&str]) {
+    let plan = planned(existing, wanted, Policy::Sync, false);
+    let hold = (HeldWhy::FormerOwner { owner: "old".to_owned() }, plan.changes.clone());
+    for plans in [[plan.clone()], [plan.with_held(Vec::new(), vec![hold])]] {
+        let text = to_text(&plans);
+        let markdown = to_markdown(&plans);
+        for set in sets {
+            assert!(text.contains(&format!(" {set}\n")), "{text}");
+            assert!(markdown.contains(&format!("`{set}`")), "{markdown}");
+        }
+    }
+}
+
+#[test]
+fn the_reason_names_the_ttl_and_each_changed_property() {
+    let existing = "www A@1 proxied=true note=a tag=b 1.1.1.1 [ours]";
+    let plan = planned(existing, "www A proxied=false tag=b 1.1.1.1", Policy::Sync, false);
+    assert_eq!(plan.changes[0].reason(), "wanted; TTL of A 1 → 300, note of A a → unset, proxied of A true → false");
+}
