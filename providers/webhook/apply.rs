@@ -347,7 +347,7 @@ impl Webhook {
                         !matches!(ownership, Ownership::Foreign(_)) || now.former_owner(ownership).is_some()
                     };
                     let exists = |set: &RecordSet| {
-                        now.all_sets().any(|(other, ownership)| other == set && is_replaceable(ownership))
+                        now.all_sets().any(|(other, ownership)| set.is_stored_as(other) && is_replaceable(ownership))
                     };
                     is_owned(&now.ownership) == is_owned(&before.ownership) && before.group.sets().iter().all(exists)
                 })

@@ -82,7 +82,7 @@ impl Fallbacks {
     fn updates(&self, zone: &CurrentZone) -> impl Iterator<Item = Change> {
         // Ignore properties that the provider has added to a stored set.
         let is_same = |(old, new): (&RecordSet, &RecordSet)| {
-            RecordSet { properties: new.properties.clone(), ..old.clone() } == *new
+            new.is_stored_as(&RecordSet { properties: new.properties.clone(), ..old.clone() })
                 && new.properties.iter().all(|(key, value)| old.properties.get(key) == Some(value))
         };
         self.0.iter().filter_map(move |(name, fallback)| {
@@ -163,7 +163,9 @@ fn with_stored_before(apex: &OwnerName, change: &Change, zone: &CurrentZone) -> 
     let mut change = change.clone();
     if let Change::Replace { before, .. } | Change::Delete { before, .. } = &mut change
         && let Some(stored) = zone.names.get(before.group.owner()).filter(|stored| is_owned(stored))
-        && Fallback::of(apex, &stored.group).is_some_and(|fallback| fallback.cname == before.group)
+        && let Some(fallback) = Fallback::of(apex, &stored.group)
+        && let ([planned], [shown]) = (before.group.sets(), fallback.cname.sets())
+        && planned.is_stored_as(shown)
     {
         before.clone_from(stored);
     }

@@ -21,7 +21,7 @@ pub struct RecordSet {
     pub record_type: RecordType,
     /// Distinguishes sets with the same name and type if the provider supports that; none for a plain set.
     pub identifier: Option<String>,
-    /// TTL in seconds; none if the set has none of its own (an alias).
+    /// TTL in seconds; none for an alias, or if the provider chooses it.
     pub ttl: Option<Ttl>,
     /// The records, or an alias target.
     pub content: Content,
@@ -166,6 +166,17 @@ impl RecordSet {
             content: Content::Data(data.into_iter().collect()),
             properties: BTreeMap::new(),
         }
+    }
+
+    /// Whether a provider's `stored` set is this set. An unset TTL matches any, because the provider then chooses one.
+    #[doc(hidden)]
+    pub fn is_stored_as(&self, stored: &Self) -> bool {
+        let Self { record_type, identifier, ttl, content, properties } = self;
+        *record_type == stored.record_type
+            && *identifier == stored.identifier
+            && (ttl.is_none() || *ttl == stored.ttl)
+            && *content == stored.content
+            && *properties == stored.properties
     }
 
     /// The properties, without those that only describe an alias.

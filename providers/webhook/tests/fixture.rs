@@ -62,6 +62,9 @@ pub(crate) struct Behaviour {
     /// Keeps the deletions of a call that it refuses.
     pub(crate) deletes_first: bool,
     pub(crate) cloud: Option<Cloud>,
+    /// Sets `cloudflare/proxied` to this value in `/adjustendpoints`, and removes the TTL of a proxied set. Like
+    /// Cloudflare, it stores a missing TTL as 1.
+    pub(crate) proxied: Option<bool>,
 }
 
 /// A handle to the running provider.
@@ -269,6 +272,9 @@ impl Inner {
         let mut is_done = true;
         for mut endpoint in list("create").chain(list("updateNew")).cloned() {
             let set_key = set_key(&endpoint);
+            if self.behaviour.proxied.is_some() && endpoint["recordTTL"].is_null() {
+                endpoint["recordTTL"] = 1.into();
+            }
             let targets = endpoint["targets"].as_array_mut().expect("targets");
             if cloud == Cloud::Azure && set_key.1 == "TXT" {
                 targets.truncate(1);
@@ -287,6 +293,12 @@ impl Inner {
         if self.behaviour.adjusts && endpoint["recordType"] != "NS" {
             endpoint["recordTTL"] = endpoint["recordTTL"].as_i64().unwrap_or_default().max(120).into();
             endpoint["providerSpecific"] = json!([{"name": "webhook/flavour", "value": "plain"}]);
+        }
+        if let Some(is_proxied) = self.behaviour.proxied {
+            endpoint["providerSpecific"] = json!([{"name": "cloudflare/proxied", "value": is_proxied.to_string()}]);
+            if is_proxied {
+                endpoint["recordTTL"] = 0.into();
+            }
         }
         endpoint
     }

@@ -6,5 +6,6 @@ mod failures;
 mod fixture;
 mod flatten;
 mod lease;
+mod proxied;
 mod replacements;
 mod routing;

@@ -224,7 +224,11 @@ impl<'a> NamePlanner<'a> {
         self.freeze_blocked();
         let (current, active) = (self.current, self.active_types());
         let mut after: Vec<RecordSet> = Vec::new();
-        after.extend(self.wanted.sets().iter().filter(|set| active.contains(&set.record_type)).cloned());
+        for wanted in self.wanted.sets().iter().filter(|set| active.contains(&set.record_type)) {
+            // A set that is already stored keeps the TTL that the provider has chosen.
+            let stored = current.all_sets().map(|(set, _)| set).find(|set| wanted.is_stored_as(set));
+            after.push(stored.unwrap_or(wanted).clone());
+        }
         let (mut replaced, mut beside, mut rewrite) = (Vec::new(), Vec::new(), current.legacy.clone());
         let mut is_ours = current.ownership == Ownership::Ours;
         for (set, ownership) in current.all_sets() {

@@ -302,3 +302,15 @@ fn the_reason_names_the_ttl_and_each_changed_property() {
     let plan = planned(existing, "www A proxied=false tag=b 1.1.1.1", Policy::Sync, false);
     assert_eq!(plan.changes[0].reason(), "wanted; TTL of A 1 → 300, note of A a → unset, proxied of A true → false");
 }
+
+#[rstest]
+#[case::same_address("www A 1.1.1.1", "")]
+#[case::other_address("www A 2.2.2.2", "replace www")]
+#[case::other_property("www A proxied=true 1.1.1.1", "replace www")]
+fn an_unset_ttl_matches_any(#[case] wanted: &str, #[case] expected: &str) {
+    let group = Group::new(name("www"), [RecordSet { ttl: None, ..set(wanted).1 }]);
+    let desired = [(name("www"), Desired::Group { group, reason: String::new() })].into();
+    let zone = OwnerName::parse("example.com").expect("a name");
+    let plan = plan("memory", &zone, &current("www A@1 1.1.1.1 [ours]"), &desired, PlanOptions::default());
+    assert_eq!(steps(&plan), expected);
+}

@@ -76,7 +76,9 @@ fn placeholder(zone: &ZoneConfig, owner: &OwnerName) -> RoutedName {
 
 /// Returns the RRset of a set that has addresses and no routing.
 pub(super) fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
-    let (Content::Data(data), ttl) = (&set.content, set.ttl?) else { return None };
+    let Content::Data(data) = &set.content else { return None };
+    // The TTL is unset if the provider chooses it.
+    let ttl = set.ttl.unwrap_or(0);
     let is_plain = set.identifier.is_none() && set.record_type != RecordType::CNAME;
     is_plain.then(|| Rrset::new(set.record_type, ttl, data.iter().cloned().collect::<Vec<_>>()))
 }
@@ -99,4 +101,15 @@ pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
     let all = name.wanted.targets.iter().chain(standbys);
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_without_a_ttl_are_kept() {
+        let set = RecordSet { ttl: None, ..RecordSet::data(RecordType::A, 0, [[192, 0, 2, 1].into()]) };
+        assert_eq!(plain_addresses(&set).expect("an RRset").data().len(), 1);
+    }
 }
