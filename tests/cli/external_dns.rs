@@ -185,3 +185,14 @@ fn blue_and_green_sets_converge_and_switch_by_weight() {
     stage.publish(NOTHING, "theirs").expect_code(0);
     assert_eq!(stage.program().dig("a-www.example.net TXT").status, "NXDOMAIN");
 }
+
+/// From 0.22, external-dns does not start without `--policy`.
+#[test]
+fn every_command_in_the_guide_names_a_policy() {
+    let guide = include_str!("../../docs/guides/external-dns.md").replace("\\\n", "");
+    let commands: Vec<_> = guide.lines().filter(|line| line.contains("--source=")).collect();
+    assert!(!commands.is_empty());
+    for command in commands {
+        assert!(command.contains("--policy="), "{command}");
+    }
+}

@@ -295,3 +295,25 @@ async fn what_external_dns_made_is_left_alone_by_a_mcdns_that_was_not_told_to_ta
         place.leaves_alone(&more, &own);
     }
 }
+
+/// Follows the way back in the migration guide. Before 0.22, external-dns needs the copied ownership record.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn external_dns_takes_back_an_alias() {
+    const NEW_BALANCER: &str = "shop-2.us-east-2.elb.amazonaws.com";
+    let flags = "--txt-owner-id=prod --txt-prefix=_owner-%{record_type}. --txt-wildcard-replacement=_wildcard";
+    let guide = include_str!("../../../../docs/guides/migrate.md");
+    assert!(guide.contains(flags) && guide.contains("`_owner-cname.NAME`"));
+    let aliases = |target: &str| ["A", "AAAA"].map(|kind| format!("lb.example.com. {kind} ALIAS {target}"));
+    let place = Place::new();
+    let data = || place.data().iter().map(|line| line.trim_end_matches('.').to_owned()).collect::<Vec<_>>();
+    place.mcdns(&json!({}), &[&format!("lb 60 CNAME {BALANCER}.")], false).converge().await;
+    assert_eq!(data(), aliases(BALANCER));
+
+    let mut records = place.service.records(&place.zone).into_iter();
+    let mut copy = records.find(|set| set.name == "_owner-a.lb.example.com.").expect("an ownership record");
+    "_owner-cname.lb.example.com.".clone_into(&mut copy.name);
+    place.service.put_foreign(&place.zone, copy);
+    let endpoints = [Endpoint::parse(&format!("lb.example.com - CNAME {NEW_BALANCER}"))];
+    let run = place.external_dns(&endpoints, &flags.split(' ').collect::<Vec<_>>()).expect_success();
+    assert_eq!(data(), aliases(NEW_BALANCER), "{}", run.log);
+}
