@@ -31,8 +31,8 @@ use crate::{
     programs, wait_for,
 };
 
-/// Who issues the tokens of service accounts.
-const ISSUER: &str = "https://kubernetes.default.svc";
+/// Who issues the tokens of service accounts, unless a flag names another issuer.
+pub const ISSUER: &str = "https://kubernetes.default.svc";
 
 /// Seconds.
 const DAY: i64 = 24 * 3600;
@@ -194,7 +194,6 @@ impl ApiServer {
             &format!("--tls-private-key-file={}", file("server.key")),
             &format!("--service-account-key-file={}", file("accounts.pub")),
             &format!("--service-account-signing-key-file={}", file("accounts.key")),
-            &format!("--service-account-issuer={ISSUER}"),
             // The default of kubeadm, which the chart's examples assume.
             "--service-cluster-ip-range=10.96.0.0/12",
             "--authorization-mode=RBAC",
@@ -206,6 +205,9 @@ impl ApiServer {
             // Ended by a signal, it ends.
             "--shutdown-delay-duration=0s",
         ]);
+        if !flags.iter().any(|flag| flag.starts_with("--service-account-issuer=")) {
+            command.arg(format!("--service-account-issuer={ISSUER}"));
+        }
         command.args(flags);
         network::at(etcd.ip(), || Process::spawn_group(logged(&mut command, &scratch.file("log"))))
     }
