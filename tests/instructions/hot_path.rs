@@ -18,6 +18,7 @@
 //! | `affinity` | the same with `ClientSubnet`, and a client subnet option |
 //! | `proximity` | global names with four pools in two regions, and a client subnet option from `clients.networks` |
 //! | `geoip` | the same for clients among 200,000 ranges of a geolocation database |
+//! | `country` | global names with one client rule, for clients among 200,000 ranges of a country database |
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +35,11 @@ use mcdns_answer::{
 };
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
 use mcdns_model::{
-    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
+    geography::Country,
+    traffic::{
+        Affinity, AnswerPool, ClientMatch, ClientRule, ClientRules, Location, NameAnswers, RuleAnswer, RuleAnswers,
+        Selection, Stage, SteeredName,
+    },
     view::View,
 };
 use mcdns_serve::{Answer, Client, Counters, Policy, Responder, SnapshotStore, Transport};
@@ -44,6 +49,8 @@ const REGIONS: [(&str, [&str; 2]); 2] =
     [("us-east-2", ["us-east-2a", "us-east-2b"]), ("ap-northeast-1", ["ap-northeast-1a", "ap-northeast-1c"])];
 /// Services whose names are loaded with one patch, so that patches do not take more memory than the table.
 const CHUNK: usize = 2_000;
+/// The networks in a geolocation database.
+const RANGES: u32 = 200_000;
 
 fn main() -> io::Result<()> {
     let mut arguments = std::env::args().skip(1).map(|argument| argument.parse::<usize>().unwrap_or(0));
@@ -154,19 +161,12 @@ fn steer(mut snapshot: Snapshot, services: usize, case: &str) -> io::Result<Snap
             };
             return Ok(Snapshot::of_views([view("internal", Some(internal)), view("public", None)]));
         }
+        "country" => return steer_by_country(snapshot, services),
         "beside" => (weighted, services..2 * services),
         "weighted" => (weighted, 0..services),
         "affinity" => (Selection { affinity: Affinity::ClientSubnet, ..weighted }, 0..services),
         "proximity" | "geoip" => (Selection { proximity: true, ..Selection::default() }, 0..services),
         _ => return Err(io::Error::other(format!("unknown case `{case}`"))),
-    };
-    let pool = |number: u8| {
-        let (region, labels) = REGIONS[usize::from(number / 2)];
-        let cluster = labels[usize::from(number % 2)];
-        let availability_zones = [cluster.into()].into();
-        let locations = vec![Location { cluster: cluster.into(), region: Some(region.into()), availability_zones }];
-        let rrsets = vec![Rrset::new(RecordType::A, 180, vec![[10, number, 0, 1].into(), [10, number, 0, 2].into()])];
-        AnswerPool { name: cluster.into(), locations, weight: 1 + u32::from(number), rrsets }
     };
     for service in steered {
         let stages = vec![Stage { percent: 100, pools: (0..4).map(pool).collect() }];
@@ -179,12 +179,46 @@ fn steer(mut snapshot: Snapshot, services: usize, case: &str) -> io::Result<Snap
         let region = Some(REGIONS[number % 2].0.into());
         options.networks.push(ClientNetwork { cidr, cluster: None, region, availability_zone: None });
     }
-    for number in (0..200_000).take_while(|_| case == "geoip") {
-        let network = format!("{}/20", Ipv4Addr::from((64 << 24) + (number << 12)));
+    for number in (0..RANGES).take_while(|_| case == "geoip") {
         let coordinates = Coordinates { latitude: f64::from(number % 60), longitude: f64::from(number % 359) - 179.0 };
-        geoip.push(network.parse().map_err(io::Error::other)?, coordinates);
+        geoip.push(range(number).parse().map_err(io::Error::other)?, coordinates);
     }
     Ok(snapshot.with_clients(Arc::new(ClientMap::new(&options, &BTreeMap::new(), Some(Arc::new(geoip.finish()))))))
+}
+
+fn pool(number: u8) -> AnswerPool {
+    let (region, labels) = REGIONS[usize::from(number / 2)];
+    let cluster = labels[usize::from(number % 2)];
+    let availability_zones = [cluster.into()].into();
+    let locations = vec![Location { cluster: cluster.into(), region: Some(region.into()), availability_zones }];
+    let rrsets = vec![Rrset::new(RecordType::A, 180, vec![[10, number, 0, 1].into(), [10, number, 0, 2].into()])];
+    AnswerPool { name: cluster.into(), locations, weight: 1 + u32::from(number), rrsets }
+}
+
+/// Sends the clients of every tenth country to the second pool, and all others to the first.
+fn steer_by_country(mut snapshot: Snapshot, services: usize) -> io::Result<Snapshot> {
+    let clients = ClientMatch { countries: Country::all().step_by(10).collect(), ..ClientMatch::default() };
+    let rules = ClientRules::from(vec![ClientRule { clients, ..ClientRule::default() }]);
+    let answers = |number| {
+        Arc::new(SteeredName::new(Selection::default(), vec![Stage { percent: 100, pools: vec![pool(number)] }]))
+    };
+    let names = (0..services).map(|service| {
+        let of_rule = RuleAnswer::Pools { answers: answers(1), leaving_percent: 0 };
+        let by_rule = Some(Arc::new(RuleAnswers { rules: rules.clone(), answers: vec![of_rule] }));
+        (name(&format!("{}.{APEX}", prefix(service))), Some(NameAnswers { general: answers(0), by_rule }))
+    });
+    snapshot.steering_mut().set_all(names.collect());
+    let mut geoip = GeoTableBuilder::default();
+    for (number, country) in (0..RANGES).zip(std::iter::repeat_with(Country::all).flatten()) {
+        geoip.push_country(range(number).parse().map_err(io::Error::other)?, country);
+    }
+    let map = ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), Some(Arc::new(geoip.finish())));
+    Ok(snapshot.with_clients(Arc::new(map.with_rules([&rules]))))
+}
+
+/// A network of the geolocation database.
+fn range(number: u32) -> String {
+    format!("{}/20", Ipv4Addr::from((64 << 24) + (number << 12)))
 }
 
 /// The mix is 60 % global names, 15 % regions, 10 % availability zones, 5 % NODATA, 10 % NXDOMAIN.
@@ -203,9 +237,9 @@ fn request(number: usize, services: usize, case: &str) -> Vec<u8> {
     request.extend_from_slice(name(&format!("{asked}.{APEX}")).as_wire());
     request.extend_from_slice(&record_type.0.to_be_bytes());
     request.extend_from_slice(&[0, 1, 0, 0, 41, 4, 0xd0, 0, 0, 0, 0, 0]);
-    if matches!(case, "affinity" | "proximity" | "geoip") {
+    if matches!(case, "affinity" | "proximity" | "geoip" | "country") {
         let [low, middle, high, ..] = number.wrapping_mul(2_654_435_761).to_le_bytes();
-        let first = if case == "geoip" { 64 + high % 48 } else { 10 };
+        let first = if matches!(case, "geoip" | "country") { 64 + high % 48 } else { 10 };
         request.extend_from_slice(&[11, 0, 8, 0, 7, 0, 1, 24, 0, first, middle, low]);
     } else {
         request.push(0);

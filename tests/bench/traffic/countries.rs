@@ -31,7 +31,7 @@ const UNION: [&str; 27] = [
     "MT", "NL", "PL", "PT", "RO", "SE", "SI", "SK",
 ];
 /// A network in Germany, and its EDNS Client Subnet option as dnsperf takes it. It only appears inside queries.
-const CLIENT: (&str, &str) = ("141.1.1.0/24", "8:000118008d0101");
+const CLIENT: (&str, &str) = ("141.2.1.0/24", "8:000118008d0201");
 /// Longer than the server waits before it reviews its findings after a change.
 const SETTLING: Duration = Duration::from_secs(3);
 

@@ -8,6 +8,7 @@ use std::{
 use hashbrown::HashMap;
 use mcdns_dns::RecordType;
 use mcdns_model::traffic::{ClientRules, RuleAnswer, RuleAnswers};
+use smallvec::SmallVec;
 
 use super::{draw::below, encoded::EncodedName};
 use crate::clients::{ClientMap, RuleTable};
@@ -17,7 +18,8 @@ use crate::clients::{ClientMap, RuleTable};
 pub(super) struct ByRule {
     pub(super) source: Arc<RuleAnswers>,
     table: Arc<RuleTable>,
-    answers: Box<[RuleAnswer<EncodedName>]>,
+    /// A single rule is inline, which saves its queries a cache miss.
+    answers: SmallVec<[RuleAnswer<EncodedName>; 1]>,
     /// For the clients that no rule applies to.
     others: EncodedName,
     /// Whether every answer has A records, and whether every answer has AAAA records.
@@ -53,7 +55,7 @@ impl RuleTables {
 impl ByRule {
     pub(super) fn new(source: Arc<RuleAnswers>, others: EncodedName, tables: &mut RuleTables) -> Self {
         let answers = source.answers.iter().map(|answer| answer.map(|pools| EncodedName::general(Arc::clone(pools))));
-        let answers: Box<[_]> = answers.collect();
+        let answers: SmallVec<_> = answers.collect();
         let is_always_answered = [RecordType::A, RecordType::AAAA].map(|record_type| {
             let has_type = |answer: &RuleAnswer<EncodedName>| match answer {
                 RuleAnswer::Pools { answers, .. } => answers.always_has(record_type),
