@@ -67,6 +67,8 @@ pub(crate) enum Benchmark {
     Control,
     /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
+    /// The time from starting `mcdns try` to its first answer.
+    Try,
     /// Writes to the host cluster when a member fails, and the bytes of site reports written per changed answer.
     Writes,
     /// Whether memory still rises after half an hour of changes.

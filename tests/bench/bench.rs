@@ -122,6 +122,8 @@ enum Benchmark {
     Control,
     /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
+    /// The time from starting `mcdns try` to its first answer.
+    Try,
     /// Writes to the host when a member fails, and report bytes for a changed answer.
     Writes,
     /// Whether memory still rises after half an hour of changes.
@@ -228,6 +230,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Discovery => control::discovery::measure(&setup, &mut report),
+            Benchmark::Try => control::trial::measure(&setup, &mut report),
             Benchmark::Writes => control::writes::measure(&setup, &mut report),
             Benchmark::Churn => control::churn::measure(&setup, &mut report),
             Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),

@@ -21,6 +21,7 @@ mod real;
 mod served;
 pub(crate) mod site_report;
 pub(crate) mod sites;
+pub(crate) mod trial;
 pub(crate) mod updates;
 pub(crate) mod writes;
 
