@@ -18,6 +18,8 @@ const NO_NAME: &str = "it gives no name; see its findings and its annotations";
 pub struct Selection {
     /// Reads the objects.
     pub members: MemberObjects,
+    /// Whether every Service with a load balancer counts as labelled, as in `mcdns try`.
+    pub needs_no_label: bool,
     discovery: DiscoveryOptions,
     member_selector: LabelSelector,
 }
@@ -27,6 +29,7 @@ impl Selection {
     pub fn new(settings: &Settings) -> Self {
         Self {
             members: MemberObjects { directory: settings.directory.value.clone(), kubernetes: None },
+            needs_no_label: false,
             discovery: settings.discovery_options(),
             member_selector: settings.member_selector.value.clone(),
         }
@@ -55,6 +58,10 @@ impl Selection {
         }
         if let Some(source) = route_source(workload.kind) {
             return by_selector(source);
+        }
+        if self.needs_no_label {
+            let is_service = workload.kind == WorkloadKind::Service;
+            return if is_service { "only Services of the type LoadBalancer get names" } else { NO_NAME }.to_owned();
         }
         let is_similar = |key: &&String| {
             let key = key.to_ascii_lowercase();

@@ -369,6 +369,9 @@ impl Directory {
             }
         }
         for (inaccessible, reason) in &found.inaccessible {
+            // The user does not know that a file with a shown name is reached through a link.
+            let is_deleted = self.shown_names.contains_key(inaccessible) && !self.root.join(inaccessible).exists();
+            let reason = if is_deleted { "does not exist" } else { reason };
             let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
             self.table.set_stale(inaccessible, finding.help("make it readable; until then the last known state stays"));
         }

@@ -34,6 +34,7 @@ use crate::{
 type Listener = dyn Fn(Option<KubernetesBatch>, &Report) + Send + Sync;
 
 /// Watches the host and all members.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct KubernetesSource {
     handle: Arc<Handle>,
     batches: mpsc::Receiver<KubernetesBatch>,
@@ -48,6 +49,8 @@ pub struct KubernetesSource {
     /// where this is not tracked: if discovery is off; if the site report is watched, because the runtime then tracks
     /// it; and once all members have been read, because a member that joins later has no published names to lose.
     unread: Option<BTreeSet<ClusterName>>,
+    /// False if all members are kubeconfig contexts.
+    has_host: bool,
     sites: Option<SiteReader>,
     /// A batch that is delayed until the other sites have been read. Otherwise a server with stale state would become
     /// ready and publish.
@@ -103,6 +106,7 @@ impl KubernetesSource {
             Kubernetes::of_contexts(contexts, watch_options(settings)).with_discovery(settings.discovery_options());
         let mut source = Self::start(watches, settings, Arc::new(|_, _| {}));
         source.unread = Some(BTreeSet::new());
+        source.has_host = false;
         source
     }
 
@@ -119,6 +123,7 @@ impl KubernetesSource {
             has_first_batch: false,
             knows_names: false,
             unread: None,
+            has_host: true,
             sites: None,
             delayed: None,
             has_read_host: false,
@@ -232,7 +237,8 @@ impl KubernetesSource {
             [("the host cluster".to_owned(), &host, None), ("the Karmada API server".to_owned(), &karmada, None)];
         for (name, cluster, member) in servers.into_iter().chain(members) {
             let failing = cluster.kinds.iter().filter(|kind| kind.error.is_some());
-            let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max().unwrap_or(true);
+            let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max();
+            let has_state = has_state.unwrap_or_else(|| self.has_host || cluster.kinds.iter().any(|kind| kind.synced));
             let effect = if has_state { "using its last known state" } else { "not read since the start" };
             let Some(problem) = cluster.trouble() else { continue };
             let has_failed = cluster.misconfigured.is_some()
@@ -240,7 +246,7 @@ impl KubernetesSource {
             findings.push(match member {
                 Some(member) if has_failed => Diagnostic::stale(format!("{problem}; {effect}"))
                     .about(name)
-                    .help(if report.host.kinds.is_empty() { CONTEXT_ADVICE } else { "run `mcdns clusters -o wide`" })
+                    .help(if self.has_host { "run `mcdns clusters -o wide`" } else { CONTEXT_ADVICE })
                     .caused_by(Cause::Cluster(member.clone())),
                 _ => Diagnostic::stale(format!("{name}: {problem}; {effect}")),
             });
@@ -251,9 +257,12 @@ impl KubernetesSource {
             findings.push(Diagnostic::stale(message));
         }
         let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
-        let zones = self.has_first_batch && domains.is_none_or(|domains| domains.synced || domains.missing);
+        let has_domains = !self.has_host || domains.is_some_and(|domains| domains.synced || domains.missing);
+        let zones = self.has_first_batch && has_domains;
         let sync = Some(InitialSync { zones, names: self.knows_names });
-        let gaps = self.unread.iter().flatten().map(|name| Gap::Upstream(format!("member {name}"))).collect();
+        // Without a host, no DNSEndpoint stands in for the names of an unread member, so no name may be denied.
+        let gap = if self.has_host { Gap::Upstream } else { Gap::List };
+        let gaps = self.unread.iter().flatten().map(|name| gap(format!("member {name}"))).collect();
         let lost = report.host.is_lost();
         let mut status = SourceStatus { sync, lost, gaps, findings };
         self.sites.iter().for_each(|sites| sites.amend(&mut status));

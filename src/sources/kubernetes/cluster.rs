@@ -38,6 +38,8 @@ pub(super) struct Cluster {
 pub(super) struct WatchState {
     pub(super) kind: ResourceKind,
     pub(super) row: &'static ResourceType,
+    /// The watched namespace, if the kind has one watch for each.
+    pub(super) namespace: Option<String>,
     /// Which fields of the watched objects mcdns writes, if any.
     pub(super) standing: Option<StandingKind>,
     /// Advice for when the API server does not serve the kind.
@@ -163,6 +165,7 @@ impl Cluster {
             self.watches.push(WatchState {
                 kind,
                 row,
+                namespace: resource.namespace.clone(),
                 standing: row.written,
                 install_help: row.install_help,
                 cache: Arc::clone(&cache),

@@ -251,7 +251,7 @@ impl Connector {
             Authentication::File(path) => {
                 let file = FileToken::read(&path);
                 let token = file.token().map(|token| config.set_token(token));
-                config.rejection_help = Some(file.rejection_help().into());
+                config.token_file_help = Some(file.rejection_help().into());
                 // An unreadable file is watched too.
                 self.credential = Credential::File(file);
                 token.map_err(ConnectError::Misconfigured)?;
@@ -325,8 +325,8 @@ impl Connector {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");
         }
         self.session.send_modify(|session| {
-            let BuiltClient { client, server, rejection_help, .. } = access;
-            *session = Session { client: Some(client), server, epoch: session.epoch + 1, rejection_help };
+            let BuiltClient { client, server, token_file_help, .. } = access;
+            *session = Session { client: Some(client), server, epoch: session.epoch + 1, token_file_help };
         });
         Ok(())
     }

@@ -80,10 +80,13 @@ impl ApiError {
         self.message_for(Server::Host)
     }
 
-    /// Like [`ApiError::message_for`], but a rejected credential gets `rejection_help` if there is any.
-    pub(super) fn message_with(&self, server: Server, rejection_help: Option<&str>) -> String {
-        match (self, rejection_help) {
+    /// Like [`ApiError::message_for`], with other advice for a client that has a token file.
+    pub(super) fn message_with(&self, server: Server, token_file_help: Option<&str>) -> String {
+        match (self, token_file_help) {
             (Self::Unauthorized(detail), Some(help)) => format!("the token is not accepted ({detail}); {help}"),
+            (Self::Forbidden(detail), Some(_)) if server == Server::Member(None) => {
+                format!("not allowed ({detail}); run `mcdns join NAME --token-user USER` with this user")
+            }
             _ => self.message_for(server),
         }
     }
@@ -116,7 +119,7 @@ impl ApiError {
                 )
             }
             Self::Forbidden(detail) if server == Server::Context => {
-                format!("not allowed ({detail}); name the namespaces that you may read with --namespace")
+                format!("not allowed ({detail}); choose only namespaces that you may read, with --namespace")
             }
             Self::Forbidden(detail) if server == Server::Site => {
                 format!("not allowed ({detail}); run `mcdns link CONTEXT...` again")

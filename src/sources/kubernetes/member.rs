@@ -25,6 +25,7 @@ use super::{
 };
 
 /// A member's tasks, watches and health.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Member {
     /// Distinguishes this member from earlier ones of the same name.
     pub(super) epoch: u64,
@@ -42,8 +43,10 @@ pub(super) struct Member {
     pub(super) observed: bool,
     /// Whether the member started with objects from the state directory, or from before it was last removed.
     pub(super) known_before: bool,
-    /// When its watches were started.
+    /// When its watches could start.
     pub(super) started: Instant,
+    /// True until the first login to its kubeconfig context has ended. A plug-in may wait for the user.
+    pub(super) is_logging_in: bool,
     /// `lastProbeTime` in the host, and when this replica saw it change.
     pub(super) written: Option<(Timestamp, Instant)>,
     /// Whether the condition in the host took precedence over local probes at the last check.
@@ -114,6 +117,7 @@ impl Member {
             observed: false,
             known_before,
             started: Instant::now(),
+            is_logging_in: spec.settings.context.is_some(),
             written: None,
             written_counts: true,
             probed: None,
@@ -141,7 +145,7 @@ impl Member {
     /// a KubeFedCluster gets.
     pub(super) fn describe_health(&self, ready: VerdictCondition) -> String {
         if let Some(ProbeOutcome::Unauthorized(detail)) = self.monitor.outcome()
-            && let Some(help) = &self.session.borrow().rejection_help
+            && let Some(help) = &self.session.borrow().token_file_help
         {
             return format!("the API server rejected the token: {detail}; {help}");
         }
@@ -184,6 +188,9 @@ impl Member {
     /// Records why the connection settings cannot be used, or that they can. If that leaves the member without a
     /// client, returns the outcome that replaces a probe.
     pub(super) fn set_misconfigured(&mut self, name: &str, why: Option<String>) -> Option<ProbeOutcome> {
+        if std::mem::take(&mut self.is_logging_in) {
+            self.started = Instant::now();
+        }
         if self.misconfigured == why {
             return None;
         }

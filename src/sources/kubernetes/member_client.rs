@@ -39,8 +39,8 @@ pub(super) struct BuiltClient {
     pub(super) digest: u64,
     /// Digest of the server's address and certificate authorities.
     pub(super) server: u64,
-    /// What to do if the server rejects the credential, unless the inventory entry decides that.
-    pub(super) rejection_help: Option<Arc<str>>,
+    /// If the token comes from a file: what to check if the server rejects it.
+    pub(super) token_file_help: Option<Arc<str>>,
 }
 
 /// Where the credential of a member comes from.
@@ -57,7 +57,7 @@ pub(super) struct ClientConfig {
     config: Config,
     disabled_checks: tls::DisabledChecks,
     pub(super) authentication: Authentication,
-    pub(super) rejection_help: Option<Arc<str>>,
+    pub(super) token_file_help: Option<Arc<str>>,
     pub(super) digest: u64,
     server: u64,
 }
@@ -73,12 +73,12 @@ impl ClientConfig {
 impl BuiltClient {
     /// Reuses the host's client, for a member that is the host.
     pub(super) fn of_host(host: &Client) -> Self {
-        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host"), rejection_help: None }
+        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host"), token_file_help: None }
     }
 
     /// Wraps the client of a kubeconfig context with this server.
     pub(super) fn of_context(client: Client, server: &str) -> Self {
-        Self { client, digest: digest(&server), server: digest(&server), rejection_help: None }
+        Self { client, digest: digest(&server), server: digest(&server), token_file_help: None }
     }
 
     /// Creates a client that uses Karmada's cluster proxy.
@@ -92,15 +92,15 @@ impl BuiltClient {
                 Ok::<_, BoxError>(karmada.send(request).await?)
             }
         });
-        Self { client: Client::new(service, "default"), digest: server, server, rejection_help: None }
+        Self { client: Client::new(service, "default"), digest: server, server, token_file_help: None }
     }
 }
 
 /// Makes the client of a member.
 pub(super) fn build(prepared: ClientConfig) -> Result<BuiltClient, String> {
-    let ClientConfig { config, disabled_checks, digest, server, rejection_help, .. } = prepared;
+    let ClientConfig { config, disabled_checks, digest, server, token_file_help, .. } = prepared;
     let client = tls::client(config, disabled_checks)?;
-    Ok(BuiltClient { client, digest, server, rejection_help })
+    Ok(BuiltClient { client, digest, server, token_file_help })
 }
 
 /// Builds the client configuration of a member. The error says what to correct.
@@ -164,7 +164,7 @@ pub(super) fn configure(
     let server = digest(&(config.cluster_url.to_string(), &config.root_cert));
     let sorted: BTreeMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
     let digest = digest(&(server, settings, sorted));
-    Ok(ClientConfig { config, disabled_checks, authentication, rejection_help: None, digest, server })
+    Ok(ClientConfig { config, disabled_checks, authentication, token_file_help: None, digest, server })
 }
 
 /// Whether the server in an inventory entry may receive the token in one of these files.

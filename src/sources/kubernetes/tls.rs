@@ -22,7 +22,7 @@ use hyper_util::{
 };
 use kube::{
     Client, Config,
-    client::{Body, ClientBuilder, ConfigExt as _},
+    client::{Body, ClientBuilder, ConfigExt as _, middleware::AuthLayer},
 };
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
@@ -84,34 +84,48 @@ pub(super) fn client(mut config: Config, disabled_checks: DisabledChecks) -> Res
     let lenient = (disabled_checks.name || disabled_checks.validity)
         .then(|| LenientVerifier::new(&config, disabled_checks))
         .transpose()?;
-    let mut tls = config.rustls_client_config().map_err(unusable)?;
-    if let Some(lenient) = lenient {
-        tls.dangerous().set_certificate_verifier(Arc::new(lenient));
+    let verifier = lenient.map(|lenient| Arc::new(lenient) as Arc<dyn ServerCertVerifier>);
+    let auth = config.auth_layer().map_err(unusable)?;
+    client_with(&config, verifier, auth.as_ref()).map_err(unusable)
+}
+
+/// Makes a client that authenticates with `auth`. A `verifier` replaces the usual checks of the certificate.
+pub(super) fn client_with(
+    config: &Config,
+    verifier: Option<Arc<dyn ServerCertVerifier>>,
+    auth: Option<&AuthLayer>,
+) -> Result<Client, kube::Error> {
+    let mut tls = config.rustls_client_config()?;
+    if let Some(verifier) = verifier {
+        tls.dangerous().set_certificate_verifier(verifier);
     }
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let client = match &config.proxy_url {
-        None => client_over(tcp, tls, &config),
+    match &config.proxy_url {
+        None => client_over(tcp, tls, config, auth),
         Some(proxy) if proxy.scheme_str() == Some("socks5") => {
-            client_over(SocksV5::new(proxy.clone(), tcp), tls, &config)
+            client_over(SocksV5::new(proxy.clone(), tcp), tls, config, auth)
         }
         Some(proxy) => {
-            let mut tunnel =
-                Tunnel::new(proxy.clone(), config.rustls_https_connector_with_connector(tcp).map_err(unusable)?);
+            let mut tunnel = Tunnel::new(proxy.clone(), config.rustls_https_connector_with_connector(tcp)?);
             // The matcher turns the credentials in the URL into a header.
             let parsed = Matcher::builder().all(proxy.to_string()).build().intercept(&config.cluster_url);
             if let Some(header) = parsed.and_then(|proxy| proxy.basic_auth().cloned()) {
                 tunnel = tunnel.with_auth(header);
             }
-            client_over(tunnel, tls, &config)
+            client_over(tunnel, tls, config, auth)
         }
-    };
-    client.map_err(unusable)
+    }
 }
 
 /// Makes a client that speaks TLS over the connections of `transport`.
-fn client_over<T>(transport: T, tls: ClientConfig, config: &Config) -> Result<Client, kube::Error>
+fn client_over<T>(
+    transport: T,
+    tls: ClientConfig,
+    config: &Config,
+    auth: Option<&AuthLayer>,
+) -> Result<Client, kube::Error>
 where
     T: Service<Uri> + Clone + Send + Sync + 'static,
     T::Response: Connection + Read + Write + Send + Unpin + 'static,
@@ -135,8 +149,8 @@ where
     let http = http.map_err(BoxError::from);
     let builder = ClientBuilder::new(http, &config.default_namespace).with_layer(&config.extra_headers_layer()?);
     let base = config.base_uri_layer();
-    Ok(match config.auth_layer()? {
-        Some(auth) => builder.with_layer(&auth).with_layer(&base).build(),
+    Ok(match auth {
+        Some(auth) => builder.with_layer(auth).with_layer(&base).build(),
         None => builder.with_layer(&base).build(),
     })
 }

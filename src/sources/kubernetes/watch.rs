@@ -87,8 +87,8 @@ pub(super) struct Session {
     pub(super) server: u64,
     /// Incremented for each new client, but not for a mere reconnect.
     pub(super) epoch: u64,
-    /// What to do if the server rejects the credential, unless the kind of server decides that.
-    pub(super) rejection_help: Option<Arc<str>>,
+    /// If the token comes from a file: what to check if the server rejects it.
+    pub(super) token_file_help: Option<Arc<str>>,
 }
 
 /// Whether a cluster's server streams lists, shared by all watches there.
@@ -146,7 +146,7 @@ impl<S: Sink> Watch<S> {
             Reader { cluster: label, resource: &resource, streaming: &streaming, stats: &stats, sender: &sender, sink };
         let mut position = Position::default();
         loop {
-            let Session { client, server, rejection_help, .. } = session.borrow_and_update().clone();
+            let Session { client, server, token_file_help, .. } = session.borrow_and_update().clone();
             if server != position.server {
                 position =
                     Position { server, settled: position.settled, logged: position.logged, ..Position::default() };
@@ -199,7 +199,7 @@ impl<S: Sink> Watch<S> {
                     } else if failure != ApiError::NotFound || position.was_listed {
                         // A 404 for an API version that was never listed is not recorded as a failure, because an older
                         // version is tried next.
-                        let message = failure.message_with(stats.server, rejection_help.as_deref());
+                        let message = failure.message_with(stats.server, token_file_help.as_deref());
                         position.log(&failure, &message, label, &resource.name);
                         stats.failed(&failure, message, now());
                     }

@@ -107,11 +107,11 @@ fn grant_reading_shop(api: &Api) {
     api.request(&http::Method::POST, path, Some(&binding("RoleBinding", "reader")));
 }
 
-/// Writes a program that prints this token, and returns the kubeconfig's user that runs it.
+/// Writes a program that prints this token and counts its runs, and returns the kubeconfig's user that runs it.
 fn exec_plugin(program: &Path, token: &str) -> Value {
     let version = "client.authentication.k8s.io/v1";
     let credential = json!({"apiVersion": version, "kind": "ExecCredential", "status": {"token": token}});
-    fs::write(program, format!("#!/bin/sh\necho '{credential}'\n")).expect("a file");
+    fs::write(program, format!("#!/bin/sh\necho >> \"$0.runs\"\necho '{credential}'\n")).expect("a file");
     fs::set_permissions(program, fs::Permissions::from_mode(0o755)).expect("an executable file");
     json!({"exec": {"apiVersion": version, "command": program, "interactiveMode": "Never"}})
 }
@@ -150,6 +150,7 @@ fn a_newcomer_sees_names_and_a_failover_and_nothing_is_written() {
     let (succeeded, zones, notes) = command(&clusters.arguments(&["--context", OHIO, "--context", "tokyo-1"]));
     assert!(succeeded && zones == "ZONE\tHOSTS\nexample.com\t1\nexample.org\t1\n", "{zones}{notes}");
     assert!(notes.contains("tokyo-1 cannot be read") && notes.contains("with --namespace"), "{notes}");
+    assert_eq!(fs::read_to_string(clusters.scratch.file("login.runs")).expect("a run of the plug-in"), "\n");
     let (code, _, error) = command_with_code(&clusters.arguments(&["--context", "gone"]));
     assert!(code == Some(2) && error.contains("no cluster can be read"), "{error}");
 
@@ -168,13 +169,17 @@ fn a_newcomer_sees_names_and_a_failover_and_nothing_is_written() {
     assert!(summary.contains(&format!("serving 2 names in example.com on {server}")), "{summary}");
     assert!(summary.contains("mcdns join tokyo-1 --cluster-context tokyo-1"), "{summary}");
     for note in
-        ["read ohio-1 (context arn:", "does not serve gateways", "nodes", "you may not list", "gone cannot be read"]
+        ["read ohio-1 (context arn:", "not installed: HTTPRoutes", "nodes", "you may not list", "gone cannot be read"]
     {
         assert!(mcdns.stderr().contains(note), "{note}: {}", mcdns.stderr());
     }
     dns::until_data(server, WEB, &["127.0.0.11"]);
     dns::until_data(server, "web.shop.galactic.svc.us-east-2.example.com", &["127.0.0.11"]);
     dns::until_data(server, "www.example.com", &["127.0.0.11", "127.0.0.31"]);
+
+    // The name may exist in the unreachable cluster.
+    assert_eq!(dns::ask(server, "other.example.com").expect("an answer").code, "SERVFAIL");
+    assert!(summary.contains("not served, such as in example.org"), "{summary}");
 
     // Each printed command works.
     let printed = summary.lines().filter(|line| line.contains(" --admin ")).collect::<Vec<_>>();

@@ -4,6 +4,7 @@
 //! policies from a temporary federation directory.
 
 mod cluster_names;
+mod clusters;
 mod files;
 mod summary;
 mod zones;
@@ -19,7 +20,7 @@ use mcdns_sources::{
     kubernetes::Handle,
 };
 
-use self::files::Files;
+use self::{clusters::Clusters, files::Files};
 use super::{Outcome, daemon::Builder, kube_clients, run};
 use crate::{
     args::Try,
@@ -41,11 +42,12 @@ pub(super) fn run(arguments: &Try, flags: &Flags, output: Output) -> Result<Outc
     let outcome = runtime.block_on(async {
         let mut source = ContextSource::launch(contexts.clone(), &settings);
         let first = read_clusters(&mut source, output).await;
-        let readable = summary::report_clusters(&contexts, source.handle(), output);
-        ensure!(readable > 0, "no cluster can be read");
+        let clusters = Clusters::new(contexts, source.handle());
+        clusters.print(output);
+        ensure!(clusters.first_readable().is_some(), "no cluster can be read");
         match &arguments.zone {
-            Some(zone) => Box::pin(serve((source, first), &contexts, zone, &files, &settings, output)).await,
-            None => zones::print(first, &contexts, &settings, output),
+            Some(zone) => Box::pin(serve((source, first), &clusters, zone, &files, &settings, output)).await,
+            None => zones::print(first, &clusters.contexts, &settings, output),
         }
     });
     // A credential plug-in that waits for the user must not delay the exit.
@@ -102,7 +104,7 @@ fn describe_progress(handle: &Handle) -> String {
 
 async fn serve(
     (source, first): (ContextSource, SourceEvent),
-    contexts: &Contexts,
+    clusters: &Clusters,
     zone: &OwnerName,
     files: &Files,
     settings: &Settings,
@@ -111,6 +113,7 @@ async fn serve(
     let mut builder = Builder::new(settings)?;
     run::add_options(&mut builder, StaticRecords::launch(settings, None), settings);
     builder.admin.selection.members.kubernetes = Some(source.handle().clone());
+    builder.admin.selection.needs_no_label = true;
     builder.components.add_source(ClientSource::launch(settings));
     builder.components.add_source(files.follow(settings)?);
     builder.components.add_source((source, first));
@@ -119,7 +122,7 @@ async fn serve(
     run::add_logs(&mut builder, output);
     let (runtime, admin) = Box::pin(builder.start(settings)).await?;
     let announce =
-        |state: &_, server: &_| summary::Started { state, server, admin, zone, contexts }.print(settings, output);
+        |state: &_, server: &_| summary::Started { state, server, admin, zone, clusters }.print(settings, output);
     Box::pin(runtime.run(announce)).await;
     Ok(Outcome::Fine)
 }

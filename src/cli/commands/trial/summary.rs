@@ -1,4 +1,4 @@
-//! What `mcdns try` prints: the clusters that it has read, their names, and the next steps.
+//! What `mcdns try` prints once it serves: the names, commands to look at them, and how to install mcdns.
 
 use std::{
     collections::BTreeSet,
@@ -7,17 +7,12 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{OneLine, Reason, Severity},
-    discovery::{PUBLISH_LABEL, SYSTEM_NAMESPACE},
-    health::ProbeOutcome,
+    check::{OneLine, Severity},
+    discovery::{PUBLISH_LABEL, SYSTEM_NAMESPACE, SourceKind},
 };
 use mcdns_runtime::{DnsServer, State};
-use mcdns_sources::{
-    internal::Contexts,
-    kubernetes::{ClusterReport, Handle},
-};
 
-use super::DOMAIN;
+use super::{Clusters, DOMAIN, zones};
 use crate::{
     commands::daemon::initial_findings,
     output::{Output, Paint, plural, quote},
@@ -26,43 +21,8 @@ use crate::{
 
 /// The most names that are printed.
 const MAX_NAMES: usize = 10;
-
-/// Says for each context what could not be read. Returns the number of clusters whose Services were listed.
-pub(super) fn report_clusters(contexts: &Contexts, handle: &Handle, output: Output) -> usize {
-    let report = handle.reports().borrow().clone();
-    let findings = handle.findings();
-    let mut readable = 0;
-    for (name, context) in &contexts.members {
-        let Some(cluster) = report.members.get(name) else { continue };
-        let title =
-            if **name == **context { name.to_string() } else { format!("{name} (context {})", OneLine(context)) };
-        if cluster.kinds.iter().any(|kind| kind.synced && kind.path.ends_with("/services")) {
-            readable += 1;
-            output.say(&format!("read {title}"));
-        } else {
-            let why = OneLine(&describe_failure(cluster)).to_string();
-            output.say(&format!("warning: {title} cannot be read, and is tried again: {why}"));
-            continue;
-        }
-        let is_skipped = |reason| matches!(reason, Reason::ResourceNotServed | Reason::ResourceForbidden);
-        for finding in findings.iter().filter(|finding| is_skipped(finding.reason)) {
-            if finding.key().is_some_and(|key| key.name == *name) {
-                output.say(&format!("  {}", OneLine(&finding.message)));
-            }
-        }
-    }
-    readable
-}
-
-fn describe_failure(cluster: &ClusterReport) -> String {
-    let error = cluster.kinds.iter().filter(|kind| !kind.missing).find_map(|kind| kind.error.as_ref());
-    let outcome = cluster.health.as_ref().and_then(|health| health.outcome.as_ref());
-    match (&cluster.misconfigured, error, outcome) {
-        (Some(why), _, _) | (_, None, Some(ProbeOutcome::NotReachable(why))) => why.clone(),
-        (_, Some(error), _) => error.message.clone(),
-        _ => "it has not answered yet".to_owned(),
-    }
-}
+/// The most other zones that are printed.
+const MAX_ZONES: usize = 3;
 
 /// A server that has just started.
 pub(super) struct Started<'a> {
@@ -70,7 +30,7 @@ pub(super) struct Started<'a> {
     pub(super) server: &'a DnsServer,
     pub(super) admin: Option<SocketAddr>,
     pub(super) zone: &'a OwnerName,
-    pub(super) contexts: &'a Contexts,
+    pub(super) clusters: &'a Clusters,
 }
 
 impl Started<'_> {
@@ -80,7 +40,7 @@ impl Started<'_> {
         findings.retain(|finding| finding.place.is_some() && finding.severity != Severity::Info);
         output.findings(&findings);
 
-        let names = self.names();
+        let (names, without_address) = self.names();
         let serving = output.paint(Paint::Strong, "serving");
         let listeners = self.server.describe_listeners(settings).join("; ");
         let mut lines = vec![format!("{serving} {} in {} on {listeners}", plural(names.len(), "name"), self.zone)];
@@ -88,12 +48,21 @@ impl Started<'_> {
         if names.len() > MAX_NAMES {
             lines.push(format!("  and {} more", names.len() - MAX_NAMES));
         }
-        if names.is_empty() {
+        if without_address > 0 {
+            lines.push(format!("{} without an address; `status` says why", plural(without_address, "name")));
+        } else if names.is_empty() {
             lines.push(
                 "  no LoadBalancer Service was found, and no Ingress or route with a host in the zone".to_owned(),
             );
         }
+        lines.extend(self.other_zones());
         lines.extend(self.commands_to_try(&names));
+        if self.admin.is_none() {
+            lines.push(format!(
+                "the console is off, because {} is in use; choose another port with --admin",
+                settings.admin.value
+            ));
+        }
         lines.extend(self.installation());
         lines.push("nothing is written to your clusters; Ctrl-C stops the server\n".to_owned());
         if output.print(&lines.join("\n")).is_err() {
@@ -101,14 +70,31 @@ impl Started<'_> {
         }
     }
 
-    /// Returns the hosts and the global names in the zone, the shortest first.
-    fn names(&self) -> Vec<OwnerName> {
+    /// Returns the hosts and global names in the zone that have addresses, the shortest first, and how many have none.
+    fn names(&self) -> (Vec<OwnerName>, usize) {
         let engine = self.state.engine().inspect();
-        let claimed = engine.record_ids().flat_map(|record| engine.claimed_names(record));
-        let in_zone: BTreeSet<_> = claimed.filter(|name| name == self.zone || name.is_below(self.zone)).collect();
-        let mut names = Vec::from_iter(in_zone);
+        let mut claimed = BTreeSet::new();
+        let mut answered = BTreeSet::new();
+        for record in engine.record_ids() {
+            claimed.extend(engine.claimed_names(record).into_iter().filter(|name| self.is_in_zone(name)));
+            answered.extend(engine.names_by_zone(record).into_values().flatten());
+        }
+        let mut names: Vec<_> = claimed.intersection(&answered).cloned().collect();
         names.sort_by_key(OwnerName::label_count);
-        names
+        let without_address = claimed.len() - names.len();
+        (names, without_address)
+    }
+
+    fn is_in_zone(&self, name: &OwnerName) -> bool {
+        name == self.zone || name.is_below(self.zone)
+    }
+
+    /// Names the zones of the hosts that are not served, in case `--zone` is misspelt.
+    fn other_zones(&self) -> Option<String> {
+        let mut hosts = zones::hosts(self.state.engine());
+        hosts.retain(|host| !self.is_in_zone(host));
+        let others: Vec<_> = zones::group(hosts).iter().take(MAX_ZONES).map(|(zone, _)| zone.to_string()).collect();
+        (!others.is_empty()).then(|| format!("hosts in other zones are not served, such as in {}", others.join(", ")))
     }
 
     fn commands_to_try(&self, names: &[OwnerName]) -> Vec<String> {
@@ -123,32 +109,34 @@ impl Started<'_> {
         let flag = format!("--admin {}", quote(&admin.to_string()));
         lines.push(format!("  {program} status {flag}"));
         lines.extend(examples.first().map(|name| format!("  {program} explain {name} {flag}")));
-        let first = self.contexts.members.first();
+        let first = self.clusters.first_readable();
         lines.extend(first.map(|(cluster, _)| format!("  {program} simulate --fail-cluster {cluster} {flag}")));
         lines.push(format!("the console is at http://{admin}/"));
         lines
     }
 
-    /// Returns the commands that install mcdns in the first cluster, and join the others.
+    /// Returns the commands that install mcdns in the first readable cluster, and join the others.
     fn installation(&self) -> Vec<String> {
-        let [(host, host_context), others @ ..] = &self.contexts.members[..] else { return Vec::new() };
+        let Some((host, host_context)) = self.clusters.first_readable() else { return Vec::new() };
         let host_context = quote(&OneLine(host_context).to_string());
+        let sources = [SourceKind::Labels, SourceKind::Annotations].into_iter().chain(self.clusters.route_sources());
+        let sources = sources.map(SourceKind::as_str).collect::<Vec<_>>().join(",");
+        let zone = self.zone;
         let mut lines = vec![
             "to install it, build the image (docs/guides/install.md), and run:".to_owned(),
             format!(
-                "  helm install mcdns deploy/chart --kube-context {host_context} --namespace {SYSTEM_NAMESPACE} \
-                 --create-namespace \\"
+                "  helm install mcdns deploy/chart --kube-context {host_context} --namespace {SYSTEM_NAMESPACE} \\"
             ),
+            format!("    --create-namespace --set image.repository=IMAGE,hostMember.name={host} \\"),
             format!(
-                "    --set image.repository=IMAGE,domain.name={DOMAIN},domain.zone={},hostMember.name={host}",
-                self.zone
+                "    --set 'domain.name={DOMAIN},domain.zone={zone},settings.sources.discovery.from={{{sources}}}'"
             ),
         ];
-        for (name, context) in others {
+        for (name, context) in self.clusters.contexts.members.iter().filter(|(name, _)| name != host) {
             let context = quote(&OneLine(context).to_string());
             lines.push(format!("  mcdns join {name} --cluster-context {context} --context {host_context}"));
         }
-        lines.push(format!("then label the Services and Ingresses to publish with {PUBLISH_LABEL}=true"));
+        lines.push(format!("then label each Service that should get names with {PUBLISH_LABEL}=true"));
         lines
     }
 }

@@ -23,25 +23,28 @@ pub(super) fn print(first: SourceEvent, contexts: &Contexts, settings: &Settings
             engine.load(&observations, None);
         }
     }
-    let records: Vec<_> = engine.inspect().record_ids().collect();
-    let hosts = records.iter().filter_map(|record| OwnerName::parse_host(record.host()?, true).ok());
-    let zones = group(hosts.collect());
+    let zones = group(hosts(&engine));
     if zones.is_empty() {
         output.say("no Ingress or route has a host");
     } else {
         let rows: Vec<_> = zones.iter().map(|(zone, hosts)| vec![zone.to_string(), hosts.to_string()]).collect();
         output.print(&output.table(&["ZONE", "HOSTS"], &rows))?;
     }
-    let services = records.iter().filter(|record| record.host().is_none()).count();
+    let services = engine.inspect().record_ids().filter(|record| record.host().is_none()).count();
     let zone = zones.first().map_or_else(|| "example.com".to_owned(), |(zone, _)| zone.to_string());
     output.say(&format!("found {}; they get names in any zone", plural(services, "LoadBalancer Service")));
     output.say(&format!("to serve a zone: mcdns try {} --zone {zone}", context_flags(contexts)));
     Ok(Outcome::Fine)
 }
 
+/// Returns the valid hosts of all objects.
+pub(super) fn hosts(engine: &Engine) -> BTreeSet<OwnerName> {
+    engine.inspect().record_ids().filter_map(|record| OwnerName::parse_host(record.host()?, true).ok()).collect()
+}
+
 /// Returns the zones with their numbers of hosts, the largest first. Hosts with the same last two labels are in one
 /// zone: the longest name that is above all of them.
-fn group(hosts: BTreeSet<OwnerName>) -> Vec<(OwnerName, usize)> {
+pub(super) fn group(hosts: BTreeSet<OwnerName>) -> Vec<(OwnerName, usize)> {
     let mut groups: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
     for host in hosts {
         let second_level = ancestors(&host).find(|name| name.label_count() == 2);

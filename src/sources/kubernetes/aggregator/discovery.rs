@@ -56,8 +56,11 @@ pub(super) fn findings<'a>(
         let (report, resource) = (watched.stats.report(), watched.row.resource_name());
         let is_known = report.synced || report.objects > 0;
         let finding = if report.missing && !is_known {
-            let skipped = if watched.stats.refusal().is_some() { &mut forbidden } else { &mut absent };
-            skipped.insert(resource);
+            match (watched.stats.refusal(), &watched.namespace) {
+                (None, _) => absent.insert(resource),
+                (Some(_), None) => forbidden.insert(resource),
+                (Some(_), Some(namespace)) => forbidden.insert(format!("{resource} in {namespace}")),
+            };
             continue;
         } else if report.missing {
             let message = format!("the API server no longer serves {resource}; the last known state stays");

@@ -11,7 +11,7 @@ use mcdns_model::{ClusterName, Scope};
 use tokio::time::Instant;
 
 use super::{Host, Members};
-use crate::kubernetes::{Progress, cluster::WatchState};
+use crate::kubernetes::{Progress, cluster::WatchState, member::Member};
 
 /// How long the first batch waits for unresponsive members and for optional kinds of the host.
 const FIRST_BATCH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -113,14 +113,11 @@ impl InitialSync {
         // does.
         let awaits_host = !host.is_reported(&Scope::Host)
             && host.cluster.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
-        let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
-        let mut unknown = members.iter().filter(|(name, member)| {
-            !member.known_before && member.client_error().is_none() && !is_reported(host, name)
-        });
-        let awaits_member = unknown.any(|(_, member)| {
-            member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
-        });
-        self.is_discovering = awaits_host || awaits_member;
+        let awaits_member = members.iter().any(|(name, member)| !is_reported(host, name) && awaits_lists(member));
+        // A login has no time limit while there is nothing else to answer from.
+        let awaits_login = members.iter().any(|(_, member)| member.is_logging_in)
+            && !members.iter().any(|(_, member)| member.observed);
+        self.is_discovering = awaits_host || awaits_member || awaits_login;
         !self.is_discovering
     }
 
@@ -153,6 +150,19 @@ impl InitialSync {
 
 fn is_reported(host: &Host, member: &ClusterName) -> bool {
     host.is_reported(&Scope::Member(Arc::clone(member)))
+}
+
+/// Whether to keep waiting for the lists of discovery in a member.
+fn awaits_lists(member: &Member) -> bool {
+    if member.known_before || member.client_error().is_some() {
+        return false;
+    }
+    let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
+    // A starting API server can deny that it has a kind, but a user who waits at a terminal gets the first response.
+    let is_context = member.settings().context.is_some();
+    let mut unread =
+        member.cluster.unread_discovery().filter(|watched| !(is_context && watched.stats.report().missing));
+    unread.any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
 }
 
 /// Whether to keep waiting for the initial list of a watch. A failure with a `definite` reason ends the wait.

@@ -8,7 +8,11 @@ use std::{
 use kube::Config;
 use mcdns_model::check::causes;
 
-use crate::kubernetes::{client::watching_client, kubeconfig, member_client::BuiltClient};
+use crate::kubernetes::{
+    client::{ClientError, user_client},
+    kubeconfig,
+    member_client::BuiltClient,
+};
 
 /// The minimum time between two logins after a rejection, because a plug-in may open a browser.
 const LOGIN_PAUSE: Duration = Duration::from_mins(1);
@@ -50,7 +54,10 @@ impl Login {
 fn connect(context: &ContextRef) -> Result<BuiltClient, String> {
     let config = read_config(context).map_err(|error| format!("the kubeconfig cannot be used: {}", causes(&error)))?;
     let server = config.cluster_url.to_string();
-    let client = watching_client(config).map_err(|error| causes(&error).replace("\n  help: ", "; "))?;
+    let client = user_client(config).map_err(|error| match error {
+        ClientError::NoProgram { .. } | ClientError::Program { .. } => error.to_string().replace("\n  help: ", "; "),
+        other => causes(&other),
+    })?;
     Ok(BuiltClient::of_context(client, &server))
 }
 
