@@ -1,5 +1,7 @@
 //! Client rules in a running program with a signed zone, behind a caching and validating Unbound.
 
+#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
 use std::fs;
 
 use support::countries::{Country, write_database};

@@ -1,5 +1,7 @@
 //! mcdns and gdnsd give the same answers by country, with a database of the whole Internet.
 
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
+
 use std::{
     collections::BTreeMap,
     fs,
