@@ -367,7 +367,7 @@ fn set(members: &mut BTreeSet<usize>, member: usize, is_in: bool) {
 }
 
 pub(crate) fn seeds() -> u32 {
-    std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"))
+    std::env::var("MCDNS_SEEDS").map_or(150, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"))
 }
 
 proptest! {

@@ -305,7 +305,7 @@ fn deleted_policies_move_no_traffic() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds() / 100, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
     #[test]
     fn ordinary_work_costs_no_team_its_name((has_views, steps) in views::runs(step, 12)) {

@@ -238,7 +238,7 @@ fn a_host_moves_through_all_kinds() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds() / 100, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
     #[test]
     fn a_host_survives_prunes_guests_challenges_and_moves((has_views, steps) in views::runs(step, 10)) {
