@@ -18,7 +18,15 @@ impl AcceptedWarning {
             finding.object.as_deref().or(finding.place.as_ref().map(|place| &*place.file)).unwrap_or_default();
         finding.severity == Severity::Warning
             && [finding.reason, finding.code.into()].contains(&self.reason)
-            && self.subject.strip_suffix('*').map_or(self.subject == subject, |prefix| subject.starts_with(prefix))
+            && self.has_subject(subject)
+    }
+
+    /// The subject `Service shop/web` may also be written `Service/shop/web` or `shop/web`, as commands accept it.
+    fn has_subject(&self, subject: &str) -> bool {
+        let matches =
+            |text: &str| self.subject.strip_suffix('*').map_or(self.subject == text, |start| text.starts_with(start));
+        let matches_otherwise = |(kind, name): (&str, &str)| matches(name) || matches(&format!("{kind}/{name}"));
+        matches(subject) || self.subject.contains('/') && subject.split_once(' ').is_some_and(matches_otherwise)
     }
 }
 
@@ -57,4 +65,22 @@ fn parse_reason(text: &str) -> Result<Reason, ParseError> {
         };
         ParseError { message: "is neither the code nor the reason of a finding".to_owned(), help }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subject_may_omit_its_kind_or_join_it_with_a_slash() {
+        let accepts = |pattern: &str| {
+            AcceptedWarning { reason: Reason::PoolDown, subject: pattern.to_owned() }.has_subject("Service shop/web")
+        };
+        for pattern in ["*", "Service shop/web", "Service shop/*", "shop/*", "shop/web", "Service/shop/web"] {
+            assert!(accepts(pattern), "{pattern}");
+        }
+        for pattern in ["shop/we", "Ingress/shop/web", "blog/*", "web", "s*"] {
+            assert!(!accepts(pattern), "{pattern}");
+        }
+    }
 }
