@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    events::{NOTE_LIMIT, truncate},
+    events::event_note,
     host::{ApiPath, CLUSTERS, EVENTS, Host},
     notice::{event_reason, needs_event},
     time::now_micros,
@@ -136,7 +136,7 @@ impl MemberEvents {
             "action": "Publish",
             "type": "Warning",
             "reason": reason,
-            "note": truncate(note, NOTE_LIMIT),
+            "note": event_note(note),
             "regarding": {
                 "apiVersion": object["apiVersion"], "kind": workload.kind.as_str(),
                 "namespace": namespace, "name": name, "uid": object["metadata"]["uid"],

@@ -18,7 +18,7 @@ use std::{
 
 use kube::Client;
 use mcdns_backoff::Backoff;
-use mcdns_model::check::causes;
+use mcdns_model::check::{OneLine, causes};
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 
@@ -43,7 +43,7 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration:
 /// Longest wait: an Event is dropped after waits of 1, 2, 4, 8 and 16 s.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(16);
 /// Longest `note` that Kubernetes accepts, in bytes.
-pub(crate) const NOTE_LIMIT: usize = 1024;
+const NOTE_LIMIT: usize = 1024;
 /// Maximum length of the object's name within the Event's name, which may have 253 characters.
 const NAME_LIMIT: usize = 200;
 /// Longest `reportingInstance` that Kubernetes accepts.
@@ -273,7 +273,7 @@ impl EventWriter {
             "reportingInstance": self.instance,
             "action": "Reconcile",
             "reason": reason,
-            "note": truncate(note, NOTE_LIMIT),
+            "note": event_note(note),
             "type": if *is_warning { "Warning" } else { "Normal" },
             "regarding": about,
         });
@@ -281,11 +281,28 @@ impl EventWriter {
     }
 }
 
+/// Returns the `note` of an Event. The text may quote an annotation, and kubectl prints it to a terminal, so its control
+/// characters are escaped.
+pub(crate) fn event_note(text: &str) -> String {
+    truncate(&OneLine(text).to_string(), NOTE_LIMIT).to_owned()
+}
+
 /// Truncates text to `limit` bytes at a character boundary.
-pub(crate) fn truncate(text: &str, limit: usize) -> &str {
+fn truncate(text: &str, limit: usize) -> &str {
     let mut end = limit.min(text.len());
     while !text.is_char_boundary(end) {
         end -= 1;
     }
     &text[..end]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_has_no_control_characters_and_fits_its_limit() {
+        assert_eq!(event_note("a\u{1b}[2J\r\nb"), "a\\u{1b}[2J\\r\\nb");
+        assert_eq!(event_note(&"\n".repeat(NOTE_LIMIT)).len(), NOTE_LIMIT);
+    }
 }
