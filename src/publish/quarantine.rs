@@ -181,7 +181,7 @@ impl Quarantine {
             let before = self.attempts.remove(&owner).filter(|(_, before)| has_same_result(before, change));
             let attempts = before.map_or(0, |(attempts, _)| attempts) + 1;
             if self.contains(change) || attempts >= MAX_IGNORED_ATTEMPTS {
-                let message = format!("the system ignores the change without giving a reason: {message}");
+                let message = format!("the provider has repeatedly not applied the change: {message}");
                 applied.refused.insert(owner, message);
             } else {
                 self.attempts.insert(owner.clone(), (attempts, change.clone()));

@@ -51,8 +51,7 @@ impl Failure {
                 // A terminating namespace also causes a 403, which is not about permissions.
                 403 if status.message.contains("being terminated") => "\n  help: try again when the namespace is gone",
                 403 => {
-                    "\n  help: joining and leaving need an administrator of both clusters, for instance in ClusterRole \
-                     cluster-admin"
+                    "\n  help: your user lacks this permission; docs/reference/permissions.md lists what each command needs"
                 }
                 _ => "",
             },

@@ -303,9 +303,11 @@ impl Evaluator<'_> {
                         "fails its health check",
                         "it passes now, but has flapped, so it returns when its hold-down ends",
                     ),
-                    (AddressVerdict::Failing, _) => {
-                        (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
-                    }
+                    (AddressVerdict::Failing, _) => (
+                        Reason::CheckFailing,
+                        "fails its health check",
+                        "check the Pods and the load balancer, and that this server can reach the address",
+                    ),
                     (AddressVerdict::Unknown, Some(_)) => (
                         Reason::CheckImpossible,
                         "cannot be probed from this server",
