@@ -26,6 +26,7 @@ use tokio::sync::Semaphore;
 use crate::{
     Admin, console,
     error::{ApiError, Result},
+    timeline::EntryKind,
 };
 
 /// How long the host's verdict on a reader is reused. Actions are always reviewed.
@@ -35,6 +36,20 @@ const CACHE_SIZE: usize = 1024;
 const REVIEWS: usize = 4;
 /// The paths for the kubelet and Prometheus, which need neither a token nor TLS.
 const OPEN: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
+/// The header in which a command names its Kubernetes user, percent-encoded, because a port forward arrives from
+/// loopback. The name cannot be verified, so it is only logged and shown, and grants nothing.
+pub const STATED_USER_HEADER: &str = "mcdns-stated-user";
+/// The most characters of a stated user's name that are kept.
+const MAX_STATED_USER: usize = 200;
+
+/// An action on a cluster or a hold, which the timeline attributes to its caller.
+pub(crate) enum Operation<'a> {
+    Cordon(&'a str),
+    Uncordon(&'a str),
+    Drain(&'a str),
+    Undrain(&'a str),
+    Release(&'a str),
+}
 
 /// The access rules of the admin port.
 #[derive(Debug)]
@@ -53,6 +68,8 @@ pub struct Access {
 pub(crate) struct Caller {
     peer: SocketAddr,
     token: Option<String>,
+    /// The value of [`STATED_USER_HEADER`].
+    stated_user: Option<String>,
     /// Method and decoded URI, so that a search of the log finds every spelling of a name.
     request: String,
 }
@@ -99,8 +116,11 @@ impl Caller {
         let credentials =
             parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         let token = credentials.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+        let stated_user = parts.headers.get(STATED_USER_HEADER).and_then(|value| value.to_str().ok());
+        let decode = |text| percent_decode_str(text).decode_utf8_lossy().chars().take(MAX_STATED_USER).collect();
         Ok(Self {
             peer,
+            stated_user: stated_user.map(decode),
             token: token.map(|(_, token)| token.trim().to_owned()),
             request: format!("{} {}", parts.method, percent_decode_str(&parts.uri.to_string()).decode_utf8_lossy()),
         })
@@ -128,18 +148,47 @@ impl Admin {
         permission: Permission,
         action: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Result<T> {
-        let Caller { peer, request, .. } = caller;
-        let name = match self.identify(caller, &permission).await {
-            Ok(name) => name,
-            Err(_) if self.is_trusted(caller) => "loopback".to_owned(),
+        let name = self.authorize(caller, &permission).await?;
+        run_logged(&name, caller, action).await
+    }
+
+    /// Like [`Admin::act`], and names the caller in the entry of the timeline that results.
+    pub(crate) async fn operate<T: Send + 'static>(
+        &self,
+        caller: &Caller,
+        operation: Operation<'_>,
+        action: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        let (permission, kind, target) = match operation {
+            Operation::Cordon(cluster) => (Permission::Cordon(cluster.to_owned()), EntryKind::Cordon, cluster),
+            Operation::Uncordon(cluster) => (Permission::Cordon(cluster.to_owned()), EntryKind::Uncordon, cluster),
+            Operation::Drain(cluster) => (Permission::Drain, EntryKind::Drain, cluster),
+            Operation::Undrain(cluster) => (Permission::Undrain, EntryKind::Undrain, cluster),
+            Operation::Release(checksum) => (Permission::Release, EntryKind::Release, checksum),
+        };
+        let name = self.authorize(caller, &permission).await?;
+        self.monitor().recorder.expect(kind, target, &name, mcdns_runtime::now());
+        let result = run_logged(&name, caller, action).await;
+        if result.is_err() {
+            self.monitor().recorder.take_actor(kind, target);
+        }
+        result
+    }
+
+    /// Returns the name of a caller who may act.
+    async fn authorize(&self, caller: &Caller, permission: &Permission) -> Result<String> {
+        let Caller { peer, request, stated_user, .. } = caller;
+        match self.identify(caller, permission).await {
+            Ok(name) => Ok(name),
+            Err(_) if self.is_trusted(caller) => Ok(match stated_user {
+                Some(user) => format!("{} (as stated through loopback)", OneLine(user)),
+                None => "loopback".to_owned(),
+            }),
             Err(error) => {
                 tracing::warn!(%peer, request, reason = error.error, "admin action refused");
-                return Err(error);
+                Err(error)
             }
-        };
-        tracing::warn!(caller = name, %peer, request, "admin action");
-        let result = tokio::spawn(action).await.unwrap_or_else(|_| Err(ApiError::internal()));
-        result.inspect_err(|error| tracing::warn!(caller = name, request, error = error.error, "admin action failed"))
+        }
     }
 
     fn is_trusted(&self, caller: &Caller) -> bool {
@@ -216,6 +265,16 @@ impl Admin {
         }
         Ok(caller)
     }
+}
+
+async fn run_logged<T: Send + 'static>(
+    name: &str,
+    Caller { peer, request, .. }: &Caller,
+    action: impl Future<Output = Result<T>> + Send + 'static,
+) -> Result<T> {
+    tracing::warn!(caller = name, %peer, request, "admin action");
+    let result = tokio::spawn(action).await.unwrap_or_else(|_| Err(ApiError::internal()));
+    result.inspect_err(|error| tracing::warn!(caller = name, request, error = error.error, "admin action failed"))
 }
 
 fn is_api(path: &str) -> bool {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    ObjectRef,
+    ObjectRef, Timestamp,
     check::{Cause, Reason, Severity},
 };
-use mcdns_runtime::internal::{Audience, Problem, ProblemList, Topic};
+use mcdns_runtime::internal::{Audience, Extent, MAX_CONSEQUENCES, Problem, ProblemList, Root, Topic};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,37 +37,78 @@ pub struct Attention {
     /// The first few problems that follow from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consequences: Vec<String>,
+    /// When it began, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub since: Option<Timestamp>,
+    /// The console's page for each of the `consequences`.
+    #[serde(skip)]
+    pub(crate) consequence_links: Vec<String>,
+    /// The number of all problems that follow from it.
+    #[serde(skip)]
+    pub(crate) consequence_count: usize,
 }
 
 impl Attention {
     fn new(severity: Severity, check: &Topic, message: String, link: String) -> Self {
-        Self { severity, message, link, check: check.name(), help: None, namespace: None, consequences: Vec::new() }
+        Self {
+            severity,
+            message,
+            link,
+            check: check.name(),
+            help: None,
+            namespace: None,
+            consequences: Vec::new(),
+            since: None,
+            consequence_links: Vec::new(),
+            consequence_count: 0,
+        }
+    }
+
+    fn of(root: &Root<'_>, extent: Extent) -> Self {
+        let problem = root.problem;
+        let consequences = root.consequence_lines(extent);
+        let mut links: Vec<String> = root.consequences.iter().take(consequences.len()).map(|one| page(one)).collect();
+        // The last line counts the consequences that are not listed.
+        if root.consequences.len() > extent.limit(MAX_CONSEQUENCES) {
+            links.pop();
+            links.push("/ui/findings".to_owned());
+        }
+        Self {
+            help: problem.help.clone(),
+            namespace: problem.namespace().map(str::to_owned),
+            consequences,
+            since: problem.since,
+            consequence_links: links,
+            consequence_count: root.consequences.len(),
+            ..Self::new(problem.severity, &problem.check, root.line(), page(problem))
+        }
     }
 }
 
 /// Returns the causes and the dry runs, the most severe first.
-pub(crate) fn of_problems(list: &ProblemList, audience: &Audience) -> Vec<Attention> {
-    let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun).map(|one| (one, Vec::new()));
+pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Extent) -> Vec<Attention> {
+    let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun);
+    let dry_runs = dry_runs.map(|problem| Root { problem, other_clusters: Vec::new(), consequences: Vec::new() });
     let mut by_check = BTreeMap::<_, Vec<_>>::new();
-    for (problem, consequences) in list.roots(audience).into_iter().chain(dry_runs) {
-        by_check.entry(&problem.check).or_default().push((problem, consequences));
+    for root in list.roots(audience, extent).into_iter().chain(dry_runs) {
+        by_check.entry(&root.problem.check).or_default().push(root);
     }
-    let describe = |(problem, consequences): (&Problem, _)| Attention {
-        help: problem.help.clone(),
-        namespace: problem.namespace().map(str::to_owned),
-        consequences,
-        ..Attention::new(problem.severity, &problem.check, problem.line(), page(problem))
-    };
     let mut all = Vec::new();
-    for (check, problems) in by_check {
-        all.extend(shortened(problems.into_iter().map(describe), check, "problems", "/ui/findings"));
+    for (check, roots) in by_check {
+        let items = roots.iter().map(|root| Attention::of(root, extent));
+        all.extend(shortened(items, extent, check, "problems", "/ui/findings"));
     }
     all.sort_by_key(|one| one.severity);
     all
 }
 
 /// Returns the cordons and drains, given whether each cluster is cordoned.
-pub(crate) fn of_operations(clusters: &BTreeMap<&str, bool>, drains: &[DrainSummary]) -> Vec<Attention> {
+pub(crate) fn of_operations(
+    clusters: &BTreeMap<&str, bool>,
+    drains: &[DrainSummary],
+    extent: Extent,
+) -> Vec<Attention> {
     let note = |pool: &str, message| {
         let (path, key) = if clusters.contains_key(pool) { ("/ui/cluster", "name") } else { ("/ui/names", "cluster") };
         Attention::new(Severity::Info, &Topic::Members, message, link(path, &[(key, pool)]))
@@ -79,17 +120,18 @@ pub(crate) fn of_operations(clusters: &BTreeMap<&str, bool>, drains: &[DrainSumm
         note(&drain.cluster, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent))
     });
     let all: Vec<_> = cordons.chain(drains).collect();
-    shortened(all.into_iter(), &Topic::Members, "cordons and drains", "/#traffic")
+    shortened(all.into_iter(), extent, &Topic::Members, "cordons and drains", "/#traffic")
 }
 
 /// Takes the first few items, and adds one that counts the rest.
 fn shortened(
     mut items: impl ExactSizeIterator<Item = Attention>,
+    extent: Extent,
     check: &Topic,
     what: &str,
     link: &str,
 ) -> Vec<Attention> {
-    let mut shown: Vec<_> = items.by_ref().take(MAX_OF_A_KIND).collect();
+    let mut shown: Vec<_> = items.by_ref().take(extent.limit(MAX_OF_A_KIND)).collect();
     let rest = items.len();
     shown.extend(items.next().map(|next| match rest {
         1 => next,
@@ -98,7 +140,8 @@ fn shortened(
     shown
 }
 
-fn page(problem: &Problem) -> String {
+/// The path of the console's page that tells most about a problem.
+pub(crate) fn page(problem: &Problem) -> String {
     match (&problem.check, &problem.cause, problem.subject.as_ref().and_then(ObjectRef::record)) {
         (Topic::Publishing | Topic::Publisher(_), ..) => "/ui/publishers".to_owned(),
         (Topic::Names, _, Some(record)) if problem.is_about_health() => {

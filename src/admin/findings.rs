@@ -1,6 +1,10 @@
 //! Findings as the API sends them.
 
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity};
+use mcdns_model::{
+    Timestamp,
+    check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity},
+};
+use mcdns_runtime::internal::Problem;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -41,6 +45,16 @@ pub struct ReportedFinding {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<String>,
+    /// When it began, in milliseconds since 1970. Only a running server knows that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub since: Option<Timestamp>,
+}
+
+impl From<&Problem> for ReportedFinding {
+    fn from(problem: &Problem) -> Self {
+        Self { since: problem.since, ..Self::from(&problem.diagnostic) }
+    }
 }
 
 impl From<&Diagnostic> for ReportedFinding {
@@ -55,6 +69,7 @@ impl From<&Diagnostic> for ReportedFinding {
             message,
             help,
             reason: Some(diagnostic.reason.as_str().to_owned()),
+            since: None,
         }
     }
 }
@@ -62,7 +77,7 @@ impl From<&Diagnostic> for ReportedFinding {
 /// The code stands in for a reason that is missing, unknown, or belongs to another code. The subject is not sent.
 impl From<ReportedFinding> for Diagnostic {
     fn from(reported: ReportedFinding) -> Self {
-        let ReportedFinding { place, object, field, code, severity, message, help, reason } = reported;
+        let ReportedFinding { place, object, field, code, severity, message, help, reason, since: _ } = reported;
         let reason = reason.as_deref().and_then(Reason::parse).filter(|reason| reason.code() == code);
         let finding = Finding { place, object, field, code, severity, message, help };
         Self { reason: reason.unwrap_or(Reason::Code(code)), ..finding.into() }

@@ -8,21 +8,16 @@ use std::{
 };
 
 use mcdns_engine::{Engine, NameState, RecordSummary, ServedView};
-use mcdns_model::{
-    ClusterName, RecordId,
-    check::{Diagnostic, Severity},
-    view::View,
-};
+use mcdns_model::{ClusterName, RecordId, check::Severity, view::View};
 use mcdns_runtime::{
     State,
-    internal::{Commit, ProblemList},
+    internal::{Commit, Problem, ProblemList},
 };
 use tokio::sync::MutexGuard;
 
 use crate::{
     Admin,
     error::{ApiError, Result},
-    paging::{Limit, Page},
     views,
 };
 
@@ -53,7 +48,7 @@ pub(crate) struct Index {
     /// Parallel to [`Engine::served`].
     pub(crate) views: Vec<ViewIndex>,
     /// Errors first. Those of the engine are as of its last review.
-    findings: Vec<Diagnostic>,
+    findings: Vec<Problem>,
     /// What remains to be fetched. It is kept here because a request can be cancelled at any read.
     pending: Changed,
 }
@@ -73,6 +68,7 @@ pub(crate) struct ViewIndex {
 }
 
 pub(crate) struct IndexedRecord {
+    pub(crate) key: RecordId,
     /// `Kind namespace/name`.
     pub(crate) title: String,
     /// The title in lower case.
@@ -153,19 +149,30 @@ impl Admin {
             }
             self.fetch_other_names(index, pending).await?;
         }
-        if !index.pending.keeps_findings {
-            let mut findings: Vec<_> = self.problems(false).await?.iter().map(|one| one.diagnostic.clone()).collect();
-            findings.sort_by(|one, other| (one.severity, one).cmp(&(other.severity, other)));
-            index.findings = findings;
-        }
-        index.pending = Changed::NOTHING;
+        index.pending = Changed { keeps_findings: index.pending.keeps_findings, ..Changed::NOTHING };
         Ok(index)
     }
 
-    /// Returns the current list of problems; see [`mcdns_runtime::RuntimeHandle::current_problems`].
+    /// Like [`Admin::index`], with current findings. Few requests need those, and an outage can cause thousands.
+    pub(crate) async fn index_with_findings(&self) -> Result<MutexGuard<'_, Index>> {
+        let mut index = self.index().await?;
+        if !index.pending.keeps_findings {
+            let mut findings = self.problems(false).await?.into_problems();
+            findings.sort_by(|one, other| (one.severity, &one.diagnostic).cmp(&(other.severity, &other.diagnostic)));
+            index.findings = findings;
+            index.pending.keeps_findings = true;
+        }
+        Ok(index)
+    }
+
+    /// Returns the current list of problems with their start times; see [`mcdns_runtime::RuntimeHandle::current_problems`].
     pub(crate) async fn problems(&self, is_exact: bool) -> Result<ProblemList> {
         let runtime = self.runtime.clone();
-        self.view(move |state| runtime.current_problems(state, is_exact)).await
+        let mut problems = self.view(move |state| runtime.current_problems(state, is_exact)).await?;
+        let now = mcdns_runtime::now();
+        let monitor = self.monitor();
+        problems.set_start_times(|problem| monitor.start_of(problem, now));
+        Ok(problems)
     }
 
     /// Runs `read` with the engine and the index's view.
@@ -232,15 +239,16 @@ impl Index {
         })
     }
 
-    pub(crate) fn findings_page<T>(
+    /// Returns the findings with this severity that this namespace has to fix. Use [`Admin::index_with_findings`].
+    pub(crate) fn findings(
         &self,
         severity: Option<Severity>,
-        offset: usize,
-        limit: Limit,
-        convert: impl FnMut(&Diagnostic) -> T,
-    ) -> Page<T> {
-        let matching = self.findings.iter().filter(|finding| severity.is_none_or(|wanted| wanted == finding.severity));
-        Page::of(matching, offset, limit, convert)
+        namespace: Option<&str>,
+    ) -> impl Iterator<Item = &Problem> {
+        self.findings.iter().filter(move |finding| {
+            severity.is_none_or(|wanted| wanted == finding.severity)
+                && namespace.is_none_or(|wanted| finding.namespace() == Some(wanted))
+        })
     }
 }
 
@@ -270,7 +278,7 @@ impl ViewIndex {
         let Some(summary) = summary else { return };
         self.totals.add(&summary);
         let title = key.to_string();
-        let record = Arc::new(IndexedRecord { searched: title.to_lowercase(), title, summary });
+        let record = Arc::new(IndexedRecord { key: key.clone(), searched: title.to_lowercase(), title, summary });
         self.names.extend(record.summary.names.iter().map(|name| (name.to_string(), record.clone())));
         self.records.insert(key, record);
     }

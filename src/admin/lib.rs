@@ -3,7 +3,7 @@
 //! ```text
 //!   request ─► access::guard ─┬─ /api/v1 (JSON) ───┐    one module per subject     ┌─ views and commands ─► runtime
 //!                             ├─ / and /ui (HTML) ─┼─► overview, names, drain, … ──┤
-//!                             └─ unversioned ──────┘                               └─ index, events ◄─ commits
+//!                             └─ unversioned ──────┘                               └─ index, events, monitor ◄─ commits
 //! ```
 //!
 //! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a slow update
@@ -28,8 +28,10 @@ pub mod explain;
 pub mod families;
 mod findings;
 pub mod host_metrics;
+mod impact;
 mod index;
 mod metrics;
+mod monitor;
 pub mod names;
 #[doc(hidden)]
 pub mod objects;
@@ -49,6 +51,8 @@ mod server_metrics;
 mod simulate;
 mod site_metrics;
 mod sites;
+mod text;
+mod timeline;
 pub mod traffic;
 mod traffic_metrics;
 mod views;
@@ -64,12 +68,13 @@ use std::{
 };
 
 use axum::http::StatusCode;
+use futures::future::BoxFuture;
 use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
 use mcdns_publish::{Destination, PublisherViews};
 use mcdns_runtime::{
     RuntimeHandle, State, faults,
-    internal::{Commit, Subscriber},
+    internal::{Commit, OpenState, Subscriber},
 };
 use mcdns_serve::{CertificateFiles, Server};
 use mcdns_sources::skydns::Releases;
@@ -87,10 +92,15 @@ use traffic_metrics::TrafficMetrics;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
+        access::STATED_USER_HEADER,
         estimate::describe_estimates,
         findings::ReportedFinding,
+        impact::state_label,
+        names::name_state_label,
         site_metrics::collect_sites,
         sites::{SiteContact, SitePublisher, SiteSummary, Topology},
+        text::{clock_time, full_time},
+        timeline::{EntryKind, TimelineItem, TimelinePage},
         views::{ViewSummary, select_view},
     };
 }
@@ -123,6 +133,7 @@ pub struct Admin {
 
     shared_index: index::SharedIndex,
     events: events::Events,
+    monitor: Mutex<monitor::Monitor>,
     /// Lets one simulation run at a time.
     simulations: Arc<Semaphore>,
 }
@@ -155,8 +166,17 @@ impl Admin {
 
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
+            monitor: Mutex::default(),
             simulations: Arc::new(Semaphore::new(1)),
         })
+    }
+
+    /// Continues the timeline that a state directory has, and takes its notes out of what was recovered.
+    #[doc(hidden)]
+    pub fn restore_timeline(&mut self, (_, recovered): &mut OpenState) {
+        let mut monitor = self.monitor();
+        monitor.timeline = timeline::Timeline::restore(&mut recovered.notes);
+        monitor.recorder = timeline::Recorder::continuing(&monitor.timeline);
     }
 
     /// Runs `read` on the engine's thread, where it delays changes.
@@ -203,11 +223,13 @@ impl Admin {
             self.access.tls.as_ref().map(CertificateFiles::resolver).transpose().map_err(io::Error::other)?;
         let (admin, (close, closed)) = (Arc::new(self), oneshot::channel());
         let (router, pump) = (routes::router(admin.clone()), events::pump(admin.clone()));
+        let rates = monitor::samples::measure_rates(admin.clone(), server.counters().clone());
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             tokio::select! {
                 served = mcdns_sources::listener::serve_site(listener, router, certificate) => served,
                 () = pump => Ok(()),
+                () = rates => Ok(()),
                 _ = closed => Ok(()),
             }
         };
@@ -229,9 +251,15 @@ impl Subscriber for AdminServer {
         }
         self.unsettled_inputs.send_replace(state.sites().unsettled_inputs());
         self.admin.shared_index.note(commit, state);
+        self.admin.observe(commit, state);
         self.admin.events.note(commit);
         for update in commit.updates.iter().filter(|_| !commit.initial) {
             self.admin.metrics.updated(commit.latency.as_secs_f64(), views::changed_names(update).len());
         }
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        self.admin.monitor().timeline.save(self.admin.runtime.status().state.as_deref(), mcdns_runtime::now());
+        Box::pin(std::future::ready(()))
     }
 }

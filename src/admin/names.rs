@@ -1,9 +1,9 @@
 //! The list of names, and everything about one name.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation};
+use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation, WorkloadState};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -31,6 +31,9 @@ pub struct NameSummary {
     pub record: Option<String>,
     /// The health of its record.
     pub state: Option<NameState>,
+    /// The state of its workload, which is that of the worst of its names and views. Older servers omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<WorkloadState>,
     /// `namespace/name` of its TrafficPolicy.
     pub policy: Option<String>,
     /// The pools of its record.
@@ -95,8 +98,15 @@ pub(crate) struct NamesQuery {
     /// Only names in this state.
     #[param(inline)]
     pub(crate) state: Option<NameState>,
+    /// Only names whose workload is in this state.
+    #[param(inline)]
+    pub(crate) workload: Option<WorkloadState>,
+    /// Only names of the workloads in this namespace.
+    pub(crate) namespace: Option<String>,
     /// Only names that have this cluster or external target as a pool.
     pub(crate) cluster: Option<String>,
+    /// Only names for which one of these clusters or external targets fails; they are separated by commas.
+    pub(crate) failing: Option<String>,
     /// The view whose names are listed; by default the last.
     pub(crate) view: Option<String>,
     /// Items to skip.
@@ -106,23 +116,61 @@ pub(crate) struct NamesQuery {
     pub(crate) limit: Limit,
 }
 
-pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Page<NameSummary>> {
+/// A page of the names that match a query.
+pub(crate) struct Found {
+    pub(crate) page: Page<NameSummary>,
+    /// The number of matching names that workloads have. The others are static, or come from DNSEndpoints.
+    pub(crate) names_of_workloads: usize,
+    /// The number of those workloads.
+    pub(crate) workloads: usize,
+}
+
+/// Each state of a name with its label, the worst first.
+pub(crate) const NAME_STATES: [(NameState, &str); 7] = [
+    (NameState::NoAddresses, "No addresses"),
+    (NameState::NoReadyEndpoints, "No ready endpoints"),
+    (NameState::FailedOpen, "Failed open"),
+    (NameState::AllUnready, "All unready"),
+    (NameState::FailedOver, "Failed over"),
+    (NameState::Degraded, "Degraded"),
+    (NameState::Healthy, "Healthy"),
+];
+
+/// The label of a state for people.
+#[doc(hidden)]
+pub fn name_state_label(state: NameState) -> &'static str {
+    NAME_STATES.iter().find(|(other, _)| *other == state).map_or("Unknown", |(_, label)| label)
+}
+
+pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     let text = query.q.to_lowercase();
-    let words: Vec<&str> = text.split_whitespace().map(|word| word.trim_end_matches('.')).collect();
+    let terms: Vec<&str> = text.split_whitespace().map(|term| term.trim_end_matches('.')).collect();
     let index = admin.index().await?;
     let index = index.in_view(query.view.as_deref())?;
+    let unhealthy = admin.monitor().health.unhealthy_workloads();
+    let failing = query.failing.as_deref().map(|pools| admin.monitor().health.failing_in(&pools.split(',').collect()));
+    let workload_state =
+        |record: &IndexedRecord| unhealthy.get(&record.key.without_host()).copied().unwrap_or(WorkloadState::Healthy);
+    let is_selected = |record: &IndexedRecord| {
+        let usage = &record.summary.usage;
+        query.state.is_none_or(|state| usage.state == state)
+            && query.workload.is_none_or(|state| workload_state(record) == state)
+            && query.namespace.as_deref().is_none_or(|namespace| *record.key.name.namespace == *namespace)
+            && query.cluster.as_deref().is_none_or(|cluster| usage.pools.iter().any(|pool| *pool.name == *cluster))
+            && failing.as_ref().is_none_or(|failing| failing.contains(&record.key))
+    };
     let of_records = index.names.iter().map(|(name, record)| (name, Some(&**record)));
     let others = index.other_names.iter().filter(|name| !index.names.contains_key(*name)).map(|name| (name, None));
     let matches = |(name, record): &(&String, Option<&IndexedRecord>)| {
-        let usage = record.map(|record| &record.summary.usage);
-        let mut pools = usage.into_iter().flat_map(|usage| &usage.pools);
-        query.state.is_none_or(|state| usage.is_some_and(|usage| usage.state == state))
-            && query.cluster.as_deref().is_none_or(|cluster| pools.any(|pool| *pool.name == *cluster))
-            && words.iter().all(|word| name.contains(word) || record.is_some_and(|one| one.searched.contains(word)))
+        record.map_or(!query.selects_workloads(), is_selected)
+            && terms.iter().all(|term| name.contains(term) || record.is_some_and(|one| one.searched.contains(term)))
     };
     let mut found: Vec<_> = of_records.chain(others).filter(matches).collect();
     found.sort_by_key(|(name, _)| *name);
-    Ok(Page::of(found, query.offset, query.limit, |(name, record)| {
+    let records = found.iter().filter_map(|(_, record)| *record);
+    let names_of_workloads = records.clone().count();
+    let workloads = records.map(|record| record.key.without_host()).collect::<BTreeSet<_>>().len();
+    let page = Page::of(found, query.offset, query.limit, |(name, record)| {
         let pools = record.iter().flat_map(|record| &record.summary.usage.pools).map(|pool| PoolSummary {
             name: pool.name.to_string(),
             share: f64::from(pool.parts) * 100.0 / f64::from(RecordUsage::WHOLE),
@@ -132,11 +180,21 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Page<Nam
             name: name.clone(),
             record: record.map(|record| record.title.clone()),
             state: record.map(|record| record.summary.usage.state),
+            workload: record.map(workload_state),
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
             pools: pools.collect(),
             view: index.name().map(str::to_owned),
         }
-    }))
+    });
+    Ok(Found { page, names_of_workloads, workloads })
+}
+
+impl NamesQuery {
+    /// Whether it has a filter that no static name can match.
+    pub(crate) fn selects_workloads(&self) -> bool {
+        let has_text_filter = [&self.namespace, &self.cluster, &self.failing].iter().any(|filter| filter.is_some());
+        has_text_filter || self.state.is_some() || self.workload.is_some()
+    }
 }
 
 pub(crate) async fn detail(

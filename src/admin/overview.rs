@@ -4,22 +4,29 @@ use std::collections::BTreeMap;
 
 use mcdns_engine::{ClusterState, NameState};
 use mcdns_model::{
+    Timestamp,
     check::checklist::{Check, ScopeVerdicts, Verdict},
     health::{Health, Standing},
 };
 use mcdns_runtime::{
     State,
-    internal::{Audience, Topic},
+    internal::{Audience, Extent, Topic},
     now, plural,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use crate::attention::Attention;
 use crate::{
-    Admin, attention, drain::DrainSummary, error::Result, index::PoolTotal, readiness, sites::SiteSummary,
+    Admin, attention, drain::DrainSummary, error::Result, impact, index::PoolTotal, readiness, sites::SiteSummary,
     views::ViewSummary,
 };
+pub use crate::{
+    attention::Attention,
+    impact::{Impact, WorkloadCounts},
+};
+
+/// The most outages that are listed, unless all are asked for.
+const MAX_IMPACTS: usize = 4;
 
 /// What is down, and where traffic goes, as one replica sees it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -32,6 +39,15 @@ pub struct Overview {
     /// The verdicts by owner, whichever scope is asked for. Older servers omit them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<ScopeVerdicts>,
+    /// The outages, the largest first. At most four are listed, unless all are asked for.
+    #[serde(default)]
+    pub impact: Vec<Impact>,
+    /// The number of further outages.
+    #[serde(default)]
+    pub more_impact: usize,
+    /// The workloads of all views by state, or those of the namespace that is asked for. Older servers omit them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workloads: Option<WorkloadCounts>,
     /// The checklist of this replica. `mcdns status` adds the checks of the host cluster.
     #[serde(default)]
     pub checks: Vec<Check>,
@@ -79,6 +95,10 @@ pub struct ClusterSummary {
     pub health: String,
     /// The reason in its condition.
     pub reason: Option<String>,
+    /// Since when it has not been ready, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub unready_since: Option<Timestamp>,
     /// Whether it is cordoned, in the host or at this replica.
     pub cordoned: bool,
     /// Its region.
@@ -134,10 +154,15 @@ impl ClusterStatus {
 }
 
 pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overview> {
-    overview_for(admin, view, &Audience::All).await
+    overview_for(admin, view, &Audience::All, Extent::Brief).await
 }
 
-pub(crate) async fn overview_for(admin: &Admin, view: Option<&str>, audience: &Audience) -> Result<Overview> {
+pub(crate) async fn overview_for(
+    admin: &Admin,
+    view: Option<&str>,
+    audience: &Audience,
+    extent: Extent,
+) -> Result<Overview> {
     let index = admin.index().await?;
     let ((mut clusters, drains, leader), sites) =
         admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()))).await?;
@@ -166,11 +191,23 @@ pub(crate) async fn overview_for(admin: &Admin, view: Option<&str>, audience: &A
     }
     let readiness = readiness::of(admin);
     let problems = admin.problems(false).await?;
-    let mut attention = attention::of_problems(&problems, audience);
-    attention
-        .extend(attention::of_operations(&clusters.iter().map(|one| (&*one.name, one.cordoned)).collect(), &drains));
+    let (mut impact, workloads) = {
+        let health = &admin.monitor().health;
+        for cluster in &mut clusters {
+            cluster.unready_since = health.clusters.get(&*cluster.name).and_then(|one| one.unready_since);
+        }
+        (impact::all(health, &problems, audience, now()), WorkloadCounts::of(health, audience.namespace()))
+    };
+    let more_impact = impact.len().saturating_sub(extent.limit(MAX_IMPACTS));
+    impact.truncate(extent.limit(MAX_IMPACTS));
+    let mut attention = attention::of_problems(&problems, audience, extent);
+    attention.extend(attention::of_operations(
+        &clusters.iter().map(|one| (&*one.name, one.cordoned)).collect(),
+        &drains,
+        extent,
+    ));
     let views = index.views.iter().filter_map(|one| one.view.as_ref());
-    let mut checks = problems.checklist(audience);
+    let mut checks = problems.checklist(audience, extent);
     // The count shows that a namespace is misspelt, or is not that of any workload.
     if let Audience::Namespaces(Some(namespace)) = audience
         && let Some(names) = checks.iter_mut().find(|check| check.name == Topic::Names.name())
@@ -180,6 +217,9 @@ pub(crate) async fn overview_for(admin: &Admin, view: Option<&str>, audience: &A
     Ok(Overview {
         verdict: Verdict::of(&checks),
         verdicts: Some(problems.verdicts()),
+        impact,
+        more_impact,
+        workloads: Some(workloads),
         checks,
         ready: readiness.is_ready && !admin.runtime.is_shutting_down(),
         leader,
@@ -214,6 +254,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
             }
             .to_owned(),
             reason: condition.and_then(|condition| condition.reason.as_deref()).map(str::to_owned),
+            unready_since: None,
             cordoned: cluster.cordoned,
             region: cluster.locality.region.as_deref().map(str::to_owned),
             availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),

@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use crate::{
     Admin,
-    access::{self, Caller},
+    access::{self, Caller, Operation},
     api, console, cordon,
     drain::{self, DrainRequest, DrainSource},
     error::{ApiError, Result},
@@ -108,7 +108,8 @@ async fn apply_plan(State(admin): Shared, caller: Caller, Query(query): Query<Pl
 
 async fn cordon<const CORDONED: bool>(State(admin): Shared, caller: Caller, Path(cluster): Path<String>) -> Response {
     let action = cordon::set(admin.clone(), cluster.clone(), CORDONED.then(String::new), LOCAL);
-    line(admin.act(&caller, Permission::Cordon(cluster.clone()), action).await.map(|done| done.text(&cluster)))
+    let operation = if CORDONED { Operation::Cordon(&cluster) } else { Operation::Uncordon(&cluster) };
+    line(admin.operate(&caller, operation, action).await.map(|done| done.text(&cluster)))
 }
 
 async fn drain(
@@ -119,7 +120,8 @@ async fn drain(
 ) -> Response {
     let shared = admin.clone();
     if !request.dry_run {
-        return json(admin.act(&caller, Permission::Drain, drain::start(shared, cluster, request, LOCAL)).await);
+        let action = drain::start(shared, cluster.clone(), request, LOCAL);
+        return json(admin.operate(&caller, Operation::Drain(&cluster), action).await);
     }
     let DrainRequest { namespaces, records, to, over, ttl, .. } = request;
     let (action, to) = (Action::Drain, to.map(|to| to.to_string()));
@@ -134,22 +136,22 @@ async fn undrain(
     Query(request): Query<DrainRequest>,
 ) -> Response {
     let shared = admin.clone();
-    let action = async move {
-        if request.dry_run {
-            return Ok(request.select(&cluster, drain::list(&shared).await?, &DrainSource::Admin));
-        }
-        drain::remove(shared, cluster, request, LOCAL).await
-    };
-    json(admin.act(&caller, Permission::Undrain, action).await)
+    if !request.dry_run {
+        let action = drain::remove(shared, cluster.clone(), request, LOCAL);
+        return json(admin.operate(&caller, Operation::Undrain(&cluster), action).await);
+    }
+    let preview = async move { Ok(request.select(&cluster, drain::list(&shared).await?, &DrainSource::Admin)) };
+    json(admin.act(&caller, Permission::Undrain, preview).await)
 }
 
 async fn release(State(admin): Shared, caller: Caller, Path(checksum): Path<String>) -> Response {
-    let released = admin.act(&caller, Permission::Release, release::release(admin.clone(), checksum)).await;
+    let action = release::release(admin.clone(), checksum.clone());
+    let released = admin.operate(&caller, Operation::Release(&checksum), action).await;
     line(released.map(|released| released.message))
 }
 
 async fn release_keys(State(admin): Shared, caller: Caller, Path(word): Path<String>) -> Response {
-    line(admin.act(&caller, Permission::Release, release::release_keys(admin.clone(), word)).await)
+    line(admin.operate(&caller, Operation::Release(&word), release::release_keys(admin.clone(), word.clone())).await)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use comfy_table::{ContentArrangement, presets};
+use comfy_table::{ColumnConstraint, ContentArrangement, Width, presets};
 use indicatif::{ProgressBar, ProgressStyle};
 use mcdns_model::check::{Finding, OneLine, Severity, escape_invisible};
 pub use mcdns_runtime::plural;
@@ -130,10 +130,16 @@ impl Output {
     ///
     /// The stream cannot be written to. A broken pipe is not an error.
     pub fn print(&self, text: &str) -> io::Result<()> {
+        self.print_if_read(text).map(drop)
+    }
+
+    /// Like [`Output::print`], and returns false if the reader of a pipe has gone.
+    #[expect(clippy::unused_self, reason = "all output goes through this type")]
+    pub(crate) fn print_if_read(self, text: &str) -> io::Result<bool> {
         let mut out = io::stdout().lock();
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            other => other,
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
+            other => other.map(|()| true),
         }
     }
 
@@ -180,7 +186,7 @@ impl Output {
 
     /// A table: drawn on a terminal, tab-separated in a pipe.
     pub fn table(&self, headers: &[&str], rows: &[Vec<String>]) -> String {
-        let cell = |text: &String| if is_painted(text) { text.clone() } else { OneLine(text).to_string() };
+        let cell = |text: &String| if painted_text(text).is_some() { text.clone() } else { OneLine(text).to_string() };
         let rows = rows.iter().map(|row| row.iter().map(cell).collect::<Vec<String>>());
         if !self.terminal {
             let body: String = rows.map(|row| row.join("\t") + "\n").collect();
@@ -194,6 +200,7 @@ impl Output {
         }
         table.set_header(headers.iter().map(|head| self.paint(Paint::Strong, head)));
         table.add_rows(rows);
+        keep_words_whole(&mut table);
         let text = table.to_string();
         text.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
     }
@@ -216,6 +223,23 @@ impl Output {
         }
         bar.enable_steady_tick(Duration::from_millis(500));
         bar
+    }
+}
+
+/// Makes each column as wide as its longest word, so that a narrow terminal never splits a name or an address.
+fn keep_words_whole(table: &mut comfy_table::Table) {
+    /// The spaces that a column has around its text.
+    const PADDING: usize = 2;
+    let longest_word = |cell: &comfy_table::Cell| {
+        let text = cell.content();
+        painted_text(&text).unwrap_or(&text).split(' ').map(|word| word.chars().count()).max()
+    };
+    for index in 0..table.column_count() {
+        let longest = table.column_cells_with_header_iter(index).flatten().filter_map(longest_word).max();
+        let width = u16::try_from(longest.unwrap_or_default() + PADDING).unwrap_or(u16::MAX);
+        if let Some(column) = table.column_mut(index) {
+            column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(width)));
+        }
     }
 }
 
@@ -254,12 +278,12 @@ fn painted(colours: bool, paint: Paint, text: &str) -> String {
     format!("{}{text}{RESET}", paint.escape_code())
 }
 
-/// Whether a text looks like the output of [`painted`]. Text from an object can imitate that to get a colour, but
-/// cannot inject other escape sequences.
-fn is_painted(text: &str) -> bool {
+/// Removes the colour from a text that looks like the output of [`painted`]. Text from an object can imitate that to get
+/// a colour, but cannot inject other escape sequences.
+fn painted_text(text: &str) -> Option<&str> {
     let inner = |paint: Paint| text.strip_prefix(paint.escape_code())?.strip_suffix(RESET);
     let all = [Paint::Good, Paint::Odd, Paint::Bad, Paint::Strong, Paint::Faint];
-    all.into_iter().filter_map(inner).any(|inner| OneLine(inner).to_string() == inner)
+    all.into_iter().filter_map(inner).find(|inner| OneLine(inner).to_string() == *inner)
 }
 
 #[cfg(test)]
@@ -282,6 +306,17 @@ mod tests {
         assert_eq!(painted, "\u{1b}[32ma\\u{1b}[2J\u{1b}[0m");
         let table = colours.table(&["A", "B"], &[vec![painted.clone(), "x\ty\n\u{1b}[31mz".to_owned()]]);
         assert_eq!(table, format!("A\tB\n{painted}\tx\\ty\\n\\u{{1b}}[31mz\n"));
+    }
+
+    #[test]
+    fn a_narrow_terminal_breaks_a_cell_only_between_words() {
+        let name = "checkout.shop.galactic.svc.ap-northeast-1.example.com";
+        let mut table = comfy_table::Table::new();
+        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(80).set_header(["NAME", "WHY", "SOURCE"]);
+        table.add_row([name, "the cluster is unready and the grace period is over", "ServiceDNSRecord shop/checkout"]);
+        keep_words_whole(&mut table);
+        let text = table.to_string();
+        assert!(text.contains(name) && text.contains("ServiceDNSRecord") && text.lines().count() > 5, "{text}");
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub async fn check_crds(client: &Client) -> Check {
             Ok(found) => {
                 versions.extend(text(&found["metadata"]["annotations"][crd::VERSION_ANNOTATION]).parse::<u32>());
             }
-            Err(_) => return Check::new("CRDs", "not checked, because they cannot be read"),
+            Err(_) => return Check::skipped("CRDs", "not checked, because they cannot be read"),
         }
     }
     let help =

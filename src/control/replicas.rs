@@ -3,8 +3,8 @@
 use std::{pin::pin, time::Duration};
 
 use futures::future::{Either, select};
-use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, Client, client::UpgradeConnectionError};
+use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Pod};
+use kube::{Api, Client, api::PostParams, client::UpgradeConnectionError};
 use mcdns_model::check::OneLine;
 use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
@@ -153,6 +153,14 @@ impl Replica {
             }
         }
         Ok(None)
+    }
+
+    /// Asks the API server who the user of the kubeconfig is; `None` if it does not say.
+    #[doc(hidden)]
+    pub async fn user_name(&self) -> Option<String> {
+        let reviews = Api::<SelfSubjectReview>::all(self.client.clone());
+        let review = timeout(TIMEOUT, reviews.create(&PostParams::default(), &SelfSubjectReview::default())).await;
+        review.ok()?.ok()?.status?.user_info?.username
     }
 
     /// Opens a connection to the admin port by port forwarding. The replica sees a loopback client.

@@ -38,8 +38,12 @@ pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, RELEASE_ANNOTATI
 pub use inspect::{
     AddressExplanation, ClusterEntry, ClusterExplanation, DrainReport, Explanation, Inspector, LevelRouting,
     NameRouting, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
-    StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WrittenConditions,
+    StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
+#[doc(hidden)]
+pub use inspect::{PoolHealth, RecordHealth};
+#[doc(hidden)]
+pub use layer::PoolFault;
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{

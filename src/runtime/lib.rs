@@ -67,7 +67,7 @@ pub mod internal {
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
         problem_log::ProblemLog,
-        problems::{Audience, Problem, ProblemList, Topic},
+        problems::{Audience, Extent, Identity, MAX_CONSEQUENCES, Problem, ProblemList, Root, TOGETHER_MILLIS, Topic},
         publishers::{lease_check::check_leases, site_view},
         readiness::ServerReadiness,
         site_rounds::load_sites,

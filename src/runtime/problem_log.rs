@@ -60,6 +60,11 @@ impl ProblemLog {
         Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: BTreeMap::new() }
     }
 
+    /// Every server is unready for a moment after its start. In a terminal, logging that as an error would alarm the user.
+    fn is_part_of_startup(&self, problem: &Problem) -> bool {
+        problem.reason == Reason::ServerNotReady && !self.logs_initial && self.started.elapsed() < SETTLE_TIME
+    }
+
     /// Returns whether the problem should be logged as a warning now, and if so records that it was.
     fn take_warning(&mut self, problem: &Problem, now: Instant) -> bool {
         if problem.severity == Severity::Info {
@@ -93,14 +98,18 @@ impl Subscriber for ProblemLog {
         }
         // The end of `PublishersNotStarted` is not logged, because the publishers log their own start.
         for problem in commit.ended_problems.iter().filter(|one| one.reason != Reason::PublishersNotStarted) {
-            self.open.remove(&problem.identity());
+            let has_warned = self.open.remove(&problem.identity()).is_some_and(|(_, warned)| warned != Severity::Info);
+            if self.is_part_of_startup(problem) && !has_warned {
+                continue;
+            }
             let finding = Finding { help: None, ..problem.finding.clone() };
             log("finding ended", false, &finding.into(), Some(problem));
         }
         let new: BTreeSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
         // The code that loads the settings logs their findings.
         for problem in list.iter().filter(|one| one.source != SourceId::SETTINGS) {
-            let (is_new, is_warning) = (new.contains(&problem.diagnostic), self.take_warning(problem, Instant::now()));
+            let is_new = new.contains(&problem.diagnostic) && !self.is_part_of_startup(problem);
+            let is_warning = self.take_warning(problem, Instant::now());
             if (is_new || is_warning) && (self.logs_initial || !commit.initial) {
                 log(if is_new { "new finding" } else { "finding persists" }, is_warning, problem, Some(problem));
             }
@@ -122,7 +131,7 @@ mod tests {
             (Reason::WatchFailing, Some(0), [false; 3]),
         ] {
             let diagnostic = Diagnostic::new(reason, "");
-            let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Members, parent };
+            let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Members, parent, since: None };
             let mut log = ProblemLog::new(RuntimeHandle::new().0, true);
             let times = [10, 30, 40].map(|seconds| log.started + Duration::from_secs(seconds));
             assert_eq!(times.map(|now| log.take_warning(&problem, now)), expected, "{reason:?}");

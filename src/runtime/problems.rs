@@ -14,15 +14,16 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Deref,
+    sync::Arc,
 };
 
 pub use mcdns_model::check::Topic;
 use mcdns_model::{
-    ResourceKind,
+    ClusterName, ResourceKind, Timestamp,
     check::{Diagnostic, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
 };
 
-pub use self::checklist::Audience;
+pub use self::checklist::{Audience, Extent, MAX_CONSEQUENCES, Root, TOGETHER_MILLIS};
 use crate::SourceId;
 
 /// A finding, with its source, its check and its cause.
@@ -37,10 +38,12 @@ pub struct Problem {
     pub check: Topic,
     /// The index of the problem's root cause in the list; `None` if it is a root cause itself.
     pub parent: Option<usize>,
+    /// When the problem began; `None` until [`ProblemList::set_start_times`] is called.
+    pub since: Option<Timestamp>,
 }
 
 /// Identifies a problem across changes of its text or severity.
-pub(crate) type Identity = (Topic, Reason, [Option<String>; 4]);
+pub type Identity = (Topic, Reason, [Option<String>; 4]);
 
 /// All problems of a server at one time.
 #[derive(Debug, Default)]
@@ -48,11 +51,15 @@ pub struct ProblemList {
     problems: Vec<Problem>,
     /// The summary text of each check, such as `2 of 3 ready`.
     summaries: BTreeMap<Topic, String>,
+    /// The checks that could not run, or only in part.
+    skipped: BTreeSet<Topic>,
+    /// The region of each cluster that has one.
+    regions: BTreeMap<ClusterName, Arc<str>>,
 }
 
 impl Problem {
     fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
-        Self { check: topic_of(&diagnostic, source), diagnostic, source, parent: None }
+        Self { check: topic_of(&diagnostic, source), diagnostic, source, parent: None, since: None }
     }
 
     /// The application namespace whose owners must fix the problem; `None` for a problem of the installation.
@@ -94,7 +101,8 @@ impl Problem {
         self.help.as_deref().unwrap_or("run `mcdns findings`")
     }
 
-    pub(crate) fn identity(&self) -> Identity {
+    /// What stays the same while the text or the severity of the problem changes.
+    pub fn identity(&self) -> Identity {
         let file = self.place.as_ref().map(|place| place.file.to_string());
         let subject = self.object.clone().or_else(|| file.is_none().then(|| self.message.clone()));
         let name = self.dns_name.as_deref().map(str::to_owned);
@@ -132,6 +140,18 @@ impl ProblemList {
     /// All problems, including consequences and information.
     pub fn iter(&self) -> impl Iterator<Item = &Problem> {
         self.problems.iter()
+    }
+
+    /// Like [`ProblemList::iter`], without copying.
+    pub fn into_problems(self) -> Vec<Problem> {
+        self.problems
+    }
+
+    /// Sets when each problem began.
+    pub fn set_start_times(&mut self, start_of: impl Fn(&Problem) -> Timestamp) {
+        for problem in &mut self.problems {
+            problem.since = Some(start_of(problem));
+        }
     }
 
     /// The verdicts for the installation and for the application namespaces.

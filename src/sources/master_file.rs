@@ -63,7 +63,24 @@ impl Reading {
 
     /// Returns the findings with their reasons.
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
-        self.findings.iter().map(diagnose).chain(self.signatures.clone()).collect()
+        let mut all: Vec<Diagnostic> = self.findings.iter().map(diagnose).collect();
+        self.add_targets(&mut all);
+        all.extend(self.signatures.clone());
+        all
+    }
+
+    /// Adds the target's name to each finding about the target of a record, because a workload may have that name.
+    fn add_targets(&self, findings: &mut [Diagnostic]) {
+        let about_targets = findings.iter_mut().filter(|finding| finding.code == FindingCode::ZoneTarget);
+        let mut by_place: BTreeMap<_, _> = about_targets.filter_map(|one| Some((one.place.clone()?, one))).collect();
+        if by_place.is_empty() {
+            return;
+        }
+        for (place, target) in self.zone.iter().flat_map(assembly::ZoneContents::address_targets) {
+            if let Some(finding) = by_place.remove(&place) {
+                finding.dns_name = Some(target.to_string().into());
+            }
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{BufRead, BufReader, Read, Write},
     net::{Shutdown, SocketAddr, TcpStream},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::mpsc::{self, Receiver, SyncSender},
     thread,
     time::{Duration, Instant},
@@ -69,7 +69,8 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> Result<()> {
     started?;
     let mut changer = Changer { name, file, asker, number: 0 };
     let result = pages(admin, &federation.global_name(0), &mut changer, report)
-        .and_then(|()| changes(setup, admin, &mut changer, report));
+        .and_then(|()| changes(setup, admin, &mut changer, report))
+        .and_then(|()| outage(&server, admin, &directory, &federation.global_name(0), report));
     server.check(&log)?;
     result
 }
@@ -103,6 +104,46 @@ fn pages(admin: SocketAddr, name: &str, changer: &mut Changer, report: &mut Repo
         report.at_most(format!("{path}, time"), "at most 100 ms", 100.0, worst, measured);
         report.at_most(format!("{path}, size"), "at most 300 KB", 300.0, size, format!("{size:.1} KB"));
         report.information(format!("{path}, first request"), format!("{cold:.1} ms"));
+    }
+    Ok(())
+}
+
+/// Makes every cluster unready, so that all workloads are down, and measures the CPU time of each page.
+fn outage(server: &Server, admin: SocketAddr, directory: &Path, name: &str, report: &mut Report) -> Result<()> {
+    let clusters = directory.join("host/clusters.json");
+    let draft = directory.join(".clusters");
+    fs::write(&draft, fs::read_to_string(&clusters)?.replace(r#""status":"True""#, r#""status":"False""#))?;
+    fs::rename(draft, clusters)?;
+    let started = Instant::now();
+    while !get(admin, "/api/v1/findings?severity=error&limit=1&offset=300")?.contains("all-clusters-unready") {
+        ensure!(started.elapsed() < DEADLINE, "the outage is not reported");
+        thread::sleep(REFRESH);
+    }
+    for path in [
+        "/",
+        "/ui/names?workload=down",
+        &format!("/ui/name?name={name}"),
+        &format!("/ui/cluster?name={CLUSTER}"),
+        "/ui/history",
+        "/ui/what-if",
+        "/ui/findings",
+        "/ui/publishers",
+    ] {
+        let mut times = Vec::new();
+        for _ in 0..REQUESTS {
+            let before = server.processor_time()?;
+            get(admin, path)?;
+            times.push(server.processor_time()? - before);
+        }
+        let middle = median(&times).unwrap_or_default();
+        let measured = format!("median {middle:.3} s, worst {:.3} s", quantile(&times, 1.0).unwrap_or_default());
+        report.at_most(
+            format!("{path}, CPU time while all workloads are down"),
+            "at most 0.2 s",
+            0.2,
+            middle,
+            measured,
+        );
     }
     Ok(())
 }
@@ -190,12 +231,18 @@ fn refresh(admin: SocketAddr, path: &str, events: &Receiver<()>) -> Result<usize
 
 /// Returns the milliseconds and the uncompressed kilobytes of a page, over a new connection.
 fn fetch(admin: SocketAddr, path: &str) -> Result<(f64, f64)> {
-    let (start, mut response) = (Instant::now(), String::new());
+    let start = Instant::now();
+    let body = get(admin, path)?;
+    Ok((start.elapsed().as_secs_f64() * 1e3, f64::from(u32::try_from(body.len())?) / 1e3))
+}
+
+/// Returns the body of a page.
+fn get(admin: SocketAddr, path: &str) -> Result<String> {
+    let mut response = String::new();
     send(admin, path)?.read_to_string(&mut response).with_context(|| format!("cannot read {path}"))?;
-    let milliseconds = start.elapsed().as_secs_f64() * 1e3;
     let (head, body) = response.split_once("\r\n\r\n").with_context(|| format!("{path}: incomplete response"))?;
     ensure!(head.starts_with("HTTP/1.1 200 "), "{path}: {}: {body:.300}", head.lines().next().unwrap_or_default());
-    Ok((milliseconds, f64::from(u32::try_from(body.len())?) / 1e3))
+    Ok(body.to_owned())
 }
 
 fn send(admin: SocketAddr, path: &str) -> Result<TcpStream> {

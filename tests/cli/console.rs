@@ -12,7 +12,7 @@ use support::{
 
 use crate::{
     browser::{Browser, ENTER},
-    program::{Program, Scratch, curl, edit, eventually, replace, text, until_equal},
+    program::{Program, Scratch, curl, edit, eventually, replace, set_ohio_ready, text, until_equal},
 };
 
 const DEMO: &str = "deploy/demo/two-regions";
@@ -55,6 +55,8 @@ fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &st
             });
             let fits = browser.evaluate("document.documentElement.scrollWidth <= innerWidth");
             assert_eq!(fits, true, "{path} is too wide at {width}");
+            let hidden = "[...document.querySelectorAll('td .badge')].filter(one => one.getBoundingClientRect().right > innerWidth)";
+            assert_eq!(browser.evaluate(&format!("{hidden}.length")), 0, "{path} hides a status at {width}");
         }
         assert_eq!(browser.evaluate("document.body.innerText.match(/.*`.*/)"), Value::Null, "{path}");
         let unnamed = "[...document.querySelectorAll('a, button, select, input:not([type=hidden])')]
@@ -121,6 +123,42 @@ fn stopping_a_backend_changes_the_pages_without_a_reload() {
 }
 
 #[test]
+fn an_outage_is_on_the_first_screen_and_stays_in_the_timeline() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let (program, browser) = (Program::run(&federation), Browser::start());
+    open(&browser, &program, "/");
+    browser.until_text("#history", "this server started");
+    set_ohio_ready(&federation, false);
+    browser.set_width(PHONE_WIDTH);
+    for path in ["/", "/ui/findings", "/ui/cluster?name=ohio-1"] {
+        open(&browser, &program, path);
+        browser.until_text("#impact", "(2 clusters): 1 workload is down, 2 are served elsewhere");
+        assert_eq!(browser.evaluate("document.querySelector('#impact').getBoundingClientRect().bottom < 500"), true);
+    }
+    browser.until_text(".facts", "Not ready since");
+    browser.until_text(".affected", "checkout.shop.galactic.svc.example.com");
+    browser.click("#impact a[href*='workload=down']");
+    browser.until_text("#live h2", "1 name from 1 workload");
+
+    set_ohio_ready(&federation, true);
+    visit(
+        &browser,
+        &program,
+        "outage",
+        &[
+            ("history", "/ui/history", "2 workloads returned to ohio-1 and ohio-2"),
+            ("name", &format!("/ui/name?name={WEB}"), "shop/web failed over from ohio-1 and ohio-2"),
+        ],
+    );
+    let band = "[...document.querySelectorAll('[aria-label=\"Health of ohio-2\"] rect')].map(one => one.classList[0])";
+    assert_eq!(browser.evaluate(&format!("{band}.slice(-2)")), json!(["failing", "serving"]));
+    open(&browser, &program, "/");
+    assert_eq!(browser.evaluate("document.querySelector('#impact').innerText"), "");
+    assert_eq!(browser.evaluate("document.querySelectorAll('#charts .event.bad').length > 0"), true);
+}
+
+#[test]
 fn a_name_is_found_with_the_keyboard_alone() {
     let (program, browser) = (Program::run(DEMO.as_ref()), Browser::start());
     open(&browser, &program, "/");
@@ -152,6 +190,13 @@ fn a_cluster_is_drained_and_restored_through_the_previews() {
     browser.click("a[href*='action=drain']");
     browser.until_text("tbody", &format!("{WEB}\t\nMoves\tohio-1, ohio-2, tokyo-1\tohio-1, tokyo-1"));
     browser.screenshot("3-drain");
+    assert_eq!(browser.evaluate("document.querySelector('#blocked')"), Value::Null);
+    assert!(
+        program
+            .page("/ui/what-if?action=drain&cluster=ohio-1")
+            .1
+            .contains("traffic of ServiceDNSRecord shop/checkout.")
+    );
     assert_eq!(program.api("GET drains"), json!([]), "a preview changes nothing");
     browser.type_into("[name=over]", "1s");
     browser.type_into("[name=ttl]", "1");
@@ -252,7 +297,7 @@ fn stale_data_and_a_lost_server_are_announced() {
     open(&browser, &program, "/");
     browser.until_text("#connection", "Live");
     fs::rename(&federation, scratch.path("away")).unwrap();
-    browser.until_text("#stale", "Stale data");
+    browser.until_text("#banners", "Stale data");
     program.kill();
     browser.until_text("#disconnected", "The server does not answer");
     browser.screenshot("3-disconnected");
@@ -261,7 +306,7 @@ fn stale_data_and_a_lost_server_are_announced() {
     browser.until_text("#attention", "Nothing needs attention");
     assert_eq!(
         browser
-            .evaluate("[document.querySelector('#disconnected').hidden, document.querySelector('#stale').innerText]"),
+            .evaluate("[document.querySelector('#disconnected').hidden, document.querySelector('#banners').innerText]"),
         json!([true, ""])
     );
 }

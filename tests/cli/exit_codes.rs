@@ -127,7 +127,7 @@ fn an_input_that_cannot_be_opened_ends_with_2_and_says_which() {
         (&["records", DEMO, "--hosts", empty], format!("the hosts file {empty} cannot be read: is a directory")),
         (&["check", missing], format!("{missing} cannot be opened")),
         (&["check", DEMO, link], format!("{link} cannot be opened")),
-        (&["check", object], "holds a Kubernetes object, not settings".to_owned()),
+        (&["check", object], "holds a Kubernetes object that cannot be checked alone".to_owned()),
         (&["explain", NAME, missing], format!("{missing} cannot be read")),
         (&[&["run", missing], &listen[..]].concat(), format!("{missing} cannot be read")),
         (&[&["run", empty], &listen[..]].concat(), format!("{empty} is not a federation directory")),

@@ -1,6 +1,11 @@
 //! Which directory or API server a command uses, and what it says if that fails.
 
-use std::{fs, net::SocketAddr, path::PathBuf};
+use std::{
+    fs,
+    io::{BufRead as _, BufReader, Write as _},
+    net::SocketAddr,
+    path::PathBuf,
+};
 
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource, account_resources};
@@ -9,7 +14,7 @@ use tokio::{
     runtime::Runtime,
 };
 
-use crate::program::{Finished, Program, Scratch, eventually, repository, run, text};
+use crate::program::{Finished, Program, Scratch, eventually, finish, mcdns, repository, run, text};
 
 const DEMO: &str = "deploy/demo/two-regions";
 
@@ -110,6 +115,9 @@ fn only_commands_that_read_fall_back_to_the_local_server() {
         "findings",
         "sites",
         "release",
+        "history",
+        "names",
+        "version",
         "explain web.example.com",
         "simulate --fail-cluster ohio-2",
         "dashboard --no-browser",
@@ -178,4 +186,57 @@ fn errors_of_a_karmada_api_server_are_not_blamed_on_the_host() {
             is_right.then_some(()).ok_or(shown)
         });
     }
+}
+
+#[test]
+fn actions_name_the_server_that_they_change() {
+    let (site, program) = (Site::new(), Program::run(DEMO.as_ref()));
+    let kubeconfig = site.kubeconfig(&host(&["clusters.yaml", "domain.yaml"]), "up");
+    let local = format!("asking http://{}", program.admin);
+    for (line, expected) in [
+        ("release 0123456789abcdef", &*local),
+        ("plan --apply --checksum 0", &local),
+        ("cordon ohio-1 --dry-run", "asking context up"),
+        ("cordon ohio-1", "asking context up"),
+        ("drain ohio-2", "asking context up"),
+    ] {
+        let mut command = mcdns(&line.split(' ').collect::<Vec<_>>());
+        let finished =
+            finish(command.env("KUBECONFIG", &kubeconfig).env("MCDNS_ADMIN_LISTEN", program.admin.to_string()));
+        assert!(finished.stderr.starts_with(expected), "{line}: {}", finished.summary());
+    }
+}
+
+#[test]
+fn a_port_of_another_program_is_skipped() {
+    let site = Site::new();
+    let other = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = other.local_addr().expect("an address").to_string();
+    std::thread::spawn(move || {
+        for mut stream in other.incoming().flatten() {
+            let _request = BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nok\n");
+        }
+    });
+    let host = host(&[]);
+    let kubeconfig = site.kubeconfig(&host, "up");
+    for line in ["explain web.example.com", "plan", "release"] {
+        let mut command = mcdns(&line.split(' ').collect::<Vec<_>>());
+        let finished =
+            finish(command.env("KUBECONFIG", &kubeconfig).env("MCDNS_ADMIN_LISTEN", &address)).expect_code(2);
+        let has_tried_both = finished.stderr.contains("is not mcdns") && finished.stderr.contains("no running Pod");
+        assert!(has_tried_both, "{line}: {}", finished.summary());
+    }
+}
+
+#[test]
+fn version_has_the_server_only_if_one_answers() {
+    let (site, program) = (Site::new(), Program::run(DEMO.as_ref()));
+    let own = run(&["--version"]).stdout.replace("mcdns ", "");
+    let both = run(&["version", "--admin", &program.admin.to_string()]).expect_code(0);
+    assert_eq!(both.stdout, format!("client: {own}server: {own}"));
+    site.set_sources(&json!({"directory": DEMO}));
+    let alone = site.run("version").expect_code(0);
+    assert!(alone.stdout == format!("client: {own}") && alone.stderr.contains("no server"), "{}", alone.summary());
+    assert_eq!(site.run("version --client").expect_code(0).stderr, "");
 }

@@ -21,6 +21,7 @@ mod manual_quotes;
 mod master_files;
 mod members;
 mod names;
+mod outage;
 mod plans;
 mod pod_lifecycle;
 mod policies;

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use support::route53::Route53;
 
 use crate::program::{
-    Finished, Program, Scratch, edit, eventually, finish, golden, mcdns, repository, run, text, tool,
+    Finished, Program, Scratch, edit, eventually, finish, golden, mcdns, repository, run, set_ohio_ready, text, tool,
+    without_times,
 };
 
 const DEMO: &str = "deploy/demo/two-regions";
@@ -36,7 +37,8 @@ fn transcript(command: &str, finished: &Finished) -> String {
 fn ask(program: &Program, federation: &Path, command: &str) -> String {
     let admin = program.admin.to_string();
     let finished = run(&command.split(' ').chain(["--admin", admin.as_str()]).collect::<Vec<_>>());
-    transcript(command, &finished).replace(&admin, "127.0.0.1:8080").replace(&format!("{}/", text(federation)), "")
+    let shown = without_times(&transcript(command, &finished));
+    shown.replace(&admin, "127.0.0.1:8080").replace(&format!("{}/", text(federation)), "")
 }
 
 /// Runs a command on a federation directory that has its own settings.
@@ -74,7 +76,7 @@ fn a_name_without_an_address_is_reported_and_explained() {
     let federation = scratch.copy_of(DEMO);
     edit(&federation.join("members/ohio-1/checkout.yaml"), "ready: true", "ready: false");
     let program = Program::run(&federation);
-    until_golden("status-error", "4 of 5 names healthy", || ask(&program, &federation, "status"));
+    until_golden("status-error", "1 down", || ask(&program, &federation, "status"));
     let explain = "explain checkout.shop.galactic.svc.example.com";
     until_golden("explain-name", "no endpoint is ready", || ask(&program, &federation, explain));
 }
@@ -94,6 +96,26 @@ fn a_member_that_is_down_is_reported() {
     let federation = Path::new("deploy/demo/bare-metal");
     let program = Program::run(federation);
     until_golden("status-member", "hamburg is down", || ask(&program, federation, "status"));
+}
+
+#[test]
+fn the_outage_of_a_region_is_summarized_and_remembered() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = Program::run(&federation);
+    // The times of the entries vary, so the session has made-up ones.
+    let history = || {
+        let lines: Vec<String> = ask(&program, &federation, "history").lines().map(str::to_owned).collect();
+        let at = |index: usize| ["09:14:05", "10:02:11", "10:31:40"][index.div_ceil(3).min(2)];
+        let row = |(index, line): (usize, &String)| format!("{}2027-01-01T{}Z{}\n", &line[..4], at(index), &line[24..]);
+        let rows = lines.iter().skip(2).filter(|line| line.starts_with(|first: char| first.is_ascii_digit()));
+        lines.iter().take(2).map(|line| line.clone() + "\n").chain(rows.enumerate().map(row)).collect::<String>()
+    };
+    eventually("the timeline begins", || history().contains("started").then_some(()).ok_or("not yet"));
+    set_ohio_ready(&federation, false);
+    until_golden("status-outage", "likewise", || ask(&program, &federation, "status"));
+    set_ohio_ready(&federation, true);
+    until_golden("history", "returned to", history);
 }
 
 #[test]

@@ -58,6 +58,7 @@ fn every_operation_answers_as_the_openapi_document_says() {
         (&demo, "delete /clusters/{cluster}/drain", ""),
         (&program, "post /clusters/{cluster}/cordon", ""),
         (&program, "get /history", ""),
+        (&program, "get /timeline", "cluster=ohio-1&since=1h"),
         (&program, "get /names/{name}", ""),
         (&program, "delete /clusters/{cluster}/cordon", ""),
         (&program, "get /holds", ""),

@@ -155,7 +155,7 @@ fn a_loss_in_one_view_is_reported() {
     assert_eq!(program.api("GET overview")["attention"], json!([]));
     assert_says(&fixture.command("cordon ohio", &admin), "affected views: public\n");
     let status = fixture.command("status --view internal", &admin).expect_code(1);
-    assert_says(&status, "2 of 2 names healthy in view internal");
+    assert_says(&status, "the table shows view internal");
     assert_says(&status, "Service shop/outside (app.example.com): every cluster with a usable target is cordoned");
     let history = parsed(&fixture.command(&format!("explain {APP} --history -o json"), &admin));
     assert_eq!((items(&history).count(), &history[0]["after"]), (2, &json!([])));
@@ -201,7 +201,9 @@ fn the_api_and_the_console_show_each_view() {
         assert_eq!((code, &error["parameter"]), (422, &json!("view")), "{route}");
     }
 
-    assert!(program.page("/").1.contains("<td>10.0.0.0/8</td><td>private</td><td>vpc</td>"));
+    assert!(
+        program.page("/").1.contains("<td>10.0.0.0/8</td><td>private</td><td><a href=\"/ui/publishers\">vpc</a></td>")
+    );
     let page = program.page(&format!("/ui/name?name={APP}")).1;
     let (internal, public) = page.split_once("Answer in view public").unwrap();
     assert!(internal.contains("IN AAAA fd00::1") && !internal.contains(PUBLIC), "{internal}");

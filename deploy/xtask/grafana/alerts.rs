@@ -153,13 +153,16 @@ fn clusters() -> Vec<Alert> {
             name: "McdnsMemberTokenExpiring",
             summary: "its token was not renewed",
             description: "Restore access to the member, or run `mcdns join {{$labels.cluster}}` again.",
-            rules: vec![Rule::metric(
-                "15m",
-                "cluster {{ $labels.cluster }}",
-                "token-expiring",
-                "max by ($site, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() < clamp_max(max \
+            rules: vec![
+                Rule::metric(
+                    "15m",
+                    "cluster {{ $labels.cluster }}",
+                    "token-expiring",
+                    "max by ($site, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() < clamp_max(max \
                      by ($site, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)",
-            )],
+                )
+                .covers("reason='token-renewal-failed'"),
+            ],
         },
         Alert {
             name: "McdnsDrainStuck",

@@ -12,7 +12,7 @@ use utoipa::IntoParams;
 use super::Segment;
 use crate::{
     Admin,
-    access::Caller,
+    access::{Caller, Operation},
     cordon::{self, CordonResponse},
     drain::{self, DrainRequest, DrainResponse, UndrainResponse},
     error::{NoParams, Params, Result},
@@ -101,7 +101,7 @@ pub(super) async fn cordon(
     Params(query): Params<CordonQuery>,
 ) -> Result<Json<CordonResponse>> {
     let action = cordon::set(admin.clone(), cluster.clone(), Some(query.reason), query.scope);
-    admin.act(&caller, Permission::Cordon(cluster), action).await.map(Json)
+    admin.operate(&caller, Operation::Cordon(&cluster), action).await.map(Json)
 }
 
 /// Removes a cordon.
@@ -115,7 +115,7 @@ pub(super) async fn uncordon(
     Params(query): Params<UncordonQuery>,
 ) -> Result<Json<CordonResponse>> {
     let action = cordon::set(admin.clone(), cluster.clone(), None, query.scope);
-    admin.act(&caller, Permission::Cordon(cluster), action).await.map(Json)
+    admin.operate(&caller, Operation::Uncordon(&cluster), action).await.map(Json)
 }
 
 /// Starts a drain, or changes the given fields of the one with the same namespaces and records.
@@ -130,7 +130,8 @@ pub(super) async fn drain(
 ) -> Result<Json<DrainResponse>> {
     let DrainQuery { namespaces, records, to, over, ttl, scope } = query;
     let request = DrainRequest { namespaces, records, to: to.map(Into::into), over, ttl, dry_run: false };
-    admin.act(&caller, Permission::Drain, drain::start(admin.clone(), cluster, request, scope)).await.map(Json)
+    let action = drain::start(admin.clone(), cluster.clone(), request, scope);
+    admin.operate(&caller, Operation::Drain(&cluster), action).await.map(Json)
 }
 
 /// Removes drains, so that the cluster gets its traffic back at once.
@@ -145,7 +146,8 @@ pub(super) async fn undrain(
 ) -> Result<Json<UndrainResponse>> {
     let UndrainQuery { namespaces, records, scope } = query;
     let request = DrainRequest { namespaces, records, ..DrainRequest::default() };
-    admin.act(&caller, Permission::Undrain, drain::remove(admin.clone(), cluster, request, scope)).await.map(Json)
+    let action = drain::remove(admin.clone(), cluster.clone(), request, scope);
+    admin.operate(&caller, Operation::Undrain(&cluster), action).await.map(Json)
 }
 
 /// Releases held deletions.
@@ -158,7 +160,8 @@ pub(super) async fn release(
     Segment(checksum): Segment,
     _: Params<NoParams>,
 ) -> Result<Json<ReleaseResponse>> {
-    admin.act(&caller, Permission::Release, release::release(admin.clone(), checksum)).await.map(Json)
+    let action = release::release(admin.clone(), checksum.clone());
+    admin.operate(&caller, Operation::Release(&checksum), action).await.map(Json)
 }
 
 /// Applies exactly the reviewed plan, or nothing.

@@ -61,6 +61,7 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
         .routes(routes!(reads::explain))
         .routes(routes!(reads::object))
         .routes(routes!(reads::history))
+        .routes(routes!(reads::timeline))
         .routes(routes!(reads::policies))
         .routes(routes!(reads::probes))
         .routes(routes!(reads::drains))

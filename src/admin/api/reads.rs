@@ -6,7 +6,7 @@ use axum::{Json, extract::State, response::IntoResponse};
 use mcdns_dns::RecordType;
 use mcdns_engine::Simulation;
 use mcdns_model::check::Severity;
-use mcdns_runtime::internal::Audience;
+use mcdns_runtime::internal::{Audience, Extent};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -27,6 +27,7 @@ use crate::{
     release::{self, Hold},
     simulate::{self, SimulateQuery},
     sites::SiteSummary,
+    timeline::{self, TimelinePage, TimelineQuery},
     traffic::{self, PoliciesQuery, PolicySummary, ProbeSummary, ProbesQuery},
 };
 
@@ -42,6 +43,9 @@ pub(super) struct OverviewQuery {
     scope: Option<String>,
     /// Only the problems of this namespace.
     namespace: Option<String>,
+    /// List every outage, problem and consequence.
+    #[serde(default)]
+    all: bool,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -98,6 +102,8 @@ pub(super) struct FindingsQuery {
     /// Only findings of this severity.
     #[param(inline)]
     severity: Option<Severity>,
+    /// Only findings that this namespace has to fix.
+    namespace: Option<String>,
     /// Items to skip.
     offset: usize,
     /// Most items.
@@ -127,7 +133,8 @@ pub(super) async fn overview(State(admin): Shared, Params(query): Params<Overvie
         (None | Some("namespaces"), namespace) => Audience::Namespaces(namespace),
         _ => return Err(ApiError::invalid("scope", "must be `namespaces`, or `installation` without a namespace")),
     };
-    overview::overview_for(&admin, query.view.as_deref(), &audience).await.map(Json)
+    let extent = if query.all { Extent::All } else { Extent::Brief };
+    overview::overview_for(&admin, query.view.as_deref(), &audience, extent).await.map(Json)
 }
 
 /// All clusters.
@@ -151,7 +158,7 @@ pub(super) async fn sites(State(admin): Shared, _: Params<NoParams>) -> Result<J
 #[utoipa::path(get, path = "/names", params(NamesQuery),
     responses((status = OK, description = "By name.", body = Page<NameSummary>)))]
 pub(super) async fn names(State(admin): Shared, Params(query): Params<NamesQuery>) -> Result<Json<Page<NameSummary>>> {
-    names::search(&admin, &query).await.map(Json)
+    Ok(Json(names::search(&admin, &query).await?.page))
 }
 
 /// Everything about one name, whether or not it exists.
@@ -195,6 +202,13 @@ pub(super) async fn object(State(admin): Shared, Params(query): Params<ObjectQue
     responses((status = OK, description = "Newest first.", body = Vec<Changed>)))]
 pub(super) async fn history(State(admin): Shared, Params(query): Params<HistoryQuery>) -> Result<Json<Vec<Changed>>> {
     explain::history(&admin, query.name.as_deref(), query.limit).await.map(Json)
+}
+
+/// Failovers, lost members, drains, cordons, holds and releases, as this server has seen them.
+#[utoipa::path(get, path = "/timeline", params(TimelineQuery),
+    responses((status = OK, description = "Newest first.", body = TimelinePage)))]
+pub(super) async fn timeline(State(admin): Shared, Params(query): Params<TimelineQuery>) -> Result<Json<TimelinePage>> {
+    timeline::search(&admin, &query).await.map(Json)
 }
 
 /// The valid TrafficPolicies.
@@ -250,7 +264,9 @@ pub(super) async fn findings(
     State(admin): Shared,
     Params(query): Params<FindingsQuery>,
 ) -> Result<Json<Page<ReportedFinding>>> {
-    Ok(Json(admin.index().await?.findings_page(query.severity, query.offset, query.limit, |one| one.into())))
+    let index = admin.index_with_findings().await?;
+    let matching = index.findings(query.severity, query.namespace.as_deref());
+    Ok(Json(Page::of(matching, query.offset, query.limit, ReportedFinding::from)))
 }
 
 /// Which names a failure or an action would move. Nothing is changed or probed.

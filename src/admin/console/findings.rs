@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use maud::html;
-use mcdns_model::check::Severity;
-use mcdns_runtime::plural;
+use maud::{Markup, html};
+use mcdns_model::{ObjectRef, check::Severity};
+use mcdns_runtime::{internal::Problem, plural};
 use serde::Deserialize;
 
 use super::{
     Query, View, link, publishers,
     widgets::{self, Tone, card, prose},
 };
-use crate::{Admin, Page, error::Result, paging::Limit, release};
+use crate::{Admin, Page, attention, error::Result, paging::Limit, release};
 
 const PAGE: usize = 100;
 
@@ -22,7 +22,7 @@ struct FindingsQuery {
 
 pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
     let (FindingsQuery { severity }, offset) = (query.parse(&[])?, query.offset()?);
-    let page = admin.index().await?.findings_page(severity, offset, Limit(PAGE), Clone::clone);
+    let page = Page::of(admin.index_with_findings().await?.findings(severity, None), offset, Limit(PAGE), Clone::clone);
     let holds = release::summaries(&admin, &admin.runtime.status());
     let controls = html! {
         nav.tabs aria-label="Severity" {
@@ -58,7 +58,8 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                         (widgets::severity(finding.severity))
                         div {
                             p {
-                                @for part in [&finding.object, &finding.field].into_iter().flatten() { b { (part) } ": " }
+                                @if let Some(object) = &finding.object { b { (object_link(finding, object)) } ": " }
+                                @if let Some(field) = &finding.field { b { (field) } ": " }
                                 (prose(&finding.message))
                             }
                             @if let Some(help) = &finding.help { (widgets::remedy(finding.severity, help)) }
@@ -67,6 +68,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                                 code { (finding.code.as_str()) }
                                 @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }
                                 @if let Some(place) = &finding.place { " in " (place.file) @if place.line > 0 { ":" (place.line) } }
+                                @if let Some(since) = finding.since { " · since " (widgets::time(since)) }
                             }
                         }
                     }
@@ -76,6 +78,15 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
         }))
     };
     Ok(View::new("Findings and holds", controls).live(live))
+}
+
+/// Links the object of a finding to the page of its workload, cluster, site or publisher, if it has one.
+fn object_link(finding: &Problem, object: &str) -> Markup {
+    let page = match finding.subject.as_ref().and_then(ObjectRef::record) {
+        Some(record) => link("/ui/names", &[("q", &record.name.to_string())]),
+        None => attention::page(finding),
+    };
+    html! { @if page == "/ui/findings" { (object) } @else { a href=(page) { (object) } } }
 }
 
 /// What a release deletes, and its confirmation.

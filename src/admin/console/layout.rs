@@ -8,15 +8,19 @@ use super::widgets::{self, Tone};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Section {
     Overview,
+    /// The page of a cluster, which has no entry of its own.
+    Cluster,
     Names,
+    History,
     WhatIf,
     Findings,
     Publishers,
 }
 
-const NAVIGATION: [(Section, &str, &str); 5] = [
+const NAVIGATION: [(Section, &str, &str); 6] = [
     (Section::Overview, "/", "Overview"),
     (Section::Names, "/ui/names", "Names"),
+    (Section::History, "/ui/history", "History"),
     (Section::WhatIf, "/ui/what-if", "What if"),
     (Section::Findings, "/ui/findings", "Findings"),
     (Section::Publishers, "/ui/publishers", "Publishers"),
@@ -47,7 +51,20 @@ impl View {
     }
 }
 
-pub(super) fn document(view: &View, section: Option<Section>, is_stale: bool) -> Markup {
+pub(super) fn stale_banner() -> Markup {
+    html! {
+        p.banner.warn {
+            (Tone::Warn.icon())
+            span {
+                strong { "Stale data. " }
+                "The last known state stands in for " a href="/#attention" { "what cannot be read" } "."
+            }
+        }
+    }
+}
+
+/// `banners` are shown above the title, and are updated with the live part.
+pub(super) fn document(view: &View, section: Option<Section>, banners: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -81,18 +98,8 @@ pub(super) fn document(view: &View, section: Option<Section>, is_stale: bool) ->
                 }
                 noscript { p.banner.warn { "Live updates and actions need JavaScript." } }
                 main #main {
-                    div #stale {
-                        @if is_stale {
-                            p.banner.warn {
-                                (Tone::Warn.icon())
-                                span {
-                                    strong { "Stale data. " }
-                                    "The last known state stands in for " a href="/#attention" { "what cannot be read" } "."
-                                }
-                            }
-                        }
-                    }
-                    div.heading { h1 { (view.title) } (view.controls) }
+                    div #banners { (banners) }
+                    div.heading { h1 { (widgets::breakable(&view.title)) } (view.controls) }
                     @if let Some(live) = &view.live { div #live { (live) } }
                     (view.fixed)
                 }

@@ -3,7 +3,11 @@
 //! Templates escape all text. The script fetches a page again after each change, and replaces its element `#live`; it
 //! carries out actions through `/api/v1`.
 
+mod charts;
+mod cluster;
 mod findings;
+mod history;
+mod impact;
 mod layout;
 mod name;
 mod names;
@@ -46,9 +50,10 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
     let missing = || async { refusal(&ApiError::new(StatusCode::NOT_FOUND, "there is no such page")) };
     let router = Router::new()
         .route("/", page(Section::Overview, overview::overview))
-        .route("/ui/cluster", page(Section::Overview, overview::cluster))
+        .route("/ui/cluster", page(Section::Cluster, cluster::cluster))
         .route("/ui/names", page(Section::Names, names::names))
         .route("/ui/name", page(Section::Names, name::name))
+        .route("/ui/history", page(Section::History, history::history))
         .route("/ui/what-if", page(Section::WhatIf, what_if::what_if))
         .route("/ui/findings", page(Section::Findings, findings::findings))
         .route("/ui/hold", page(Section::Findings, findings::hold))
@@ -71,7 +76,7 @@ pub(crate) fn is_asset(path: &str) -> bool {
 
 /// A page that has only an error, and nothing about the federation.
 pub(crate) fn refusal(error: &ApiError) -> Response {
-    error.respond(layout::document(&error_view(error), None, false))
+    error.respond(layout::document(&error_view(error), None, &html! {}))
 }
 
 /// A path with those of the parameters that are not empty.
@@ -119,7 +124,12 @@ where
         let pairs = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
         let pairs = pairs.map(|(key, value)| (key.into_owned(), value.trim().to_owned()));
         let view = render(admin.clone(), Query(pairs.filter(|(_, value)| !value.is_empty()).collect())).await;
-        let document = |view: &View| layout::document(view, Some(section), !admin.runtime.status().stale.is_empty());
+        let banners = html! {
+            @if !admin.runtime.status().stale.is_empty() { (layout::stale_banner()) }
+            // These two pages begin with their outages anyway.
+            @if !matches!(section, Section::Overview | Section::Cluster) { (impact::banner(&admin)) }
+        };
+        let document = |view: &View| layout::document(view, Some(section), &banners);
         match view {
             Ok(view) => document(&view).into_response(),
             Err(error) => error.respond(document(&error_view(&error))),

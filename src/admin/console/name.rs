@@ -9,7 +9,7 @@ use mcdns_runtime::plural;
 use serde::Deserialize;
 
 use super::{
-    Query, View, link, publishers,
+    Query, View, charts, history, link, publishers,
     widgets::{self, Tone, abridged, card, percent, table},
 };
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
     error::Result,
     explain::{self, Answered, Changed, RrsetText},
     names,
+    timeline::TimelineQuery,
 };
 
 /// Most records, addresses or pools in one cell.
@@ -34,7 +35,12 @@ struct NameQuery {
 pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     let NameQuery { name, client, view } = query.parse(&[])?;
     let name = explain::parse_name(&name)?;
-    let (title, detail) = (name.to_string(), names::detail(&admin, name, client, view).await?);
+    let title = name.to_string();
+    let detail = names::detail(&admin, name.clone(), client, view).await?;
+    let owner = admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?;
+    let tracked = owner.and_then(|record| admin.monitor().health.records.get(&record).cloned());
+    let last_hour =
+        history::last_hour(&admin, TimelineQuery { name: Some(title.clone()), ..TimelineQuery::default() }).await?;
     let controls = html! {
         form.controls action="/ui/name" {
             input type="hidden" name="name" value=(title);
@@ -55,6 +61,12 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
             @if detail.views.is_empty() { (card("Answer", &answers(&detail.answers, &title))) }
             @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(&routing.shares))) }
         }
+        @if let Some(record) = &tracked {
+            div.columns {
+                (charts::pool_bands(record, &last_hour.items))
+                (history::recent(&last_hour, &link("/ui/history", &[("name", &title)])))
+            }
+        }
         @if !routing.levels.is_empty() { (card("Levels", &levels(&routing.levels, &title, &query))) }
         @if let Some(traffic) = &detail.traffic { (steps(traffic)) (probes(traffic)) }
         @if let Some(record) = detail.explanation.as_ref().and_then(|explanation| explanation.record.as_ref()) {
@@ -62,7 +74,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
         @if admin.has_federation {
             div.columns {
-                (card("Changes", &timeline(&detail.history)))
+                (card("Changes of the answer", &timeline(&detail.history)))
                 (card("Publishers", &html! {
                     @if detail.publishers.is_empty() {
                         @let place = if detail.view.is_some() { " in this view" } else { "" };
@@ -70,7 +82,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
                     } @else {
                         (table(&["Publisher", "State", "Detail"], &html! {
                             @for one in &detail.publishers {
-                                tr { td { (one.publisher) } td { (publishers::badge(&one.state)) } td { (widgets::prose(&one.message)) } }
+                                tr { td { a href="/ui/publishers" { (one.publisher) } } td { (publishers::badge(&one.state)) } td { (widgets::prose(&one.message)) } }
                             }
                         }))
                     }
@@ -118,7 +130,7 @@ fn shares(shares: &[PoolSplit]) -> Markup {
     let rows = html! {
         @for share in shares {
             tr data-pool=(share.pool) {
-                td { (share.pool) }
+                td { (widgets::pool_link(&share.pool)) }
                 td { div.meter.wanted { (widgets::bar(share.wanted)) (percent(share.wanted)) } }
                 td { div.meter { (widgets::bar(share.actual)) (percent(share.actual)) } }
             }
@@ -144,13 +156,13 @@ fn levels(levels: &[LevelRouting], current: &str, query: &Query) -> Markup {
             @let parameters = [("name", &*name), ("client", query.get("client")), ("view", query.get("view"))];
             tr aria-current=[(name == current).then_some("true")] {
                 td.(depth) { (label) }
-                td { a.name href=(link("/ui/name", &parameters)) { (name) } }
                 td {
-                    @if !level.answering.is_empty() { (Tone::Good.icon()) (abridged(&level.answering, SHOWN, ", ")) }
+                    @if !level.answering.is_empty() { (Tone::Good.icon()) (widgets::pool_links(&level.answering, SHOWN)) }
                     @else if level.falls_back_to.is_none() { (Tone::Bad.icon()) "No answer" }
                     @else if level.availability_zone.is_some() { (Tone::Warn.icon()) "Falls back to its region" }
                     @else { (Tone::Warn.icon()) "Falls back to the global name" }
                 }
+                td { a.name href=(link("/ui/name", &parameters)) { (widgets::breakable(&name)) } }
             }
         }
     };
@@ -158,7 +170,7 @@ fn levels(levels: &[LevelRouting], current: &str, query: &Query) -> Markup {
     let falls_back = others.peek().is_some_and(|level| level.falls_back_to.is_some());
     let others = others.count();
     html! {
-        (table(&["Level", "Name", "Answered by"], &rows))
+        (table(&["Level", "Answered by", "Name"], &rows))
         @if others > 0 {
             p.note {
                 "The record has no pool at " (plural(others, "other level")) ", "
@@ -179,7 +191,7 @@ fn steps(traffic: &TrafficExplanation) -> Markup {
                         b { (step.step) }
                         div {
                             (step.summary)
-                            @for (pool, why) in &step.removed { p.hint { (Tone::Warn.icon()) "Removes " (pool) ": " (why) } }
+                            @for (pool, why) in &step.removed { p.hint { (Tone::Warn.icon()) "Removes " (widgets::pool_link(pool)) ": " (why) } }
                         }
                     }
                 }
@@ -202,7 +214,7 @@ fn probes(traffic: &TrafficExplanation) -> Markup {
     let rows = html! {
         @for (pool, address, verdict) in probed.iter().take(MAX_ROWS) {
             tr {
-                td { (pool.name) }
+                td { (widgets::pool_link(&pool.name)) }
                 td.name { (address.address) }
                 td {
                     (match verdict {
@@ -243,7 +255,7 @@ fn clusters(clusters: &[ClusterExplanation], shares: &[PoolSplit]) -> Markup {
         let rows = html! {
             @for one in clusters {
                 tr {
-                    td { a href=(link("/ui/cluster", &[("name", &one.cluster)])) { (one.cluster) } }
+                    td { (widgets::pool_link(&one.cluster)) }
                     td { @if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
                     td.name { (abridged(&one.targets, SHOWN, " ")) }
                     td { (one.reason) }
@@ -272,9 +284,8 @@ fn timeline(changes: &[Changed]) -> Markup {
         @if changes.is_empty() { (widgets::empty("No changes", "None is recorded for this name.")) }
         ol.timeline {
             @for change in changes {
-                @let at = jiff::Timestamp::from_millisecond(change.at.0).unwrap_or_default();
                 li {
-                    time datetime=(at) { (at.strftime("%Y-%m-%d %H:%M:%S UTC")) }
+                    (widgets::time(change.at))
                     p { (change.reason) }
                     pre.diff { (side(&change.before, "-", "removed")) (side(&change.after, "+", "added")) }
                 }

@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
-use maud::html;
+use maud::{Markup, html};
 use mcdns_runtime::plural;
 
 use super::{
-    Query, View,
-    widgets::{self, NAME_STATES, Tone, percent},
+    Query, View, link,
+    widgets::{self, Tone, percent},
 };
 use crate::{
     Admin,
     error::Result,
-    names::{self, NamesQuery},
+    impact::STATES,
+    names::{self, Found, NAME_STATES, NameSummary, NamesQuery},
     paging::Limit,
 };
 
@@ -23,25 +24,33 @@ const POOLS: usize = 6;
 pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     let mut search = NamesQuery { limit: Limit(PAGE), ..query.parse(&[])? };
     search.q = search.q.trim().to_owned();
-    let mut page = names::search(&admin, &search).await?;
-    for name in &mut page.items {
-        name.pools.sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
-    }
+    let Found { page, names_of_workloads, workloads } = names::search(&admin, &search).await?;
     let views = admin.view(|state| state.engine().views().to_vec()).await?;
     let shown = query.view().or(views.last().map(|view| &*view.name));
     let controls = html! {
         form.controls action="/ui/names" data-instant {
-            label { "Search" input #search type="search" name="q" value=(search.q) placeholder="Name or namespace"; }
+            label { "Search" input #search type="search" name="q" value=(search.q) placeholder="Name or workload"; }
             label {
-                "State"
+                "Workload"
+                select name="workload" {
+                    option value="" { "Any" }
+                    @for (state, label) in STATES {
+                        option value=(widgets::workload_parameter(state)) selected[search.workload == Some(state)] { (label) }
+                    }
+                }
+            }
+            label {
+                "State of the name"
                 select name="state" {
                     option value="" { "Any" }
-                    @for (state, _, label) in NAME_STATES {
+                    @for (state, label) in NAME_STATES {
                         option value=(format!("{state:?}")) selected[search.state == Some(state)] { (label) }
                     }
                 }
             }
-            label { "Cluster" input name="cluster" value=(query.get("cluster")) placeholder="Any"; }
+            @for (label, key) in [("Namespace", "namespace"), ("Cluster", "cluster"), ("Failing in", "failing")] {
+                (widgets::text_filter(label, key, &query))
+            }
             @if let Some(shown) = shown {
                 label {
                     "View"
@@ -51,35 +60,19 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
             button { "Search" }
         }
     };
-    let rows = html! {
-        @for name in &page.items {
-            tr {
-                td { (widgets::name_link(&name.name, shown)) }
-                td {
-                    @if let Some((_, tone, label)) = NAME_STATES.iter().find(|(state, ..)| Some(*state) == name.state) {
-                        (tone.badge(label))
-                    }
-                }
-                td {
-                    @for pool in name.pools.iter().take(POOLS) {
-                        span.chip.idle[pool.share <= 0.0] {
-                            @if pool.down { (Tone::Bad.icon()) }
-                            (pool.name) " " b { (percent(pool.share)) }
-                            @if pool.down { " down" }
-                        }
-                    }
-                    @if name.pools.len() > POOLS { span.note { "and " (name.pools.len() - POOLS) " more" } }
-                }
-                td.faint { (name.record.as_deref().unwrap_or("Static or DNSEndpoint")) }
-            }
-        }
-    };
-    let is_filtered = !search.q.is_empty() || search.state.is_some() || search.cluster.is_some();
+    let is_filtered = !search.q.is_empty() || search.selects_workloads();
     let live = html! {
         section.card {
-            h2 { (plural(page.total, "name")) @if let Some(view) = shown { " in view " (view) } }
+            h2 {
+                (plural(page.total, "name"))
+                @if workloads > 0 {
+                    @if names_of_workloads < page.total { ", " (names_of_workloads) " of them" }
+                    " from " (plural(workloads, "workload"))
+                }
+                @if let Some(view) = shown { " in view " (view) }
+            }
             @if !page.items.is_empty() {
-                (widgets::table(&["Name", "State", "Traffic", "Source"], &rows))
+                (table(&page.items))
             } @else if is_filtered || search.offset > 0 {
                 (widgets::empty("No name matches", "Region, availability zone and SkyDNS names are not listed."))
             } @else {
@@ -92,4 +85,30 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
     };
     Ok(View::new("Names", controls).live(live))
+}
+
+/// Lists names with their state and their pools. Pools that are down come first.
+pub(super) fn table(names: &[NameSummary]) -> Markup {
+    let row = |name: &NameSummary| {
+        let mut pools: Vec<_> = name.pools.iter().collect();
+        pools.sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
+        html! {
+            tr {
+                td { (widgets::name_link(&name.name, name.view.as_deref())) }
+                td { @if let Some(state) = name.state { (widgets::name_state(state)) } }
+                td {
+                    @for pool in pools.iter().take(POOLS) {
+                        a.chip.idle[pool.share <= 0.0] href=(link("/ui/cluster", &[("name", &pool.name)])) {
+                            @if pool.down { (Tone::Bad.icon()) }
+                            (pool.name) " " b { (percent(pool.share)) }
+                            @if pool.down { " down" }
+                        }
+                    }
+                    @if pools.len() > POOLS { span.note { "and " (pools.len() - POOLS) " more" } }
+                }
+                td.faint { @if let Some(record) = &name.record { (widgets::workload_link(record)) } @else { "Static or DNSEndpoint" } }
+            }
+        }
+    };
+    widgets::table(&["Name", "State", "Traffic", "Source"], &html! { @for name in names { (row(name)) } })
 }

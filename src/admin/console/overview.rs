@@ -1,20 +1,24 @@
-//! The overview, and the page of one cluster.
+//! The overview.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_model::check::{OneLine, checklist::Verdict};
+use mcdns_model::check::checklist::Verdict;
+use mcdns_runtime::{
+    internal::{Audience, Extent},
+    plural,
+};
 
 use super::{
-    Query, View, link,
-    widgets::{self, Tone, card, percent, prose},
+    Query, View, charts, history, impact, link,
+    widgets::{self, Tone, percent, prose},
 };
 use crate::{
     Admin,
-    error::{ApiError, Result},
-    overview::{self, ClusterStatus, ClusterSummary, Overview},
+    error::Result,
+    overview::{self, Attention, ClusterSummary, Overview},
     sites::SiteSummary,
+    timeline::TimelineQuery,
     views::ViewSummary,
 };
 
@@ -24,25 +28,28 @@ const FEW_CLUSTERS: usize = 24;
 const TRUNK: f64 = 26.0;
 
 pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let overview = overview::overview(&admin, query.view()).await?;
+    let extent = if query.get("all").is_empty() { Extent::Brief } else { Extent::All };
+    let overview = overview::overview_for(&admin, query.view(), &Audience::All, extent).await?;
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
+    let last_hour = history::last_hour(&admin, TimelineQuery::default()).await?;
     let live = html! {
-        (problems(&overview))
-        (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
-        dl.figures {
+        (impact::list(&overview.impact, overview.more_impact))
+        @if admin.has_federation { (impact::counts(overview.workloads.unwrap_or_default())) }
+        p.summary {
+            a href="#attention" { (Tone::of_verdict(overview.verdict).badge(&format!("Verdict: {}", overview.verdict.as_str()))) } " "
             @if admin.has_federation {
-                div { dt { "Clusters ready" } dd { (ready) small { " of " (overview.clusters.len()) } } }
-                div { dt { "Names healthy" } dd { (overview.healthy_names) small { " of " (overview.names) } } }
+                a href="#traffic" { (ready) " of " (plural(overview.clusters.len(), "cluster")) " ready" } " · "
             }
-            div { dt { "Zones" } dd { (overview.zones) } }
-            div {
-                dt { "This server" }
-                dd {
-                    @if overview.ready { "Ready" } @else { "Not ready" }
-                    @if admin.host.is_some() { small { @if overview.leader { " leader" } @else { " follower" } } }
-                }
-            }
+            a href="/ui/names" { (plural(overview.zones, "zone")) }
+            " · This server is " @if overview.ready { "ready" } @else { "not ready" }
+            @if admin.host.is_some() { @if overview.leader { " and the leader" } @else { " and a follower" } }
         }
+        (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
+        div.columns {
+            (charts::last_hour(&admin, overview.view.as_deref(), &last_hour.items))
+            (history::recent(&last_hour, "/ui/history"))
+        }
+        (problems(&overview))
         section.card #traffic {
             h2 { "Where traffic goes" }
             @if !admin.has_federation {
@@ -74,21 +81,37 @@ fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup 
                 }
             }
             @if *verdict == Verdict::Ok { p.calm { (Tone::Good.icon()) "Nothing needs attention." } }
-            ul.findings {
-                @for item in attention {
-                    li {
-                        (widgets::severity(item.severity))
-                        div {
-                            // An item without a fix may only count others, whose owners differ.
-                            @if let Some(namespace) = &item.namespace { p.note { "Namespace " (namespace) } }
-                            @else if item.help.is_some() { p.note { "Installation · " (item.check) } }
-                            a.cause href=(item.link) { (prose(&item.message)) }
-                            @if !item.consequences.is_empty() {
-                                ul.consequences aria-label="Consequences" {
-                                    @for consequence in &item.consequences { li { (prose(consequence)) } }
-                                }
+            ul.findings { @for item in attention { (problem(item)) } }
+        }
+    }
+}
+
+/// One cause with its owner, its start and its fix. Its consequences are folded.
+fn problem(item: &Attention) -> Markup {
+    // The script keeps a section open across updates by this ID.
+    let id = format!("consequences-{:08x}", crc32fast::hash(item.link.as_bytes()));
+    html! {
+        li {
+            (widgets::severity(item.severity))
+            div {
+                p.note {
+                    // An item without a fix may only count others, whose owners differ.
+                    @if let Some(namespace) = &item.namespace {
+                        "Namespace " a href=(link("/ui/names", &[("namespace", namespace)])) { (namespace) }
+                    } @else if item.help.is_some() {
+                        "Installation · " (item.check)
+                    }
+                    @if let Some(since) = item.since { " · since " (widgets::time(since)) }
+                }
+                a.cause href=(item.link) { (prose(&item.message)) }
+                @if let Some(help) = &item.help { (widgets::remedy(item.severity, help)) }
+                @if !item.consequences.is_empty() {
+                    details id=(id) {
+                        summary { (plural(item.consequence_count, "consequence")) }
+                        ul.consequences {
+                            @for (line, link) in item.consequences.iter().zip(&item.consequence_links) {
+                                li { a.cause href=(link) { (prose(line)) } }
                             }
-                            @if let Some(help) = &item.help { (widgets::remedy(item.severity, help)) }
                         }
                     }
                 }
@@ -105,7 +128,10 @@ fn view_table(views: &[ViewSummary]) -> Markup {
                 @for ranges in [&view.clients, &view.addresses] {
                     td { @if let Some(ranges) = ranges { (ranges.join(", ")) } @else { "All" } }
                 }
-                td { @if view.publishers.is_empty() { span.faint { "None" } } @else { (view.publishers.join(", ")) } }
+                td {
+                    @if view.publishers.is_empty() { span.faint { "None" } }
+                    @else { a href="/ui/publishers" { (view.publishers.join(", ")) } }
+                }
             }
         }
     };
@@ -182,7 +208,7 @@ fn picture(overview: &Overview) -> Markup {
                     div.label { h3 { "External targets" } span.share { (percent(share)) } }
                     div.tiles {
                         @for (name, share) in &overview.external_targets {
-                            (tile(link("/ui/names", &[("cluster", name), view]), Tone::Neutral, name, "External", *share))
+                            (tile(link("/ui/cluster", &[("name", name), view]), Tone::Neutral, name, "External", *share))
                         }
                     }
                 }
@@ -202,55 +228,4 @@ fn branch(share: f64, left: &mut f64) -> Markup {
                 stroke-width=(format!("{:.1}", (width + 0.5).max(1.5))) {}
         }
     }
-}
-
-pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let name = query.get("name");
-    let Overview { clusters, view, views, .. } = overview::overview(&admin, query.view()).await?;
-    let found = clusters.into_iter().find(|cluster| cluster.name == name);
-    let missing = || ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
-    let cluster = found.ok_or_else(|| missing().help("the overview lists all clusters"))?;
-    let preview = |action, label| {
-        html! { a.button href=(link("/ui/what-if", &[("action", action), ("cluster", name)])) { (label) } }
-    };
-    let names = link("/ui/names", &[("cluster", name), ("view", query.get("view"))]);
-    let drains = html! {
-        @for drain in &cluster.drains {
-            tr {
-                td { (drain) }
-                td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
-                td { div.meter { (widgets::bar(drain.percent.into())) (drain.percent) "%" } }
-                td { (drain.message) }
-            }
-        }
-    };
-    let live = html! {
-        (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), "/ui/cluster", &query))
-        dl.figures {
-            div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
-            div { dt { "Share of answers" } dd { (percent(cluster.share)) } }
-            div { dt { "Records" } dd { a href=(names) { (cluster.records) } } }
-            div { dt { "Down for" } dd { (cluster.records_down) small { " of them" } } }
-        }
-        (card("Details", &html! {
-            dl.facts {
-                dt { "Health" } dd { (cluster.health) @if let Some(reason) = &cluster.reason { " (" (reason) ")" } }
-                dt { "Region" } dd { (cluster.region.as_deref().unwrap_or("None")) }
-                dt { "Availability zones" }
-                dd { @if cluster.availability_zones.is_empty() { "None" } @else { (cluster.availability_zones.join(", ")) } }
-            }
-            @if cluster.status == ClusterStatus::InGrace { p.note { "It keeps its targets until its grace period ends." } }
-        }))
-        @if !cluster.drains.is_empty() { (card("Drains", &widgets::table(&["Drain", "Phase", "Moved", "Message"], &drains))) }
-        (card("Actions", &html! {
-            div.buttons {
-                (preview("fail", "What if it fails?"))
-                (preview("drain", "Drain…"))
-                @if !cluster.drains.is_empty() { (preview("undrain", "Undrain…")) }
-                @if cluster.cordoned { (preview("uncordon", "Uncordon…")) } @else { (preview("cordon", "Cordon…")) }
-            }
-            p.note { "Each action first shows which names it moves." }
-        }))
-    };
-    Ok(View::new(&format!("Cluster {name}"), html! {}).live(live))
 }

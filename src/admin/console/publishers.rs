@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use mcdns_plan::{Plan, to_text};
 
 use super::{
-    Query, View,
+    Query, View, link,
     widgets::{self, Tone},
 };
 use crate::{Admin, error::Result, publishers};
@@ -21,9 +21,12 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
             @let view = admin.publisher_views.of(&one.publisher);
             tr {
                 td { (one.publisher) @if let Some(view) = view { " " span.chip { "view " (view) } } }
-                td.name { (one.zone) }
                 td { (badge(&one.state)) }
-                @for count in [one.published, one.pending, one.held] { td { @if one.leading { (count) } @else { "–" } } }
+                td { (widgets::name_link(&one.zone, view)) }
+                @let names = link("/ui/names", &[("q", &one.zone), ("view", view.unwrap_or_default())]);
+                @for (count, page) in [(one.published, &*names), (one.pending, "#plan"), (one.held, "/ui/findings")] {
+                    td { @if one.leading { a href=(page) { (count) } } @else { "–" } }
+                }
                 td {
                     (widgets::prose(&one.message))
                     @for zone in &one.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
@@ -37,7 +40,7 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
             @if all.is_empty() {
                 (widgets::empty("Nothing is published", "Set publish.to in the settings to publish to Route 53, etcd or a webhook."))
             } @else {
-                (widgets::table(&["Publisher", "Zone", "State", "Names", "Pending", "Held", "Detail"], &rows))
+                (widgets::table(&["Publisher", "State", "Zone", "Names", "Pending", "Held", "Detail"], &rows))
             }
         }
     };

@@ -83,6 +83,7 @@ pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
                     (Tone::Warn.icon())
                     span { "Answers have changed since this preview. " a href=(query.with(PATH, "offset", "")) { "Compute it again" } }
                 }
+                @if request.action == Action::Drain { (blocked_warning(&simulation)) }
                 (preview(&simulation, offset, &query))
                 (confirmation(&admin, &request))
             },
@@ -90,6 +91,24 @@ pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
     };
     Ok(View::new("What if", html! {}).fixed(html! { (form) (result) }))
+}
+
+/// Says that a drain will not finish, if some names have no other healthy pool.
+fn blocked_warning(simulation: &Simulation) -> Markup {
+    let kept = simulation.names.iter().filter(|name| name.outcome == SimulatedOutcome::Kept);
+    let workloads: BTreeSet<&str> = kept.map(|name| &*name.record).collect();
+    html! {
+        @if !workloads.is_empty() {
+            p.banner.warn #blocked {
+                (Tone::Warn.icon())
+                span {
+                    strong { "The drain will be blocked. " }
+                    "No other healthy pool can take the traffic of " (abridged(&workloads, POOLS, ", "))
+                    ". Run them elsewhere first, or limit the drain to other namespaces or records."
+                }
+            }
+        }
+    }
 }
 
 fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
@@ -102,8 +121,13 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
         simulation.names.iter().filter(move |name| name.outcome == *outcome).map(move |name| (name, tone, label))
     });
     let page = Page::of(worst_first, offset, Limit(PAGE), |item| item);
+    let first_of = |wanted: SimulatedOutcome| {
+        let worse = outcomes.iter().map(|(outcome, ..)| *outcome).take_while(|outcome| *outcome != wanted);
+        let offset: usize = worse.map(|outcome| simulation.count(outcome)).sum();
+        query.with(PATH, "offset", &offset.to_string()) + "#affected"
+    };
     let pools = |pools: &BTreeSet<ClusterName>| {
-        if pools.is_empty() { "No answer".to_owned() } else { abridged(pools, POOLS, ", ") }
+        html! { @if pools.is_empty() { "No answer" } @else { (widgets::pool_links(pools, POOLS)) } }
     };
     let rows = html! {
         @for (name, tone, label) in &page.items {
@@ -130,7 +154,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
         dl.figures {
             @for (outcome, tone, label) in outcomes {
                 @let count = simulation.count(outcome);
-                div { dt { (label) } dd { @if count > 0 { (tone.icon()) } (count) small { @if count == 1 { " name" } @else { " names" } } } }
+                div { dt { (label) } dd { @if count > 0 { (tone.icon()) } a href=(first_of(outcome)) { (count) } small { @if count == 1 { " name" } @else { " names" } } } }
             }
         }
         @if !simulation.unresolved_hosts.is_empty() {
@@ -173,7 +197,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
         }
         (card(&format!("Names affected by {}", abridged(&simulation.pools, POOLS, ", ")), &html! {
             @if page.total == 0 { (widgets::empty("No name changes", "Every name keeps the pools that it has now.")) }
-            @else { div.tall tabindex="0" { (widgets::table(&["Name", "Result", "Now", "Then", "TTL", "Within"], &rows)) } }
+            @else { div.tall #affected tabindex="0" { (widgets::table(&["Name", "Result", "Now", "Then", "TTL", "Within"], &rows)) } }
             (widgets::pager(&page, offset, PAGE, PATH, query))
         }))
     }

@@ -1,11 +1,14 @@
 //! The pieces that pages share. A state always has a shape and a word beside its colour.
 
 use maud::{Markup, html};
-use mcdns_engine::NameState;
-use mcdns_model::check::{Severity, checklist::Verdict};
+use mcdns_engine::{NameState, WorkloadState};
+use mcdns_model::{
+    Timestamp,
+    check::{Severity, checklist::Verdict},
+};
 
 use super::{Query, link};
-use crate::{ApiError, Page, overview::ClusterStatus};
+use crate::{ApiError, Page, names::name_state_label, overview::ClusterStatus, text::clock_time};
 
 /// How good a state is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +51,15 @@ impl Tone {
         }
     }
 
+    pub(super) fn of_workload(state: WorkloadState) -> Self {
+        match state {
+            WorkloadState::Down => Self::Bad,
+            WorkloadState::Reduced => Self::Warn,
+            WorkloadState::Healthy => Self::Good,
+            _ => Self::Neutral,
+        }
+    }
+
     pub(super) fn of_cluster(status: ClusterStatus) -> Self {
         match status {
             ClusterStatus::Down => Self::Bad,
@@ -58,16 +70,23 @@ impl Tone {
     }
 }
 
-/// Each state of a name with its tone and label.
-pub(super) const NAME_STATES: [(NameState, Tone, &str); 7] = [
-    (NameState::NoAddresses, Tone::Bad, "No addresses"),
-    (NameState::NoReadyEndpoints, Tone::Bad, "No ready endpoints"),
-    (NameState::FailedOpen, Tone::Bad, "Failed open"),
-    (NameState::AllUnready, Tone::Bad, "All unready"),
-    (NameState::FailedOver, Tone::Warn, "Failed over"),
-    (NameState::Degraded, Tone::Warn, "Degraded"),
-    (NameState::Healthy, Tone::Good, "Healthy"),
-];
+pub(super) fn name_state(state: NameState) -> Markup {
+    let tone = match state {
+        NameState::Healthy => Tone::Good,
+        NameState::FailedOver | NameState::Degraded => Tone::Warn,
+        _ => Tone::Bad,
+    };
+    tone.badge(name_state_label(state))
+}
+
+/// The value of a state in a query.
+pub(super) fn workload_parameter(state: WorkloadState) -> String {
+    format!("{state:?}").to_lowercase()
+}
+
+pub(super) fn time(at: Timestamp) -> Markup {
+    html! { time datetime=(at.to_utc()) { (clock_time(at, mcdns_runtime::now())) } }
+}
 
 pub(super) fn symbols() -> Markup {
     html! {
@@ -127,7 +146,33 @@ pub(crate) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: us
 }
 
 pub(super) fn name_link(name: &str, view: Option<&str>) -> Markup {
-    html! { a.name href=(link("/ui/name", &[("name", name), ("view", view.unwrap_or_default())])) { (name) } }
+    html! { a.name href=(link("/ui/name", &[("name", name), ("view", view.unwrap_or_default())])) { (breakable(name)) } }
+}
+
+/// Renders a DNS name so that a line breaks after a dot, rather than within a label.
+pub(super) fn breakable(name: &str) -> Markup {
+    html! { @for label in name.split_inclusive('.') { (label) wbr; } }
+}
+
+/// Links to the page of a cluster or an external target.
+pub(super) fn pool_link(name: &str) -> Markup {
+    html! { a href=(link("/ui/cluster", &[("name", name)])) { (name) } }
+}
+
+/// Links to the first pools, and counts the others.
+pub(super) fn pool_links<T: AsRef<str>>(pools: impl IntoIterator<Item = T>, most: usize) -> Markup {
+    let mut pools = pools.into_iter();
+    let shown: Vec<T> = pools.by_ref().take(most).collect();
+    let more = pools.count();
+    html! {
+        @for (index, pool) in shown.iter().enumerate() { @if index > 0 { ", " } (pool_link(pool.as_ref())) }
+        @if more > 0 { " and " (more) " more" }
+    }
+}
+
+/// Links to the names of a workload that is given as `Kind namespace/name`.
+pub(super) fn workload_link(title: &str) -> Markup {
+    html! { a href=(link("/ui/names", &[("q", title)])) { (title) } }
 }
 
 /// Links to the same page in each view; nothing without views.
@@ -148,11 +193,16 @@ pub(super) fn view_tabs<'a>(
     }
 }
 
+/// A text field of a form that filters a list.
+pub(super) fn text_filter(label: &str, key: &str, query: &Query) -> Markup {
+    html! { label { (label) input name=(key) value=(query.get(key)) placeholder="Any" size="12"; } }
+}
+
 pub(super) fn card(title: &str, content: &Markup) -> Markup {
     html! { section.card { h2 { (title) } (content) } }
 }
 
-/// The first cell of each row says what the row is about.
+/// The first cell of each row says what the row is about. A status must follow soon, or a phone does not show it.
 pub(super) fn table(heads: &[&str], rows: &Markup) -> Markup {
     html! { div.scroll { table { thead { tr { @for head in heads { th scope="col" { (head) } } } } tbody { (rows) } } } }
 }

@@ -27,9 +27,9 @@ use std::{
 
 use mcdns_dns::{
     OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Serial, Soa, display_rdata, encoded_record_length, folded_rdata,
-    max_rrset_octets,
+    max_rrset_octets, rdata_target,
 };
-use mcdns_model::check::{Finding, FindingCode, LimitedFindings};
+use mcdns_model::check::{Finding, FindingCode, LimitedFindings, Place};
 
 use crate::{
     Entry, ZonePatch,
@@ -56,6 +56,18 @@ impl ZoneContents {
         let mut nodes: Vec<u32> = tree.all().filter(|&node| !tree.records(node).is_empty()).collect();
         nodes.sort_unstable_by(|&a, &b| tree.name(records, a).cmp(&tree.name(records, b)));
         nodes.into_iter().map(|node| (tree.name(records, node).into(), self.entry(node)))
+    }
+
+    /// Returns the target of each MX, SRV and NS record, with the place of the record.
+    #[doc(hidden)]
+    pub fn address_targets(&self) -> impl Iterator<Item = (Place, OwnerName)> + use<'_> {
+        let records = (0..self.records.len()).map(|number| self.records.at(number));
+        let records =
+            records.filter(|one| matches!(one.record_type, RecordType::MX | RecordType::SRV | RecordType::NS));
+        records.filter_map(|record| {
+            let place = Place { file: record.file.clone(), line: record.line, column: record.column };
+            Some((place, rdata_target(record.record_type, record.rdata)?))
+        })
     }
 
     /// The patch that adds this zone to a snapshot without it.

@@ -11,9 +11,9 @@ use clap::{
 };
 
 use super::{
-    Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, Host,
-    Join, Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites, SkyDns, Status,
-    Try, Uncordon, Undrain, Unjoin,
+    Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, History,
+    Host, Join, Listening, Lookup, Names, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites,
+    SkyDns, Status, Try, Uncordon, Undrain, Unjoin, Version,
     examples::TOP_EXAMPLES,
     link::{Coordinator, Link, Unlink},
 };
@@ -51,10 +51,13 @@ impl Describe for clap::Command {
 /// The commands under their headings in the help.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Serve", &["demo", "try", "run", "serve"]),
-    ("Inspect", &["status", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"]),
+    (
+        "Inspect",
+        &["status", "history", "names", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"],
+    ),
     ("Members and sites", &["clusters", "join", "unjoin", "sites", "link", "unlink", "coordinator"]),
     ("Operate", &["drain", "undrain", "cordon", "uncordon", "failback", "release", "dnssec"]),
-    ("Configure", &["check", "settings", "completions"]),
+    ("Configure", &["check", "settings", "completions", "version"]),
 ];
 
 /// Renders the groups of commands and the heading of the options, because clap has only one list of commands.
@@ -100,6 +103,8 @@ pub(crate) enum Command {
     Simulate(Simulate),
     Plan(Plan),
     Status(InView<Status>),
+    History(History),
+    Names(Names),
     Findings(Findings),
     Dashboard(Dashboard),
     Clusters(Clusters),
@@ -109,8 +114,8 @@ pub(crate) enum Command {
     Link(Link),
     Unlink(Unlink),
     Coordinator(Coordinator),
-    Cordon(Cordon),
-    Uncordon(Uncordon),
+    Cordon(WithDryRun<Cordon>),
+    Uncordon(WithDryRun<Uncordon>),
     Drain(Drain),
     Undrain(Undrain),
     Failback(Failback),
@@ -118,6 +123,7 @@ pub(crate) enum Command {
     Dnssec(Dnssec),
     Settings(SettingsArguments),
     Completions(Completions),
+    Version(Version),
 }
 
 // Adds `--view` to the released arguments of a command. A doc comment would replace the help of that command.
@@ -133,6 +139,22 @@ pub(crate) struct InView<T: Args> {
 impl<T: Args> From<T> for InView<T> {
     fn from(command: T) -> Self {
         Self { view: None, command }
+    }
+}
+
+// Adds `--dry-run` to the released arguments of a command, as `InView` does.
+#[derive(Debug, Args)]
+pub(crate) struct WithDryRun<T: Args> {
+    /// List the names that would move, and change nothing
+    #[arg(long, display_order = 100)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) command: T,
+}
+
+impl<T: Args> From<T> for WithDryRun<T> {
+    fn from(command: T) -> Self {
+        Self { dry_run: false, command }
     }
 }
 

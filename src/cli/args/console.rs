@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{Host, Output, socket_address};
 
-/// Check the installation, and show each cluster's state and share of the answers.
+/// Show what is down, check the installation, and list each cluster's share of the answers.
 ///
 /// Asks the current context, or else the local server. The verdict is ok, warning or error; an error has exit code 1.
 #[derive(Debug, Clone, Args)]
@@ -19,6 +19,12 @@ pub struct Status {
     /// Show and count only the problems of the workloads in this namespace
     #[arg(short, long, value_name = "NAMESPACE", value_parser = mcdns_control::join::object_name, conflicts_with = "scope")]
     pub namespace: Option<String>,
+    /// List every outage, problem and consequence
+    #[arg(long)]
+    pub all: bool,
+    /// Show the status again whenever it changes
+    #[arg(short, long, conflicts_with = "wait")]
+    pub watch: bool,
     /// Wait until no error remains
     #[arg(long)]
     pub wait: bool,
@@ -45,6 +51,9 @@ pub(crate) struct Findings {
     /// Only findings of this severity
     #[arg(long, value_name = "SEVERITY", value_parser = ["error", "warning", "info"])]
     pub(crate) severity: Option<String>,
+    /// Only findings about the workloads in this namespace
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = mcdns_control::join::object_name)]
+    pub(crate) namespace: Option<String>,
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub(crate) output: Output,
@@ -99,6 +108,8 @@ const STATUS_EXAMPLES: &str = "\
 Examples:
   mcdns status --context host
       Show the federation as its leader sees it
+  mcdns status -n shop --watch
+      Follow the workloads of one namespace
   mcdns status --admin 127.0.0.1:8080 -o json
       Ask one server, and print JSON";
 

@@ -11,7 +11,8 @@ Examples:
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions
       Explain the answer for a name
 
-Exit codes: 0 success; 1 unpublished records or differing answers; 2 invalid usage or settings.
+Exit codes: 0 success; 1 the command has found a problem, which its --help describes;
+2 invalid usage, settings or input, or a server that cannot be asked.
 Install the binary as `kubectl-mcdns` on the PATH to run it as `kubectl mcdns`.
 The manual starts at docs/README.md in the source tree.";
 

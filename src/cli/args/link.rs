@@ -22,7 +22,7 @@ pub(crate) struct SiteHosts {
 /// Link installations, so that every server answers for the clusters of all sites.
 ///
 /// Name all servers, and the agents to add or change. Running it again completes an interrupted link and replaces
-/// invalid tokens; otherwise it changes nothing.
+/// invalid tokens; otherwise it changes nothing. Exit code 1 means that a site has not reported, or was not reached.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LINK_EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
@@ -71,7 +71,8 @@ pub(crate) struct Link {
 /// Remove a site and its clusters from the other sites, also if it is unreachable.
 ///
 /// Configuration that only this site has is first copied to a remaining server, which also takes over if this site is
-/// the coordinator. First remove a server from the delegation, and wait for the TTL of the NS records.
+/// the coordinator. First remove a server from the delegation, and wait for the TTL of the NS records. Exit code 1
+/// means that a site has not reported, or was not reached.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = UNLINK_EXAMPLES)]
 pub(crate) struct Unlink {

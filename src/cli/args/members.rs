@@ -51,7 +51,7 @@ pub struct TwoClusters {
 /// Join a cluster: create a read-only service account there and register it with the host.
 ///
 /// The flags are those of `kubefedctl join`. Running it again completes an interrupted join, renews the token, and
-/// updates the rights to those of the enabled sources.
+/// updates the rights to those of the enabled sources. Exit code 1 means that mcdns cannot reach or read the member.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = JOIN_EXAMPLES)]
 pub struct Join {
@@ -251,6 +251,8 @@ Examples:
 
 const CORDON_EXAMPLES: &str = "\
 Examples:
+  mcdns cordon ohio-1 --dry-run
+      List the names that would move, and those that would lose their last cluster
   mcdns cordon ohio-1 --reason upgrade
       Exclude the cluster from all DNS answers immediately
   mcdns cordon ohio-1 --admin 127.0.0.1:8080

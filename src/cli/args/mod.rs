@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Args, CommandFactory, ValueEnum, ValueHint};
+use clap::{Arg, Args, CommandFactory, ValueEnum, ValueHint};
 use clap_complete::Shell;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::LineFormat;
@@ -28,6 +28,7 @@ mod examples;
 mod explain;
 mod failback;
 pub(crate) mod link;
+mod lists;
 mod members;
 mod release;
 mod skydns;
@@ -48,6 +49,7 @@ use examples::{
 };
 pub use explain::Explain;
 pub(crate) use failback::Failback;
+pub(crate) use lists::{History, Names, ServerFlags, Version};
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use release::Release;
 pub use skydns::SkyDns;
@@ -188,14 +190,14 @@ pub enum RecordsOutput {
     Yaml,
 }
 
-/// Validate federation directories, zone files, settings or a delegation.
+/// Validate federation directories, TrafficPolicies, zone files, settings or a delegation.
 ///
 /// Each finding gives the file, the line and a suggested fix. Exit code 0: no errors. 1: some desired records are not
 /// published. 2: an input cannot be opened.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CHECK_EXAMPLES)]
 pub struct Check {
-    /// Federation directories, zone files or settings files
+    /// Federation directories, or files with TrafficPolicies, zones or settings
     #[arg(required_unless_present = "delegation", value_name = "PATH", value_hint = ValueHint::AnyPath)]
     pub paths: Vec<PathBuf>,
     /// Compare the parent's NS, glue and DS records for APEX with the zone in PATH (or on its own servers), and check
@@ -281,8 +283,15 @@ pub enum Output {
 impl Completions {
     /// Writes the script for the name that the program was called by (`kubectl-mcdns` as a plugin).
     pub fn write(&self, program: &str, output: &mut dyn std::io::Write) {
-        clap_complete::generate(self.shell, &mut CommandLine::command(), program, output);
+        let mut command = CommandLine::command().mut_subcommands(|command| command.mut_args(without_file_completion));
+        clap_complete::generate(self.shell, &mut command, program, output);
     }
+}
+
+/// Keeps a shell from offering files for a value that is no path, such as a context. Paths have a hint already.
+fn without_file_completion(argument: Arg) -> Arg {
+    let is_plain = argument.get_action().takes_values() && argument.get_value_hint() == ValueHint::Unknown;
+    if is_plain { argument.value_hint(ValueHint::Other) } else { argument }
 }
 
 /// The name under which the program was invoked: `mcdns`, or `kubectl-mcdns` as a plugin.
@@ -486,6 +495,18 @@ mod tests {
             let message = usage_error(line);
             assert!(message.contains(expected), "{line}: {message}");
         }
+    }
+
+    #[test]
+    fn completion_offers_files_only_for_paths() {
+        let mut script = Vec::new();
+        Completions { shell: Shell::Bash }.write("mcdns", &mut script);
+        let script = String::from_utf8(script).expect("UTF-8");
+        let offers_files = |flag: &str| {
+            let mut cases = script.split(flag).skip(1).map(|rest| rest.split(";;").next().expect("a case"));
+            cases.any(|case| case.contains("compgen -f"))
+        };
+        assert_eq!(["--context)", "--namespace)", "--kubeconfig)"].map(offers_files), [false, false, true]);
     }
 
     #[test]

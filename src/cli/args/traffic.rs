@@ -57,7 +57,7 @@ pub struct DrainTarget {
     #[arg(value_name = "CLUSTER", value_parser = name)]
     pub cluster: String,
     /// Only records in this namespace; can be repeated
-    #[arg(long, value_name = "NAMESPACE", value_parser = name)]
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = name)]
     pub namespace: Vec<String>,
     /// Only this record or workload, as NAME, NAMESPACE/NAME or KIND/NAMESPACE/NAME; repeatable
     #[arg(long, value_name = "NAME", value_parser = name)]

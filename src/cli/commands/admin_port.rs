@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::BodyExt as _;
 use hyper_util::rt::TokioIo;
-use mcdns_admin::ApiError;
+use mcdns_admin::{ApiError, Page, internal::STATED_USER_HEADER};
 use mcdns_control::replicas::{self, Replica};
 use mcdns_model::{bounded, check::OneLine};
 use mcdns_sources::listener::{Stream, Tokens};
@@ -28,6 +28,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for simulations, and for requests that make the server call a provider.
 pub(super) const LONG_TIMEOUT: Duration = Duration::from_mins(5);
+/// The largest page that the API allows.
+pub(super) const PAGE_SIZE: usize = 1000;
 
 /// The parameters of a request; those without a value are left out.
 pub(super) type Query<'a> = &'a [(&'a str, Option<String>)];
@@ -66,15 +68,6 @@ impl AdminPort {
     /// Uses a replica if the arguments name a host cluster, and otherwise behaves like [`AdminPort::at`].
     pub(super) fn open(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
         if admin.is_none() && live::is_requested(host) {
-            Self::in_cluster(host, settings)
-        } else {
-            Self::at(admin, settings)
-        }
-    }
-
-    /// Like [`AdminPort::open`], but also uses a replica if only the environment or the settings point to a cluster.
-    pub(super) fn preferred(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
-        if admin.is_none() && Self::prefers_cluster(host, settings) {
             Self::in_cluster(host, settings)
         } else {
             Self::at(admin, settings)
@@ -128,15 +121,34 @@ impl AdminPort {
         matches!(self.route, Route::Forwarded(_))
     }
 
-    /// Fails unless the server answers.
+    /// Fails unless mcdns answers.
     pub(super) fn check(&self) -> Result<()> {
-        let (status, _) = self.runtime.block_on(self.route.exchange(Request::get("/healthz"), SHORT_TIMEOUT))?;
-        ensure!(
-            status.is_success(),
-            "unexpected response ({status}) from {}\n  help: check that it is the admin port of mcdns",
-            self.route
-        );
-        Ok(())
+        self.metrics().map(drop)
+    }
+
+    /// Returns the metrics. They need no token, and tell every release of mcdns from another program on its port.
+    pub(super) fn metrics(&self) -> Result<String> {
+        let (status, body) = self.runtime.block_on(self.route.exchange(Request::get("/metrics"), SHORT_TIMEOUT))?;
+        let metrics = String::from_utf8_lossy(&body);
+        if status.is_success() && metrics.lines().any(|line| line.starts_with("mcdns_")) {
+            return Ok(metrics.into_owned());
+        }
+        let help = "name the admin port of mcdns with --admin ADDR:PORT, or a host cluster with --context";
+        let text = format!("unexpected response ({status}) from {}, which is not mcdns\n  help: {help}", self.route);
+        Err(ApiUnavailable(text).into())
+    }
+
+    /// Reads all pages of a list below `/api/v1/`.
+    pub(super) fn request_all<T: DeserializeOwned>(&self, route: &str, query: Query<'_>) -> Result<Vec<T>> {
+        let mut items = Vec::new();
+        let mut next = Some(0_usize);
+        while let Some(offset) = next {
+            let paging = [("offset", Some(offset.to_string())), ("limit", Some(PAGE_SIZE.to_string()))];
+            let page: Page<T> = self.request(Method::GET, route, &[query, &paging].concat(), SHORT_TIMEOUT)?;
+            items.extend(page.items);
+            next = page.next_offset.filter(|next| *next > offset);
+        }
+        Ok(items)
     }
 
     /// Sends a request to a route below `/api/v1/`.
@@ -148,10 +160,17 @@ impl AdminPort {
         limit: Duration,
     ) -> Result<T> {
         let query: Vec<_> = query.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).collect();
+        let user = match &self.route {
+            Route::Forwarded(replica) if !method.is_safe() => self.runtime.block_on(replica.user_name()),
+            _ => None,
+        };
         let mut request =
             Request::builder().method(method).uri(format!("/api/v1/{route}?{}", serde_urlencoded::to_string(query)?));
         if let Some(token) = &self.token {
             request = request.header(header::AUTHORIZATION, token);
+        }
+        if let Some(user) = user {
+            request = request.header(STATED_USER_HEADER, escape(&user));
         }
         let (status, body) = self.runtime.block_on(self.route.exchange(request, limit))?;
         let mismatch = || {

@@ -1,12 +1,19 @@
 //! `mcdns check`: validates federation directories, master files, settings and delegations.
 
-use std::{collections::HashSet, path::Path};
+use std::{collections::HashSet, fs::File, path::Path};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::internal::select_view;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, FindingCode, OneLine, delegation::ZoneSays};
-use mcdns_sources::master_file;
+use mcdns_model::{
+    Scope, bounded,
+    check::{Diagnostic, FindingCode, OneLine, Reason, delegation::ZoneSays},
+};
+use mcdns_sources::{
+    internal::read_objects,
+    master_file,
+    objects::{self, Format},
+};
 
 use super::{
     Outcome, delegation, engine_options, load, preflight,
@@ -18,6 +25,9 @@ use crate::{
     output::{Output, Paint},
     settings::{Flags, Settings},
 };
+
+/// The size in bytes of the largest file of objects that is checked alone.
+const MAX_OBJECT_FILE: u64 = 16 << 20;
 
 /// Checks each path according to its kind, and the delegation of a zone against the paths.
 pub(super) fn check(
@@ -178,9 +188,15 @@ fn check_settings(
         super::check_providers,
     ) {
         Ok(settings) => settings,
+        Err(_) if let Some(findings) = check_host_objects(path) => {
+            output.say(
+                "only the fields are checked; to check the clusters and workloads that they name, check a directory",
+            );
+            return Ok(PathResult::partial(findings, None));
+        }
         Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => bail!(
-            "{} holds a Kubernetes object, not settings\n  help: check the federation directory that it belongs to, \
-             the one with the folder `host`",
+            "{} holds a Kubernetes object that cannot be checked alone\n  help: check the federation directory that it \
+             belongs to, the one with the folder `host`",
             path.display()
         ),
         Err(refused) => return Ok(PathResult::partial(refused.findings, None)),
@@ -206,6 +222,19 @@ fn check_settings(
             Ok(PathResult::partial(findings, None))
         }
     }
+}
+
+/// Validates a file with objects of the host cluster, such as TrafficPolicies. Returns `None` if it has none.
+fn check_host_objects(path: &Path) -> Option<Vec<Diagnostic>> {
+    let text = File::open(path).and_then(|file| bounded::text(file, MAX_OBJECT_FILE)).ok()?;
+    let is_json = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
+    let format = if is_json { Format::Json } else { Format::Yaml };
+    let file = path.display().to_string().into();
+    let context = objects::Context { file: &file, scope: &Scope::Host, selector: &objects::managed_selector() };
+    let (valid, findings) = read_objects(text.as_bytes(), format, &context).ok()?;
+    let is_about_host_object =
+        |finding: &Diagnostic| finding.subject.is_some() && finding.reason != Reason::WrongFolder;
+    (!valid.is_empty() || findings.iter().any(is_about_host_object)).then_some(findings)
 }
 
 /// Prints the findings. They are this command's result, so they go to standard output.

@@ -8,17 +8,21 @@ use mcdns_control::{
     join::ControlError,
     orders::{Linkage, OrderStore},
 };
+use mcdns_engine::Scenario;
 use mcdns_model::check::{OneLine, suggestion};
 use mcdns_runtime::now;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, SHORT_TIMEOUT, escape},
-    kube_clients, live, single_thread_runtime,
+    admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
+    kube_clients, live,
+    load::Federation,
+    server_choice::ServerChoice,
+    simulate, single_thread_runtime,
     sites::linkage,
 };
 use crate::{
-    args::{Cordon, Host, Uncordon},
+    args::{self, Cordon, Host, Uncordon, command_line::WithDryRun},
     output::Output,
     settings::Settings,
 };
@@ -28,7 +32,13 @@ const HOST_DOWN_HELP: &str =
     "if the host cluster is not writable, use the admin port of each replica: --admin ADDR:PORT";
 
 /// Cordons a cluster.
-pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn cordon(all: &WithDryRun<Cordon>, settings: &Settings, output: Output) -> Result<Outcome> {
+    let arguments = &all.command;
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    choice.announce_host();
+    if all.dry_run {
+        return preview(&arguments.cluster, true, choice);
+    }
     if let Some(admin) = &arguments.admin {
         return at_replica(admin, &arguments.cluster, Method::POST, settings, output);
     }
@@ -51,7 +61,13 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
 }
 
 /// Removes a cordon.
-pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn uncordon(all: &WithDryRun<Uncordon>, settings: &Settings, output: Output) -> Result<Outcome> {
+    let arguments = &all.command;
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    choice.announce_host();
+    if all.dry_run {
+        return preview(&arguments.cluster, false, choice);
+    }
     if let Some(admin) = &arguments.admin {
         return at_replica(admin, &arguments.cluster, Method::DELETE, settings, output);
     }
@@ -62,6 +78,30 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
         Some(reason) => format!("{} is no longer cordoned; the reason was: {}", arguments.cluster, OneLine(reason)),
     });
     Ok(Outcome::Fine)
+}
+
+/// Lists the names that a cordon or an uncordon would move. Without a replica, it computes them from the host.
+fn preview(cluster: &str, is_cordon: bool, choice: ServerChoice<'_>) -> Result<Outcome> {
+    let ServerChoice { admin, host, settings, output } = choice;
+    let action = if is_cordon { "cordon" } else { "uncordon" };
+    let query = [("action", Some(action.to_owned())), ("cluster", Some(cluster.to_owned()))];
+    let ask = |port: &AdminPort| port.request(Method::GET, "simulate", &query, LONG_TIMEOUT);
+    let from_server = match admin {
+        Some(_) => Some(ask(&AdminPort::at(admin, settings)?)?),
+        None => AdminPort::query_replica(host, settings, output, ask)?,
+    };
+    let simulation = if let Some(simulation) = from_server {
+        simulation
+    } else {
+        let Federation { engine, sites, .. } = live::load(host, settings, output)?;
+        let known = || engine.facts().cluster_states().map(|(name, _)| &**name);
+        if known().all(|name| name != cluster) {
+            bail!("the host has no cluster {}\n  help: {}", OneLine(cluster), suggestion(cluster, known(), "clusters"));
+        }
+        simulate::offline(&engine, &sites, &Scenario::Cordon(cluster.into(), is_cordon), settings)?
+    };
+    simulate::print(&simulation, &format!("dry run of {action}ing"), args::Output::Text, output)?;
+    Ok(if simulation.has_all_workloads() { Outcome::Fine } else { Outcome::Findings })
 }
 
 /// Changes the annotation and, at a linked server, writes an order for all sites. Returns the previous reason.

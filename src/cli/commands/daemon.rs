@@ -49,10 +49,13 @@ impl Builder {
     /// Opens only the state directory.
     pub(super) fn without_sockets(settings: &Settings) -> Result<Self> {
         let access = Access::new(&settings.admin_access).map_err(anyhow::Error::msg)?;
-        let setup = Setup { history: settings.history.value, state: open_state(settings)?, ..Setup::default() };
+        let mut setup = Setup { history: settings.history.value, state: open_state(settings)?, ..Setup::default() };
         let (runtime, inbox) = RuntimeHandle::new();
-        let components = Components { setup, ..Components::default() };
         let mut admin = Admin::new(runtime.clone())?;
+        if let Some(state) = &mut setup.state {
+            admin.restore_timeline(state);
+        }
+        let components = Components { setup, ..Components::default() };
         admin.access = access;
         admin.selection = mcdns_admin::objects::Selection::new(settings);
         admin.until_unready = settings.kubernetes.until_unready();
@@ -93,8 +96,10 @@ impl Builder {
 /// The findings for the start-up summary. Those about the settings are printed earlier.
 pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
     // The initial review has just computed the findings of the engine.
-    let all = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
-    let mut findings: Vec<Finding> = all.cloned().map(Finding::from).collect();
+    let of_sources =
+        state.source_diagnostics().filter_map(|one| state.engine().inspect().with_known_target(one.clone()));
+    let all = of_sources.chain(state.diagnostics_of(SourceId::ENGINE).iter().cloned());
+    let mut findings: Vec<Finding> = all.map(Finding::from).collect();
     findings.sort();
     findings.retain(|finding| !settings.warnings.contains(finding));
     findings.dedup();

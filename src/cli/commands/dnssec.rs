@@ -8,7 +8,7 @@ use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
+    admin_port::{LONG_TIMEOUT, SHORT_TIMEOUT, escape},
     server_choice::ServerChoice,
 };
 use crate::{
@@ -29,12 +29,7 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
     };
     let zones = if let Some(change) = change {
         let route = format!("dnssec/{}/{change}", escape(&apex.context("name the zone whose key is to be replaced")?));
-        vec![AdminPort::preferred(choice.admin, choice.host, settings)?.request(
-            Method::POST,
-            &route,
-            &[],
-            LONG_TIMEOUT,
-        )?]
+        vec![choice.preferred_only()?.request(Method::POST, &route, &[], LONG_TIMEOUT)?]
     } else {
         let port = choice.cluster_first()?;
         let mut zones: Vec<DnssecStatus> = port.request(Method::GET, "dnssec", &[], SHORT_TIMEOUT)?;

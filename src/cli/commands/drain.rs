@@ -26,6 +26,7 @@ use super::{
     admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
     kube_clients, live,
     load::Federation,
+    server_choice::ServerChoice,
     simulate, single_thread_runtime,
     sites::linkage,
 };
@@ -56,7 +57,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
         dry_run: arguments.dry_run,
         ..scope(target)
     };
-    let store = Store::open(target, settings)?;
+    let store = Store::open(target, settings, output)?;
     if request.dry_run {
         let more = [("action", Some("drain".to_owned())), ("cluster", Some(target.cluster.clone()))];
         let ask = |port: &AdminPort| {
@@ -117,7 +118,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
 
 /// Removes drains.
 pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (request, store) = (scope(target), Store::open(target, settings)?);
+    let (request, store) = (scope(target), Store::open(target, settings, output)?);
     let response: UndrainResponse = match &store {
         Store::Server(port) => at_server(port, Method::DELETE, target, &request)?,
         Store::Host { runtime, client, namespace } => {
@@ -224,10 +225,12 @@ fn print_json(response: &impl Serialize, target: &DrainTarget, output: Output) -
 }
 
 impl Store {
-    fn open(target: &DrainTarget, settings: &Settings) -> Result<Self> {
+    fn open(target: &DrainTarget, settings: &Settings, output: Output) -> Result<Self> {
+        let choice = ServerChoice { admin: target.admin.as_deref(), host: &target.host, settings, output };
         if target.admin.is_some() || !(live::is_preferred(&target.host, settings) || live::is_configured(settings)) {
-            return AdminPort::at(target.admin.as_deref(), settings).map(Self::Server);
+            return choice.local_only().map(Self::Server);
         }
+        choice.announce_host();
         let runtime = single_thread_runtime()?;
         let client = runtime.block_on(kube_clients::host(
             &target.host,

@@ -14,7 +14,7 @@ use serde::Deserialize as _;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{Outcome, kube_clients, single_thread_runtime};
+use super::{Outcome, kube_clients, server_choice::ServerChoice, single_thread_runtime};
 use crate::{args::Failback, output::Output, settings::Settings};
 
 /// Field manager of `spec.failover.resume`.
@@ -35,6 +35,7 @@ struct PolicyClient {
 pub(super) fn failback(arguments: &Failback, settings: &Settings, output: Output) -> Result<Outcome> {
     let of_context = || kube_clients::context_namespace(&arguments.host, settings);
     let namespace = arguments.namespace.clone().or_else(of_context).unwrap_or_else(|| "default".to_owned());
+    ServerChoice { admin: None, host: &arguments.host, settings, output }.announce_host();
     single_thread_runtime()?.block_on(async {
         let client = kube_clients::host(&arguments.host, settings, "").await?;
         let policy = PolicyClient::new(client, &namespace, &arguments.policy);

@@ -25,7 +25,7 @@ use mcdns_sources::{
 };
 use tokio::sync::{mpsc, watch};
 
-use super::{daemon::Builder, kube_clients, self_check};
+use super::{daemon::Builder, kube_clients, self_check, token_expiry};
 use crate::settings::Settings;
 
 /// Adds the source and the controller. Returns the leadership for publishers, and the storage for the webhook.
@@ -77,6 +77,8 @@ pub(super) async fn add(
         tokio::spawn(events.run());
         let handle = source.handle().clone();
         builder.admin.metrics.add(move |families| collect_tokens(&handle.member_tokens(), families));
+        let system = settings.system_namespace.value.clone();
+        tokio::spawn(token_expiry::watch(source.handle().clone(), builder.runtime.clone(), system));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
         let (runtime, leadership) = (builder.runtime.clone(), controller.leadership());

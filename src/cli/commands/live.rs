@@ -197,7 +197,7 @@ pub(super) async fn sites_at(client: &Client, namespace: &str, settings: &Settin
 fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federation> {
     let (mut engine, sites, more) = read.engine(host, settings);
     let HostObjects { mut diagnostics, holds, .. } = read;
-    diagnostics.extend(more);
+    diagnostics.extend(more.into_iter().filter_map(|finding| engine.inspect().with_known_target(finding)));
     add_held_objects(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
@@ -336,6 +336,16 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>)
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a federation directory (DIR), which needs none").await?;
     let mut read = read_with(client.clone(), namespace.clone(), settings, only).await?;
+    if only.is_none() {
+        match holds::read(client.clone(), &namespace, settings).await {
+            Ok(holds) => read.holds = holds,
+            // The text of this error says what a server needs, but here the user lacks the permission.
+            Err(holds::StoreError::Refused(_)) => {
+                tracing::info!("held deletions are left out, because you may not read their ConfigMap");
+            }
+            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
+        }
+    }
     if only.is_none() && !settings.has_file() {
         let maps = mcdns_control::join::settings_maps(&client, &namespace).await.unwrap_or_default();
         let mut texts = maps.iter().filter_map(|map| map.data["data"]["settings.yaml"].as_str());
@@ -367,10 +377,6 @@ async fn read_with(
             for Observation { key, .. } in read.observations.iter_mut().filter(|one| *one.key.namespace == *namespace) {
                 *key = key.as_stand_in().unwrap_or_else(|| key.clone());
             }
-        }
-        match holds::read(client, &namespace, settings).await {
-            Ok(holds) => read.holds = holds,
-            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
         }
     }
     Ok(read)

@@ -78,7 +78,8 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<F
     }
     progress.finish_and_clear();
     report_unread_updates(settings, output);
-    diagnostics.extend(findings.into_iter().chain(engine.inspect().diagnose()));
+    diagnostics.extend(findings.into_iter().filter_map(|finding| engine.inspect().with_known_target(finding)));
+    diagnostics.extend(engine.inspect().diagnose());
     Ok(Federation::new(engine, diagnostics, batch.ignored))
 }
 

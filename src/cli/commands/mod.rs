@@ -19,6 +19,7 @@ mod explain;
 mod explain_object;
 mod failback;
 mod findings;
+mod history;
 mod host;
 mod kube_clients;
 mod link;
@@ -26,6 +27,7 @@ mod live;
 mod load;
 mod lookup;
 mod members;
+mod names;
 mod pinned_settings;
 mod plan;
 mod pod_proxy;
@@ -42,8 +44,10 @@ mod server_choice;
 mod simulate;
 mod sites;
 mod status;
+mod token_expiry;
 mod trial;
 mod unlink;
+mod version;
 
 use std::{collections::BTreeMap, io, path::Path, process::ExitCode};
 
@@ -191,6 +195,9 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Status(status) => status::status(&status.command, status.view.as_deref(), settings, output),
         Command::Sites(sites) => sites::sites(sites, settings, output),
         Command::Findings(findings) => findings::findings(findings, settings, output),
+        Command::History(history) => history::history(history, settings, output),
+        Command::Names(names) => names::names(names, settings, output),
+        Command::Version(version) => version::version(version, settings, output),
         Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
         Command::Join(join) => members::join(join, settings, output),

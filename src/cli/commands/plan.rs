@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, LONG_TIMEOUT},
+    admin_port::LONG_TIMEOUT,
     load,
     publishers::{destinations, publisher_views},
     server_choice::ServerChoice,
@@ -93,12 +93,7 @@ fn from_server(arguments: &args::Plan, settings: &Settings, output: Output) -> R
     let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
-        return AdminPort::open(choice.admin, choice.host, settings)?.request(
-            Method::POST,
-            "plan",
-            &query,
-            LONG_TIMEOUT,
-        );
+        return choice.local_only()?.request(Method::POST, "plan", &query, LONG_TIMEOUT);
     }
     let form = match arguments.output {
         PlanOutput::Text => "text",

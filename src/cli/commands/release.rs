@@ -7,7 +7,7 @@ use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
+    admin_port::{LONG_TIMEOUT, SHORT_TIMEOUT, escape},
     server_choice::ServerChoice,
 };
 use crate::{args::Release, output::Output, settings::Settings};
@@ -25,7 +25,7 @@ pub(super) fn release(arguments: &Release, settings: &Settings, output: Output) 
         output.print(&render(&holds))?;
         output.say(if holds.is_empty() { "nothing is held" } else { &help });
     } else {
-        let port = AdminPort::open(choice.admin, choice.host, settings)?;
+        let port = choice.local_only()?;
         let route = format!("holds/{}/release", escape(&arguments.word));
         output.say(&port.request::<ReleaseResponse>(Method::POST, &route, &[], LONG_TIMEOUT)?.message);
     }

@@ -1,11 +1,16 @@
 //! `mcdns run`: connects the sources and publishers of the settings to the runtime.
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    path::Path,
+    sync::Arc,
+};
 
 use anyhow::{Result, ensure};
 use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
 use mcdns_engine::DeletionGuard;
-use mcdns_model::ResourceKind;
+use mcdns_model::{RecordId, ResourceKind};
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
 use mcdns_runtime::{
@@ -77,10 +82,7 @@ pub(super) fn run(
             let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
             zones.sort();
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
-            let mut facts = vec![(
-                "serving",
-                format!("{zones}: {}", plural(state.engine().inspect().record_ids().count(), "record")),
-            )];
+            let mut facts = vec![("serving", format!("{zones}: {}", plural(count_workloads(state), "workload")))];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
             facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
             let scheme = if settings.admin_access.tls().is_some() { "https" } else { "http" };
@@ -92,6 +94,13 @@ pub(super) fn run(
         Box::pin(runtime.run(announce)).await;
         Ok(Outcome::Fine)
     })
+}
+
+/// Counts the workloads that have a name, as `mcdns status` does.
+fn count_workloads(state: &State) -> usize {
+    let inspector = state.engine().inspect();
+    let named = inspector.record_ids().filter(|key| inspector.health_of(key).is_some());
+    named.map(RecordId::without_host).collect::<BTreeSet<_>>().len()
 }
 
 /// Opens all sources. Returns the leadership if there is an election, and the ignored objects by kind.

@@ -1,6 +1,7 @@
-//! Finds the server for a command that changes nothing.
+//! Finds the server that a command asks, and says which one it is.
 //!
-//! Flags decide. Without them, the command tries its default, and then the other of local server and current context.
+//! Flags decide. Without them, a command that changes nothing tries its default, and then the other of local server and
+//! current context. An action never falls back.
 
 use std::cell::RefCell;
 
@@ -10,7 +11,7 @@ use mcdns_config::Settings;
 
 use super::{admin_port::AdminPort, kube_clients, live};
 use crate::{
-    args::{Host, command_line::CommandLine},
+    args::{Host, ServerFlags, command_line::CommandLine},
     output::Output,
 };
 
@@ -23,7 +24,11 @@ pub(super) struct ServerChoice<'a> {
     pub(super) output: Output,
 }
 
-impl ServerChoice<'_> {
+impl<'a> ServerChoice<'a> {
+    pub(super) fn of(flags: &'a ServerFlags, settings: &'a Settings, output: Output) -> Self {
+        Self { admin: flags.admin.as_deref(), host: &flags.host, settings, output }
+    }
+
     pub(super) fn has_flags(self) -> bool {
         self.admin.is_some() || live::is_requested(self.host)
     }
@@ -46,6 +51,21 @@ impl ServerChoice<'_> {
         self.find(self.prefers_cluster()).inspect(|port| self.announce(port))
     }
 
+    /// Returns the server for an action: a replica if a flag names a host cluster, and otherwise the local server.
+    pub(super) fn local_only(self) -> Result<AdminPort> {
+        let port =
+            if self.has_flags() { AdminPort::open(self.admin, self.host, self.settings) } else { self.checked_local() };
+        port.inspect(|port| self.announce(port))
+    }
+
+    /// Like [`ServerChoice::local_only`], but also uses a replica if the environment or the settings point to a cluster.
+    pub(super) fn preferred_only(self) -> Result<AdminPort> {
+        if !self.prefers_cluster() {
+            return self.local_only();
+        }
+        AdminPort::in_cluster(self.host, self.settings).inspect(|port| self.announce(port))
+    }
+
     pub(super) fn prefers_cluster(self) -> bool {
         self.admin.is_none() && AdminPort::prefers_cluster(self.host, self.settings)
     }
@@ -57,14 +77,28 @@ impl ServerChoice<'_> {
 
     /// Says which server was found, unless a flag named it.
     pub(super) fn announce(self, port: &AdminPort) {
-        if !self.has_flags() {
+        if !self.is_named() {
             let context = port.is_in_cluster().then(|| kube_clients::context_name(self.host, self.settings)).flatten();
             let context = context.map(|name| format!(" in context {name}")).unwrap_or_default();
             self.output.say(&format!("asking {}{context}", port.describe()));
         }
     }
 
-    /// Says why the local server takes the place of the current context.
+    /// Says which host cluster a command reads or changes, unless a flag named it.
+    pub(super) fn announce_host(self) {
+        if !self.is_named()
+            && let Some(context) = kube_clients::context_name(self.host, self.settings)
+        {
+            self.output.say(&format!("asking context {context}"));
+        }
+    }
+
+    /// Unlike [`ServerChoice::has_flags`], this is false for a kubectl plugin without flags.
+    fn is_named(self) -> bool {
+        self.admin.is_some() || self.host.kubeconfig.is_some() || self.host.context.is_some()
+    }
+
+    /// Says why the current context was passed over.
     pub(super) fn note_skipped(self, error: &anyhow::Error) {
         self.output.say(&format!(
             "note: the current context cannot be asked: {}",
@@ -72,7 +106,8 @@ impl ServerChoice<'_> {
         ));
     }
 
-    fn checked_local(self) -> Result<AdminPort> {
+    /// Returns the server at the admin address of the settings, unless another program has that port.
+    pub(super) fn checked_local(self) -> Result<AdminPort> {
         let port = AdminPort::at(None, self.settings)?;
         port.check().map(|()| port)
     }
@@ -85,7 +120,14 @@ impl ServerChoice<'_> {
         } else if prefers_cluster {
             in_cluster().or_else(|error| self.local().inspect(|_| self.note_skipped(&error)).ok_or(error))
         } else {
-            self.checked_local().or_else(|error| self.has_cluster().then(in_cluster).and_then(Result::ok).ok_or(error))
+            self.checked_local().or_else(|error| match self.has_cluster().then(in_cluster) {
+                Some(Ok(port)) => Ok(port),
+                Some(Err(other)) => {
+                    self.note_skipped(&other);
+                    Err(error)
+                }
+                None => Err(error),
+            })
         }
     }
 

@@ -76,9 +76,7 @@ fn read(choice: ServerChoice<'_>) -> Result<Vec<SiteSummary>> {
                 .ok_or(error)?);
         }
     };
-    if let Some(context) = kube_clients::context_name(host, settings).filter(|_| !choice.has_flags()) {
-        output.say(&format!("asking context {context}"));
-    }
+    choice.announce_host();
     // A replica also reads the hosts of the other servers, so it may hear a site that is silent in this host.
     if stored.iter().any(|site| site.contact == SiteContact::Silent)
         && let Ok(heard) = AdminPort::in_cluster(host, settings).and_then(ask)

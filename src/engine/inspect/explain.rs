@@ -421,6 +421,9 @@ impl Inspector<'_> {
         let mut used = one.choice.is_used() && here;
         let (choice, workload) = (one.choice.describe(computed.traffic.terms), self.layer.model().workload(key));
         let mut reason = match self.facts.clusters().states.get(one.name()) {
+            _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
+                "its load balancer has no address yet".to_owned()
+            }
             _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
             // A status does not say why a cluster has no target.
             Some(state) if state.cordoned => Choice::Cordoned.to_string(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
-    ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
+    ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, RecordId, ResourceKind,
     check::{Diagnostic, FindingCode, Reason, Severity},
     discovery::UNREADY_ANNOTATION,
     traffic::WhenNone,
@@ -83,8 +83,17 @@ impl Inspector<'_> {
             .iter()
             .filter(|_| with_wildcards)
             .filter_map(|claim| Some(format!("; {} answers for {}", self.wildcard_over(&claim.name)?, claim.name)));
-        let help = match state.claims().first() {
-            Some(first) => {
+        let pending = self.pending_cluster(&key, state);
+        let why =
+            if pending.is_some() { "no cluster has a usable target: no load balancer has an address yet" } else { why };
+        let help = match (state.claims().first(), pending) {
+            (Some(_), Some(cluster)) => format!(
+                "if this lasts, `kubectl describe {} {} -n {}` in {cluster} shows why it gets no address",
+                key.workload_kind().as_str().to_lowercase(),
+                key.name.name,
+                key.name.namespace
+            ),
+            (Some(first), None) => {
                 let advice = self.layer.model().workload(&key).and_then(|workload| self.idle_advice(workload));
                 format!(
                     "`mcdns explain {}` shows the reason for each cluster{}",
@@ -92,13 +101,40 @@ impl Inspector<'_> {
                     advice.unwrap_or_default()
                 )
             }
-            None => format!("`mcdns explain {}` shows why it has no name", key.name),
+            (None, _) => format!("`mcdns explain {}` shows why it has no name", key.name),
         };
         let finding =
             Diagnostic::new(Reason::NoUsableTarget, format!("{why}{}", covered.collect::<String>())).help(help);
         let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
         findings.insert(position, finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key));
         findings
+    }
+
+    /// Returns a cluster of a record if all clusters that have its object still wait for an address.
+    fn pending_cluster(&self, key: &RecordId, state: &RecordState) -> Option<ClusterName> {
+        let mut present = self.pools(key, state).filter(|pool| pool.fault != Some(PoolFault::Absent)).peekable();
+        let first = present.peek()?.name.clone();
+        present.all(|pool| pool.fault == Some(PoolFault::AddressPending)).then_some(first)
+    }
+
+    /// Corrects a master file's warning that the target of an MX, SRV or NS record does not exist, if that target is the
+    /// name of a workload. Any other finding is returned as it is.
+    #[doc(hidden)]
+    pub fn with_known_target(&self, mut finding: Diagnostic) -> Option<Diagnostic> {
+        if finding.code != FindingCode::ZoneTarget {
+            return Some(finding);
+        }
+        let target = finding.dns_name.as_deref().and_then(|name| OwnerName::parse(name).ok());
+        let Some(target) = target else { return Some(finding) };
+        let entry = self.layer.zones().zone_of(&target).and_then(|zone| self.layer.compose(zone, &target));
+        let has = |wanted| entry.iter().flat_map(|entry| &entry.rrsets).any(|rrset| rrset.record_type == wanted);
+        let is_of_workload = self.owner_of(&target).is_some();
+        if is_of_workload && has(RecordType::CNAME) {
+            finding.finding.message = format!("the record points to {target}, which is an alias");
+            return Some(finding.help("point to the name that has the addresses (RFC 2181 section 10.3)"));
+        }
+        let is_served = is_of_workload || has(RecordType::A) || has(RecordType::AAAA);
+        (!is_served).then_some(finding)
     }
 
     /// Says that a name has no address because of `whenNone: Deny`, if that is so.

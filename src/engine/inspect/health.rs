@@ -102,7 +102,7 @@ impl Inspector<'_> {
 
     /// Reports a record that serves, but not with all the pools that it should have.
     pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
-        let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
+        let policy = self.policy_of(key);
         if state.claimant.is_challenge
             || state.usage.state < NameState::FailedOver
             || state.usage.state == NameState::Healthy && policy.is_none()
@@ -152,17 +152,24 @@ impl Inspector<'_> {
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
     }
 
+    /// Returns the TrafficPolicy that governs a record.
+    pub(super) fn policy_of(&self, key: &RecordId) -> Option<&Policy> {
+        self.facts.policy(self.traffic.governing_policy(key)?).map(AsRef::as_ref)
+    }
+
+    /// Whether a cluster has the object of a record, but has not given it an address yet.
+    pub(super) fn is_address_pending(&self, key: &RecordId, cluster: &ClusterName) -> bool {
+        let export = self.layer.model().workload(key).map(|workload| workload.export_in(cluster));
+        matches!(export, Some(Lookup::Found(export)) if export.addresses.is_empty() && !export.is_direct())
+    }
+
     /// Returns the pools of a record. A lost cluster or a missing address takes precedence over unready Pods.
-    fn pools(&self, key: &RecordId, state: &RecordState) -> impl Iterator<Item = PoolUsage> {
-        let workload = self.layer.model().workload(key);
+    pub(super) fn pools(&self, key: &RecordId, state: &RecordState) -> impl Iterator<Item = PoolUsage> {
         state.usage.pools.iter().map(move |pool| {
-            let fault = pool.fault.map(|fault| match workload.map(|workload| workload.export_in(&pool.name)) {
-                Some(Lookup::Found(export)) if export.addresses.is_empty() && !export.is_direct() => {
-                    PoolFault::AddressPending
-                }
-                _ if !matches!(fault, PoolFault::Empty | PoolFault::Absent) && self.is_lost(&pool.name) => {
-                    PoolFault::ClusterLost
-                }
+            let fault = pool.fault.map(|fault| match fault {
+                _ if self.is_address_pending(key, &pool.name) => PoolFault::AddressPending,
+                PoolFault::Empty | PoolFault::Absent => fault,
+                _ if self.is_lost(&pool.name) => PoolFault::ClusterLost,
                 _ => fault,
             });
             PoolUsage { fault, ..pool.clone() }
@@ -170,7 +177,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the clusters that a policy counts on, but that are no pools of the record.
-    fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
+    pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
         let (workload, tiers) = (self.layer.model().workload(key), policy.failover.tiers.len());
         let others =
             self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
@@ -208,7 +215,7 @@ impl Inspector<'_> {
     }
 
     /// Whether a cordon or a drain applies to a pool of a record.
-    fn is_taken_out(&self, key: &RecordId, pool: &ClusterName) -> bool {
+    pub(super) fn is_taken_out(&self, key: &RecordId, pool: &ClusterName) -> bool {
         self.is_cordoned(pool)
             || self.traffic.drains().applying(key, self.layer.model()).iter().any(|drain| drain.spec.cluster == *pool)
     }

@@ -21,6 +21,7 @@ mod missing;
 mod policies;
 mod policy_edits;
 mod policy_references;
+mod record_health;
 mod records;
 mod shared_hosts;
 mod shares;
@@ -39,6 +40,7 @@ pub use self::{
     explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions},
     explain_traffic::{AddressExplanation, PoolExplanation, StepExplanation, TrafficCounts, TrafficExplanation},
     policies::PolicyReport,
+    record_health::{PoolHealth, RecordHealth, WorkloadState},
     records::RecordSummary,
     shares::{LevelRouting, NameRouting, PoolSplit},
     status::{ClusterEntry, RecordStatus},

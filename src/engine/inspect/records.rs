@@ -72,13 +72,17 @@ impl<'a> Inspector<'a> {
 
     /// Describes a record without computing it; `None` if it holds no name.
     pub fn summary_of(&self, key: &RecordId) -> Option<RecordSummary> {
-        let (state, layer) = (self.layer.records().get(key)?, self.layer);
-        let is_own = |name: &OwnerName| {
-            layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant) && !layer.is_reserved(name)
-        };
-        let names: Vec<OwnerName> = self.claimed_names(key).into_iter().filter(is_own).collect();
+        let state = self.layer.records().get(key)?;
+        let mut names = self.claimed_names(key);
+        names.retain(|name| self.is_name_of(name, state));
         let policy = self.traffic.governing_policy(key).cloned();
         (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
+    }
+
+    /// Whether a record has won a name that it claims.
+    pub(super) fn is_name_of(&self, name: &OwnerName, state: &RecordState) -> bool {
+        let is_winner = self.layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant);
+        is_winner && !self.layer.is_reserved(name)
     }
 
     /// Whether there is a Domain, but neither a cluster nor any other source of its names.

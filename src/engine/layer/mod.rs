@@ -83,7 +83,6 @@ pub(crate) use self::{
     replaced::SavedReplacements,
     sharing::has_backends,
     unsettled::UnsettledNames,
-    usage::PoolFault,
 };
 use self::{
     claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,
@@ -93,7 +92,7 @@ use self::{
 pub use self::{
     dynamic::DynamicRecords,
     holders::HolderRole,
-    usage::{NameState, PoolUsage, RecordUsage},
+    usage::{NameState, PoolFault, PoolUsage, RecordUsage},
 };
 use crate::{
     facts::{Facts, UnknownSummary},

@@ -58,19 +58,30 @@ pub struct PoolUsage {
 }
 
 /// What is wrong with a pool.
+#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PoolFault {
+pub enum PoolFault {
+    /// Its cluster is not ready.
     ClusterLost,
+    /// It has endpoints, but none is ready.
     Unready,
+    /// It has no endpoint.
     Empty,
+    /// It has fewer ready endpoints than `readiness.minEndpoints`.
     Scarce,
+    /// A proxy or another hop in front of its endpoints is down.
     Blocked,
+    /// One of its addresses fails the health check.
     CheckFailing,
+    /// It is healthy again, and waits for `failover.failbackDelay`.
     Recovering,
     /// It is healthy, but the failback is manual.
     AwaitsFailback,
+    /// Its load balancer has no address that clients can use.
     NoAddress,
+    /// Its object has no address yet.
     AddressPending,
+    /// The cluster does not have the object.
     Absent,
 }
 

@@ -4,9 +4,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{Finding, Severity};
+use crate::Timestamp;
 
-/// The most problems that one check lists.
-const MAX_PROBLEMS: usize = 5;
+/// The most problems that one check lists, unless all are asked for.
+#[doc(hidden)]
+pub const MAX_PROBLEMS: usize = 5;
 
 /// The condition of each Domain that has the leader's verdict as its reason.
 pub const HEALTHY_CONDITION: &str = "Healthy";
@@ -36,7 +38,10 @@ pub struct Check {
     pub verdict: Verdict,
     /// What was found; may be empty.
     pub summary: String,
-    /// Up to five problems, the worst first.
+    /// Whether the check could not run, or only in part.
+    #[serde(default, rename = "skipped", skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
+    /// Up to five problems, or all if that is asked for. Those with the largest impact come first.
     pub problems: Vec<Problem>,
     /// The number of further problems.
     pub more: usize,
@@ -58,6 +63,10 @@ pub struct Problem {
     /// The first few problems that follow from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consequences: Vec<String>,
+    /// When it began, in milliseconds since 1970, if a server has observed that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub since: Option<Timestamp>,
 }
 
 /// The verdicts by who has to act.
@@ -100,14 +109,34 @@ impl From<Severity> for Verdict {
 impl Problem {
     /// A problem without a reason or consequences.
     pub fn new(verdict: Verdict, message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { verdict, message: message.into(), help: help.into(), reason: None, consequences: Vec::new() }
+        Self {
+            verdict,
+            message: message.into(),
+            help: help.into(),
+            reason: None,
+            consequences: Vec::new(),
+            since: None,
+        }
     }
 }
 
 impl Check {
     /// A check that passes.
     pub fn new(name: impl Into<String>, summary: impl Into<String>) -> Self {
-        Self { name: name.into(), verdict: Verdict::Ok, summary: summary.into(), problems: Vec::new(), more: 0 }
+        Self {
+            name: name.into(),
+            verdict: Verdict::Ok,
+            summary: summary.into(),
+            is_skipped: false,
+            problems: Vec::new(),
+            more: 0,
+        }
+    }
+
+    /// A check that could not run. The summary says why.
+    #[doc(hidden)]
+    pub fn skipped(name: impl Into<String>, summary: impl Into<String>) -> Self {
+        Self { is_skipped: true, ..Self::new(name, summary) }
     }
 
     /// Adds a problem, unless its verdict is ok.
@@ -117,6 +146,12 @@ impl Check {
 
     /// Like [`Check::add`].
     pub fn push(&mut self, problem: Problem) {
+        self.push_up_to(problem, MAX_PROBLEMS);
+    }
+
+    /// Adds a problem, and only counts those beyond `limit`.
+    #[doc(hidden)]
+    pub fn push_up_to(&mut self, problem: Problem, limit: usize) {
         let verdict = problem.verdict;
         if verdict == Verdict::Ok {
             return;
@@ -124,8 +159,8 @@ impl Check {
         self.verdict = self.verdict.max(verdict);
         let index = self.problems.partition_point(|other| other.verdict >= verdict);
         self.problems.insert(index, problem);
-        self.more += self.problems.len().saturating_sub(MAX_PROBLEMS);
-        self.problems.truncate(MAX_PROBLEMS);
+        self.more += self.problems.len().saturating_sub(limit);
+        self.problems.truncate(limit);
     }
 
     /// Adds a finding as a problem.

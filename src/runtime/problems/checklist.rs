@@ -3,11 +3,11 @@
 //! Each line of the checklist is a *check*, with the verdict ok, warning or error. A problem that another problem
 //! explains is a *consequence*, and is listed below that root cause.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use mcdns_model::{
     check::{
-        FindingCode, Reason, Severity,
+        Cause, FindingCode, Reason, Severity,
         checklist::{self, Check, Verdict},
     },
     turns::in_turns,
@@ -17,7 +17,59 @@ use super::{Problem, ProblemList, Topic};
 use crate::plural;
 
 /// The most consequences that are listed below a cause.
-const MAX_CONSEQUENCES: usize = 5;
+pub const MAX_CONSEQUENCES: usize = 5;
+/// Failures that begin within this many milliseconds of each other are shown as one.
+pub const TOGETHER_MILLIS: i64 = 120_000;
+
+/// How much of a long list is shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Extent {
+    /// The first few items. Clusters of one region that fail together are one item.
+    Brief,
+    /// Every item.
+    All,
+}
+
+/// An error or a warning that no other problem explains.
+#[derive(Debug)]
+pub struct Root<'a> {
+    /// The problem.
+    pub problem: &'a Problem,
+    /// The other clusters of its region that have failed with it.
+    pub other_clusters: Vec<&'a str>,
+    /// The problems that follow from it, the worst first.
+    pub consequences: Vec<&'a Problem>,
+}
+
+impl Root<'_> {
+    /// Describes the problem on one line.
+    pub fn line(&self) -> String {
+        if self.other_clusters.is_empty() {
+            return self.problem.line();
+        }
+        format!("{}; likewise {}", self.problem.line(), self.other_clusters.join(", "))
+    }
+
+    /// Describes the first consequences, and counts the others.
+    pub fn consequence_lines(&self, extent: Extent) -> Vec<String> {
+        let limit = extent.limit(MAX_CONSEQUENCES);
+        let mut lines: Vec<String> = self.consequences.iter().take(limit).map(|one| one.line()).collect();
+        if self.consequences.len() > limit {
+            lines.push(format!("and {} more", self.consequences.len() - limit));
+        }
+        lines
+    }
+}
+
+impl Extent {
+    /// The most items of a list whose brief form has `brief` items.
+    pub fn limit(self, brief: usize) -> usize {
+        match self {
+            Self::Brief => brief,
+            Self::All => usize::MAX,
+        }
+    }
+}
 
 /// Whose problems are shown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,6 +84,11 @@ pub enum Audience {
 }
 
 impl Audience {
+    /// The one namespace whose problems are shown, if there is one.
+    pub fn namespace(&self) -> Option<&str> {
+        if let Self::Namespaces(namespace) = self { namespace.as_deref() } else { None }
+    }
+
     /// Whether a problem is shown. An unready server concerns everybody, because it may not know the other problems.
     pub fn includes(&self, problem: &Problem) -> bool {
         match (self, problem.namespace()) {
@@ -47,29 +104,91 @@ impl Problem {
     fn counts_for(&self) -> impl Iterator<Item = &Topic> {
         [&self.check].into_iter().chain((self.code == FindingCode::PublishHeld).then_some(&Topic::Holds))
     }
+
+    /// Orders problems of equal severity by their effect on traffic. The largest effect has the lowest rank.
+    fn impact_rank(&self) -> u8 {
+        match self.reason {
+            // These workloads had no traffic to lose.
+            Reason::ScaledToZero | Reason::AddressPending => 4,
+            Reason::FailedOver | Reason::FailbackWaiting => 1,
+            _ if matches!(self.code, FindingCode::ClusterUnready | FindingCode::AllDown) => 0,
+            Reason::NoUsableTarget | Reason::NoReadyEndpoints => 0,
+            Reason::PoolDown | Reason::NoStandby | Reason::CheckFailing => 2,
+            // A policy that names a cluster or an object wrongly sends traffic elsewhere than intended.
+            Reason::PolicyTargetMissing => 3,
+            _ if self.code == FindingCode::UnknownCluster => 3,
+            _ => 4,
+        }
+    }
+
+    /// The cluster whose outage this problem is.
+    fn failed_cluster(&self) -> Option<&str> {
+        match &self.cause {
+            Some(Cause::Cluster(name)) if self.reason.outage_rank().is_some() => Some(name),
+            _ => None,
+        }
+    }
 }
 
 impl ProblemList {
-    /// Returns the errors and warnings that no other one explains, the worst first, each with lines for its
-    /// consequences.
-    pub fn roots(&self, audience: &Audience) -> Vec<(&Problem, Vec<String>)> {
+    /// Returns the errors and warnings that no other one explains, ordered by their impact.
+    pub fn roots(&self, audience: &Audience, extent: Extent) -> Vec<Root<'_>> {
         let shown = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
-        // Problems of the installation come first and namespaces take turns, so that many failing workloads hide none.
-        let mut sorted: Vec<_> = in_turns(shown, |(_, one)| one.namespace().unwrap_or_default().into()).collect();
-        sorted.sort_by_key(|(_, one)| (one.severity, one.namespace().is_some()));
-        let (mut roots, mut children) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-        for (index, problem) in sorted {
+        // Namespaces take turns, so that many failing workloads of one namespace hide none of another.
+        let mut roots = Vec::new();
+        let mut consequences = BTreeMap::<_, Vec<_>>::new();
+        for (index, problem) in in_turns(shown, |(_, one)| one.namespace().unwrap_or_default().into()) {
             match problem.parent.filter(|parent| audience.includes(&self.problems[*parent])) {
-                Some(parent) => children.entry(parent).or_default().push(problem),
+                Some(parent) => consequences.entry(parent).or_default().push(problem),
                 None if audience.includes(problem) => roots.push((index, problem)),
                 None => {}
             }
         }
-        let describe = |all: &Vec<&Problem>| {
-            let more = (all.len() > MAX_CONSEQUENCES).then(|| format!("and {} more", all.len() - MAX_CONSEQUENCES));
-            all.iter().take(MAX_CONSEQUENCES).map(|one| one.line()).chain(more).collect::<Vec<_>>()
+        let with_consequences = |(index, problem)| Root {
+            problem,
+            other_clusters: Vec::new(),
+            consequences: consequences.remove(&index).unwrap_or_default(),
         };
-        roots.into_iter().map(|(index, root)| (root, children.get(&index).map(describe).unwrap_or_default())).collect()
+        let mut roots: Vec<Root<'_>> = roots.into_iter().map(with_consequences).collect();
+        if extent == Extent::Brief {
+            roots = self.merge_regions(roots);
+        }
+        for root in &mut roots {
+            root.consequences.sort_by_cached_key(|one| (one.severity, one.namespace().is_some(), one.impact_rank()));
+        }
+        roots.sort_by_cached_key(|Root { problem, consequences, .. }| {
+            let is_of_namespace = problem.namespace().is_some();
+            let reach = if is_of_namespace { 0 } else { consequences.len() };
+            (problem.severity, is_of_namespace, Reverse(reach), problem.impact_rank())
+        });
+        roots
+    }
+
+    /// Merges the outages of clusters that have the same region, reason and severity, and that began together.
+    fn merge_regions<'a>(&'a self, roots: Vec<Root<'a>>) -> Vec<Root<'a>> {
+        let mut merged: Vec<Root<'a>> = Vec::new();
+        let mut outages = BTreeMap::<_, Vec<usize>>::new();
+        for root in roots {
+            let problem = root.problem;
+            let cluster = problem.failed_cluster();
+            let Some((cluster, region)) = cluster.zip(cluster.and_then(|name| self.regions.get(name))) else {
+                merged.push(root);
+                continue;
+            };
+            let similar = outages.entry((region, problem.reason, problem.severity)).or_default();
+            let began_together = |index: &usize| {
+                let times = merged[*index].problem.since.zip(problem.since);
+                times.is_none_or(|(one, other)| (one.0 - other.0).abs() <= TOGETHER_MILLIS)
+            };
+            if let Some(index) = similar.iter().copied().find(began_together) {
+                merged[index].other_clusters.push(cluster);
+                merged[index].consequences.extend(root.consequences);
+            } else {
+                similar.push(merged.len());
+                merged.push(root);
+            }
+        }
+        merged
     }
 
     /// The verdict of each check.
@@ -86,17 +205,28 @@ impl ProblemList {
 
     /// Returns the checklist. If a problem is listed below a root cause in another check, its own check fails too and
     /// says where to look.
-    pub fn checklist(&self, audience: &Audience) -> Vec<Check> {
-        let new = |topic: &Topic| Check::new(topic.name(), self.summaries.get(topic).cloned().unwrap_or_default());
+    pub fn checklist(&self, audience: &Audience, extent: Extent) -> Vec<Check> {
+        let new = |topic: &Topic| {
+            let summary = self.summaries.get(topic).cloned().unwrap_or_default();
+            if self.skipped.contains(topic) {
+                Check::skipped(topic.name(), summary)
+            } else {
+                Check::new(topic.name(), summary)
+            }
+        };
+        let limit = extent.limit(checklist::MAX_PROBLEMS);
         let is_shown = |topic: &&Topic| {
             !matches!(audience, Audience::Namespaces(_)) || matches!(topic, Topic::Names | Topic::Publisher(_))
         };
         let mut checks: BTreeMap<_, _> =
             self.summaries.keys().filter(is_shown).map(|topic| (topic, new(topic))).collect();
-        for (root, consequences) in self.roots(audience) {
-            let mut line = checklist::Problem::new(root.severity.into(), root.line(), root.remedy());
-            (line.reason, line.consequences) = (Some(root.reason.as_str().to_owned()), consequences);
-            checks.entry(&root.check).or_insert_with(|| new(&root.check)).push(line);
+        for root in self.roots(audience, extent) {
+            let problem = root.problem;
+            let mut line = checklist::Problem::new(problem.severity.into(), root.line(), problem.remedy());
+            line.reason = Some(problem.reason.as_str().to_owned());
+            line.consequences = root.consequence_lines(extent);
+            line.since = problem.since;
+            checks.entry(&problem.check).or_insert_with(|| new(&problem.check)).push_up_to(line, limit);
         }
         let mut elsewhere = BTreeMap::<_, (usize, Verdict)>::new();
         for problem in self.iter().filter(|one| audience.includes(one)) {
@@ -109,7 +239,8 @@ impl ProblemList {
         }
         for ((topic, cause), (count, verdict)) in elsewhere {
             let message = format!("{}, listed under {}", plural(count, "problem"), cause.name());
-            checks.entry(topic).or_insert_with(|| new(topic)).add(verdict, message, "see the help there");
+            let line = checklist::Problem::new(verdict, message, "see the help there");
+            checks.entry(topic).or_insert_with(|| new(topic)).push_up_to(line, limit);
         }
         checks.into_values().collect()
     }

@@ -1,10 +1,13 @@
 //! Builds the problem list from the findings of all components, and from the state of the server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_config::AcceptedWarning;
 use mcdns_model::{
-    ObjectKey, ResourceKind, Timestamp,
+    ClusterName, ObjectKey, ResourceKind, Timestamp,
     check::{Cause, Diagnostic, FindingCode, Reason, Severity},
     health::{Health, Standing},
 };
@@ -46,13 +49,14 @@ impl State {
 
 impl ProblemList {
     fn collect(state: &State, of_engine: Option<Vec<Diagnostic>>, now: Timestamp) -> Self {
-        let mut list = Self { problems: Vec::new(), summaries: summaries(state) };
+        let mut list = Self { summaries: summaries(state), regions: regions(state), ..Self::default() };
         list.add(SERVER, of_server(state, now));
         if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
             list.summaries.insert(Topic::Server, "ready".to_owned());
         }
         for &source in state.sources.by_id.keys().filter(|source| **source != SourceId::ENGINE) {
-            list.add(source, state.sources.problems(source).cloned());
+            let findings = state.sources.problems(source).cloned();
+            list.add(source, findings.filter_map(|one| state.engine().inspect().with_known_target(one)));
         }
         list.add(SourceId::ENGINE, of_engine.unwrap_or_else(|| state.diagnostics_of(SourceId::ENGINE).to_vec()));
         list.add(SERVER, of_members(state));
@@ -72,6 +76,7 @@ impl ProblemList {
             }
             if matches!(diagnostic.reason, Reason::DnsServiceNotChecked | Reason::DelegationNotChecked) {
                 append(self.summaries.entry(check.clone()).or_default(), &diagnostic.headline());
+                self.skipped.insert(check.clone());
             }
         }
         let readers = state.engine().facts().cluster_states();
@@ -150,6 +155,11 @@ pub(super) fn append(text: &mut String, clause: &str) {
         text.push_str("; ");
     }
     text.push_str(clause);
+}
+
+fn regions(state: &State) -> BTreeMap<ClusterName, Arc<str>> {
+    let clusters = state.engine().facts().cluster_states();
+    clusters.filter_map(|(name, one)| Some((name.clone(), one.locality.region.as_deref()?.into()))).collect()
 }
 
 fn summaries(state: &State) -> BTreeMap<Topic, String> {

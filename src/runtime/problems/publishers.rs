@@ -37,25 +37,29 @@ impl ProblemList {
             {
                 of_zone.push(zone_without_domain(name, apex));
             }
+            let check = Topic::Publisher(name.into());
+            let mut skip = |why: &str| {
+                self.skipped.insert(check.clone());
+                why.to_owned()
+            };
             let summary = match handle.dry_run_condition().or_else(|| handle.standby_condition()) {
                 Some(condition) => {
                     of_names = of_names.into_iter().map(|one| one.with_severity(Severity::Info)).collect();
                     condition.message
                 }
                 None if !report.leading && !state.role().leads => {
-                    "not checked, because only the leader publishes".to_owned()
+                    skip("not checked, because only the leader publishes")
                 }
                 None => {
                     of_zone.extend(delays(report, handle, backlog));
                     of_names.extend(held_names(report, handle));
                     match report.last_error {
-                        Some(_) => "not checked, because the provider fails".to_owned(),
-                        None if !is_compared(report) => "not checked yet".to_owned(),
+                        Some(_) => skip("not checked, because the provider fails"),
+                        None if !is_compared(report) => skip("not checked yet"),
                         None => format!("{} published", plural(report.published, "name")),
                     }
                 }
             };
-            let check = Topic::Publisher(name.into());
             let usage = publishing.usage(name, apex);
             if let Some(usage) = &usage {
                 of_zone.extend(usage.finding());
@@ -67,8 +71,13 @@ impl ProblemList {
             let usage = usage.map(|usage| format!(", {}", usage.summary())).unwrap_or_default();
             append(self.summaries.entry(check.clone()).or_default(), &format!("{apex}: {summary}{usage}"));
             let of_zone = of_zone.into_iter().map(|one| about_domain(state.engine(), apex, one.with_dns_name(apex)));
-            let problem =
-                |diagnostic| Problem { diagnostic, source: SourceId::PUBLISHERS, check: check.clone(), parent: None };
+            let problem = |diagnostic| Problem {
+                diagnostic,
+                source: SourceId::PUBLISHERS,
+                check: check.clone(),
+                parent: None,
+                since: None,
+            };
             self.problems.extend(of_zone.chain(of_names).map(problem));
         }
     }

@@ -32,7 +32,8 @@ fn list(findings: impl IntoIterator<Item = Diagnostic>) -> ProblemList {
 }
 
 fn roots(list: &ProblemList, audience: &Audience) -> Vec<(Reason, Severity, usize)> {
-    list.roots(audience).into_iter().map(|(root, below)| (root.reason, root.severity, below.len())).collect()
+    let roots = list.roots(audience, Extent::Brief).into_iter();
+    roots.map(|root| (root.problem.reason, root.problem.severity, root.consequences.len())).collect()
 }
 
 #[test]
@@ -57,7 +58,7 @@ fn an_outage_is_listed_once_and_is_as_severe_as_its_consequences() {
         assert_eq!(roots(&list, &Audience::All), expected);
         assert_eq!(roots(&list, &Audience::Namespaces(Some("shop".into()))), [(Reason::NoUsableTarget, Error, 0)]);
         assert_eq!(roots(&list, &Audience::Namespaces(Some("blog".into()))), []);
-        let checks = list.checklist(&Audience::All).into_iter().map(|check| (check.name, check.verdict));
+        let checks = list.checklist(&Audience::All, Extent::Brief).into_iter().map(|check| (check.name, check.verdict));
         assert_eq!(checks.collect::<Vec<_>>(), list.check_verdicts(&Audience::All));
     }
 }
@@ -127,4 +128,37 @@ fn an_edit_that_denies_names_alerts_the_operators() {
     let list = list([Diagnostic::new(Reason::EditDeniesNames, "denies names").with_subject(domain)]);
     assert_eq!(list.check_verdicts(&Audience::Installation), [("Domains".to_owned(), Verdict::Error)]);
     assert!(list.iter().all(Problem::needs_alert));
+}
+
+#[test]
+fn a_failover_is_listed_before_warnings_that_move_no_traffic() {
+    let warning = |reason, name: &str| Diagnostic { reason, ..workload("shop", name, Severity::Warning) };
+    let harmless = (0..6).map(|index| warning(Reason::TtlDefeatsCheck, &format!("a{index}")));
+    let list = list(harmless.chain([warning(Reason::FailedOver, "web")]));
+    let audience = Audience::Namespaces(Some("shop".into()));
+    for (extent, listed, more) in [(Extent::Brief, 5, 2), (Extent::All, 7, 0)] {
+        let names = list.checklist(&audience, extent).remove(0);
+        assert_eq!(names.problems[0].reason.as_deref(), Some("failed-over"));
+        assert_eq!((names.problems.len(), names.more), (listed, more));
+    }
+}
+
+#[test]
+fn clusters_of_a_region_that_fail_together_are_one_problem() {
+    let clusters = [("a", "east", 0), ("b", "east", 5), ("c", "east", 900), ("d", "west", 0)];
+    let cause = |name: &str| Cause::Cluster(name.into());
+    let outages = clusters.map(|(name, ..)| outage(Reason::ClusterNotReady, cause(name)));
+    let failing = ["a", "b", "b", "d"].map(|name| workload("shop", name, Severity::Warning).caused_by(cause(name)));
+    let mut list = list(outages.into_iter().chain(failing));
+    list.regions = clusters.map(|(name, region, _)| (name.into(), region.into())).into();
+    list.set_start_times(|problem| {
+        let (.., seconds) = clusters.iter().find(|(name, ..)| problem.cause == Some(cause(name))).unwrap();
+        Timestamp(0).plus_seconds(*seconds)
+    });
+    let shown = |extent| {
+        let roots = list.roots(&Audience::All, extent).into_iter();
+        roots.map(|root| (root.other_clusters.join(" "), root.consequences.len())).collect::<Vec<_>>()
+    };
+    assert_eq!(shown(Extent::Brief), [("b".to_owned(), 3), (String::new(), 1), (String::new(), 0)]);
+    assert_eq!(shown(Extent::All).len(), 4);
 }

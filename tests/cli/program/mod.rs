@@ -178,6 +178,28 @@ pub(crate) fn endpoints(count: usize) -> String {
         .to_string()
 }
 
+/// Sets the Ready condition of both clusters in Ohio, in a copy of the demo. Their grace periods are long over.
+pub(crate) fn set_ohio_ready(federation: &Path, is_ready: bool) {
+    let file = federation.join("host/clusters.yaml");
+    let condition = |is_ready| format!("type: Ready\n      status: \"{}\"", if is_ready { "True" } else { "False" });
+    let reason = |is_ready| if is_ready { "reason: ClusterReady" } else { "reason: ClusterNotReachable" };
+    let [before, after] =
+        [!is_ready, is_ready].map(|is_ready| format!("{}\n      {}", condition(is_ready), reason(is_ready)));
+    replace(&file, &fs::read_to_string(&file).expect("the clusters").replacen(&before, &after, 2));
+}
+
+/// Replaces the time in each `since … UTC` by a fixed one.
+pub(crate) fn without_times(text: &str) -> String {
+    let mut parts = text.split("since ");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| match part.split_once(" UTC") {
+        Some((time, rest)) if time.chars().all(|one| one.is_ascii_digit() || "-: ".contains(one)) => {
+            text + "since 10:02:11 UTC" + rest
+        }
+        _ => text + "since " + part,
+    })
+}
+
 /// Runs all conformance cases.
 #[track_caller]
 pub(crate) fn assert_conforms(target: &conformance::Target) {

@@ -203,6 +203,8 @@ fn a_hold_is_listed_and_released_through_the_api_server() {
     assert_contains(&run(0, &kubeconfig, "release").0, &[&checksum, "test/many-0"]);
     run(0, &kubeconfig, &format!("release {checksum}"));
     mcdns.until_code(HELD, "NXDOMAIN");
+    mcdns
+        .until_page("/api/v1/timeline", |_, body| body.contains("was released") && body.contains("(as stated through"));
 }
 
 #[test]

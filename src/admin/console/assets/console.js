@@ -77,7 +77,7 @@ async function load() {
   const page = await fetchPage(location.href);
   if (number !== loads) return;
   if (document.getElementById("live") && page.getElementById("live")) {
-    replace(page, "stale");
+    replace(page, "banners");
     replace(page, "live");
     return;
   }

@@ -22,6 +22,8 @@ pub(super) struct Filter<'a> {
     pub(super) view: Option<&'a str>,
     pub(super) scope: Option<&'a str>,
     pub(super) namespace: Option<&'a str>,
+    /// Whether long lists are shown in full.
+    pub(super) shows_all: bool,
 }
 
 /// The checklist, and the server that contributed to it.
@@ -74,7 +76,9 @@ fn find(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
             },
         };
     }
-    match AdminPort::at(choice.admin, choice.settings).and_then(local) {
+    let port =
+        if choice.admin.is_some() { AdminPort::at(choice.admin, choice.settings) } else { choice.checked_local() };
+    match port.and_then(local) {
         Err(error) if choice.has_cluster() && is_unavailable(&error) => {
             in_cluster(choice, filter).ok().filter(|report| report.is_installed).ok_or(error)
         }
@@ -154,7 +158,12 @@ fn leader(ServerChoice { host, settings, .. }: ServerChoice<'_>) -> Option<Vec<C
 }
 
 fn ask(port: AdminPort, choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<(AdminPort, Overview)> {
-    let query = [("view", filter.view), ("scope", filter.scope), ("namespace", filter.namespace)];
+    let query = [
+        ("view", filter.view),
+        ("scope", filter.scope),
+        ("namespace", filter.namespace),
+        ("all", filter.shows_all.then_some("true")),
+    ];
     let mut overview: Overview = port.request(
         Method::GET,
         "overview",

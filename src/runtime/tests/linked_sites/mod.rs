@@ -319,7 +319,8 @@ impl Federation {
 
     fn failing_checks(&self, site: usize) -> Vec<Check> {
         let problems = self.processes[site].as_ref().unwrap().state.problems(self.world.now(site));
-        let checks = problems.checklist(&mcdns_runtime::internal::Audience::All);
+        let checks =
+            problems.checklist(&mcdns_runtime::internal::Audience::All, mcdns_runtime::internal::Extent::Brief);
         checks.into_iter().filter(|check| check.verdict != Verdict::Ok).collect()
     }
 

@@ -8,7 +8,7 @@ use mcdns_model::{
 };
 
 use super::*;
-use crate::internal::Audience;
+use crate::internal::{Audience, Extent};
 
 /// A policy for the ServiceDNSRecord `shop/api`, with one tier for each cluster.
 fn policy(clusters: [&str; 2]) -> Vec<Observation> {
@@ -36,7 +36,8 @@ fn alerts(world: &World, site: usize) -> Vec<String> {
 /// The verdict of `mcdns status -n NAMESPACE` at both servers.
 fn verdicts(world: &World, namespace: &str) -> [Verdict; 2] {
     let audience = Audience::Namespaces(Some(namespace.to_owned()));
-    [OHIO, TOKYO].map(|site| Verdict::of(&world.sites[site].state.problems(world.now).checklist(&audience)))
+    [OHIO, TOKYO]
+        .map(|site| Verdict::of(&world.sites[site].state.problems(world.now).checklist(&audience, Extent::Brief)))
 }
 
 #[test]

@@ -1,0 +1,242 @@
+//! Charts of the last hour as SVG. They stretch to the width of their card, so their labels are HTML.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    fmt::Write as _,
+};
+
+use maud::{Markup, html};
+use mcdns_model::Timestamp;
+use mcdns_runtime::now;
+
+use super::{
+    history,
+    widgets::{self, percent},
+};
+use crate::{
+    Admin,
+    monitor::{
+        health::{PoolRole, TrackedRecord},
+        samples::{INTERVAL, SPAN_SECONDS, Shares},
+    },
+    text::clock_time,
+    timeline::TimelineItem,
+};
+
+/// The size of every chart in its own coordinates. Percentages are therefore drawn unscaled.
+const WIDTH: f64 = 1000.0;
+const HEIGHT: f64 = 100.0;
+/// The shortest time that a chart spans, shortly after the server has started.
+const MIN_SPAN_SECONDS: i64 = 30;
+/// The number of colours for regions. If there are more regions, the smallest share the last colour.
+const COLOURS: usize = 7;
+/// The most pools that get a band.
+const MAX_BANDS: usize = 24;
+
+/// Each role of a pool with its class and its label.
+const ROLES: [(PoolRole, &str, &str); 4] = [
+    (PoolRole::Serving, "serving", "Serving"),
+    (PoolRole::Standby, "standby", "Standby"),
+    (PoolRole::Failing, "failing", "Failing"),
+    (PoolRole::TakenOut, "taken-out", "Cordoned or drained"),
+];
+
+/// The horizontal axis.
+#[derive(Clone, Copy)]
+struct TimeAxis {
+    start: Timestamp,
+    end: Timestamp,
+}
+
+impl TimeAxis {
+    /// Spans the last hour, or the part of it from `known_since` on.
+    fn until_now(known_since: Timestamp) -> Self {
+        let end = now();
+        Self { start: known_since.clamp(end.plus_seconds(-SPAN_SECONDS), end.plus_seconds(-MIN_SPAN_SECONDS)), end }
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "an hour has few milliseconds")]
+    fn x(self, at: Timestamp) -> f64 {
+        let elapsed = at.clamp(self.start, self.end).0 - self.start.0;
+        (elapsed as f64 * WIDTH / (self.end.0 - self.start.0) as f64).round()
+    }
+
+    fn labels(self) -> Markup {
+        html! { div.axis { (widgets::time(self.start)) span { "now" } } }
+    }
+
+    /// A chart with a vertical line at each event. `label` describes it for screen readers.
+    fn chart(self, label: &str, content: &Markup, events: &[TimelineItem]) -> Markup {
+        html! {
+            svg.chart viewBox={ "0 0 " (WIDTH) " " (HEIGHT) } preserveAspectRatio="none" role="group" aria-label=(label) {
+                (content)
+                @for event in events.iter().filter(|event| event.at >= self.start) {
+                    a href=(history::entry_link(event)) tabindex="-1" {
+                        title { (clock_time(event.at, self.end)) ": " (event.summary) }
+                        @let x = self.x(event.at);
+                        line.event.(history::tone(event.kind).class()) x1=(x) x2=(x) y1="0" y2=(HEIGHT) {}
+                    }
+                }
+            }
+        }
+    }
+
+    /// The outline of an area whose height is each value from its time on.
+    fn steps(self, values: impl IntoIterator<Item = (Timestamp, f64)>) -> String {
+        let mut path = String::new();
+        let mut height = 0.0;
+        for (at, value) in values {
+            if path.is_empty() {
+                path = format!("M{} {HEIGHT}", self.x(at));
+            }
+            if (value - height).abs() >= 0.5 {
+                height = value.round();
+                // Writing to a string cannot fail.
+                let _ = write!(path, "H{}V{}", self.x(at), HEIGHT - height);
+            }
+        }
+        if path.is_empty() { path } else { format!("{path}H{WIDTH}V{HEIGHT}z") }
+    }
+}
+
+/// The query rate and the shares of the regions in a view.
+pub(super) fn last_hour(admin: &Admin, view: Option<&str>, events: &[TimelineItem]) -> Markup {
+    let samples = admin.monitor().samples.clone();
+    let shares = samples.shares.get(&view.map(str::to_owned)).cloned().unwrap_or_default();
+    let axis = TimeAxis::until_now(shares.front().map_or_else(now, |(at, _)| *at));
+    html! {
+        section.card #charts {
+            h2 { "The last hour" }
+            (rates(axis, &samples.rates, events))
+            @if admin.has_federation { (region_shares(axis, &shares, events)) } @else { (axis.labels()) }
+            p.note { "Dashed lines mark the entries of the timeline. A restart clears the charts." }
+        }
+    }
+}
+
+fn rates(axis: TimeAxis, rates: &VecDeque<(Timestamp, f64)>, events: &[TimelineItem]) -> Markup {
+    let peak = rates.iter().map(|(_, rate)| *rate).fold(0.0, f64::max);
+    let interval = i64::try_from(INTERVAL.as_secs()).unwrap_or_default();
+    // A rate applies to the interval before its time.
+    let heights = rates.iter().map(|(at, rate)| (at.plus_seconds(-interval), rate * 0.9 * HEIGHT / peak.max(1.0)));
+    let latest = rates.back().map_or(0.0, |(_, rate)| *rate);
+    let format = |rate: f64| if rate < 9.95 { format!("{rate:.1}") } else { format!("{rate:.0}") };
+    html! {
+        p.caption {
+            span { b { "Queries per second" } ", measured at this server" }
+            span { "now " (format(latest)) ", peak " (format(peak)) }
+        }
+        (axis.chart("Queries per second", &html! { path.rate d=(axis.steps(heights)) {} }, events))
+    }
+}
+
+/// Stacks the shares. Each area reaches down to the axis, and the lower ones are painted over it.
+fn region_shares(axis: TimeAxis, samples: &VecDeque<(Timestamp, Shares)>, events: &[TimelineItem]) -> Markup {
+    let series = series_of(samples);
+    let sum = |shares: &Shares, regions: &[&str]| regions.iter().filter_map(|region| shares.get(*region)).sum::<f64>();
+    let areas = html! {
+        @for top in (0..series.len()).rev() {
+            @let below = series[..=top].concat();
+            path class={ "series-" (top) } d=(axis.steps(samples.iter().map(|(at, shares)| (*at, sum(shares, &below))))) {}
+        }
+    };
+    html! {
+        p.caption { span { b { "Share of each region" } ", computed from the answers with every record counted equally" } }
+        (axis.chart("Share of each region", &areas, events))
+        (axis.labels())
+        p.legend {
+            @for (index, regions) in series.iter().enumerate() {
+                a href="#traffic" {
+                    (swatch(&format!("series-{index}")))
+                    @if let [only] = &regions[..] { (only) } @else { (regions.len()) " others" }
+                    " " (percent(samples.back().map_or(0.0, |(_, shares)| sum(shares, regions))))
+                }
+            }
+        }
+    }
+}
+
+/// Returns the regions of each colour. The largest regions have a colour of their own, in the order of their names.
+fn series_of(samples: &VecDeque<(Timestamp, Shares)>) -> Vec<Vec<&str>> {
+    let mut peaks = BTreeMap::<&str, f64>::new();
+    for (region, share) in samples.iter().flat_map(|(_, shares)| shares) {
+        let peak = peaks.entry(region).or_default();
+        *peak = peak.max(*share);
+    }
+    let mut regions: Vec<&str> = peaks.keys().copied().collect();
+    regions.sort_by(|one, other| peaks[other].total_cmp(&peaks[one]));
+    let others = if regions.len() > COLOURS { regions.split_off(COLOURS - 1) } else { Vec::new() };
+    regions.sort_unstable();
+    let own = regions.into_iter().map(|region| vec![region]);
+    own.chain((!others.is_empty()).then_some(others)).collect()
+}
+
+fn swatch(class: &str) -> Markup {
+    html! { svg aria-hidden="true" { rect class=(class) width="100%" height="100%" rx="2" {} } }
+}
+
+/// One band for each pool of a record, coloured by its role at each time. Pools that have changed come first.
+pub(super) fn pool_bands(record: &TrackedRecord, events: &[TimelineItem]) -> Markup {
+    let axis = TimeAxis::until_now(record.known_since);
+    let changed: BTreeSet<&str> = record.changes.iter().map(|change| &*change.pool).collect();
+    let others = record.pools.iter().map(|pool| &*pool.health.name).filter(|name| !changed.contains(name));
+    let pools: Vec<&str> = changed.iter().copied().chain(others).collect();
+    html! {
+        section.card #bands {
+            h2 { "Health of the pools" }
+            div.bands {
+                @for pool in pools.iter().take(MAX_BANDS) {
+                    @let events: Vec<_> = events.iter().filter(|event| event.clusters.iter().any(|name| name == pool)).cloned().collect();
+                    (widgets::pool_link(pool))
+                    (axis.chart(&format!("Health of {pool}"), &band(axis, record, pool), &events))
+                }
+                (axis.labels())
+            }
+            p.legend { @for (_, class, label) in ROLES { span { (swatch(class)) (label) } } }
+            p.note {
+                "Computed from readiness and health checks, as this server has seen them since its start."
+                @if pools.len() > MAX_BANDS { " " (pools.len() - MAX_BANDS) " further pools are not drawn." }
+            }
+        }
+    }
+}
+
+fn band(axis: TimeAxis, record: &TrackedRecord, pool: &str) -> Markup {
+    let changes = record.changes.iter().filter(|change| *change.pool == *pool);
+    let current = record.pool(pool).map(|pool| PoolRole::of(&pool.health));
+    let mut periods = Vec::new();
+    let mut start = record.known_since;
+    for (end, role) in changes.map(|change| (change.at, change.before)).chain([(axis.end, current)]) {
+        let style = ROLES.iter().find(|(other, ..)| Some(*other) == role);
+        periods.extend(style.map(|(_, class, label)| (start, end, class, label)));
+        start = end;
+    }
+    html! {
+        @for (start, end, class, label) in periods.into_iter().filter(|(_, end, ..)| *end > axis.start) {
+            rect class=(class) x=(axis.x(start)) width=((axis.x(end) - axis.x(start)).max(1.0)) height=(HEIGHT) {
+                title { (label) " until " (clock_time(end, axis.end)) }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_before_the_axis_gives_its_first_height() {
+        let axis = TimeAxis { start: Timestamp(10_000), end: Timestamp(20_000) };
+        let values = [(0, 40.0), (12_000, 40.2), (15_000, 0.0)].map(|(at, value)| (Timestamp(at), value));
+        assert_eq!(axis.steps(values), "M0 100H0V60H500V100H1000V100z");
+        assert_eq!(axis.steps([]), "");
+    }
+
+    #[test]
+    fn the_smallest_regions_share_the_last_colour() {
+        let shares: Shares = (1..=9_u8).map(|index| (format!("r{index}").into(), f64::from(index))).collect();
+        let samples = VecDeque::from([(Timestamp(0), shares)]);
+        let series = series_of(&samples);
+        assert_eq!((series.len(), &series[0][..], &series[6][..]), (COLOURS, &["r4"][..], &["r3", "r2", "r1"][..]));
+    }
+}

@@ -1,0 +1,145 @@
+//! The page of one cluster or external target.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use maud::{Markup, html};
+use mcdns_engine::WorkloadState;
+use mcdns_model::check::{Cause, OneLine, Severity};
+use mcdns_runtime::{internal::Problem, now, plural};
+
+use super::{
+    Query, View, history, impact, link,
+    widgets::{self, Tone, card, percent, prose},
+};
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+    names::{self, NamesQuery},
+    overview::{self, ClusterStatus, ClusterSummary, Overview},
+    paging::Limit,
+    timeline::TimelineQuery,
+};
+
+const PATH: &str = "/ui/cluster";
+/// The most affected names of each state.
+const NAMES: usize = 10;
+/// The most errors.
+const ERRORS: usize = 5;
+
+pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let name = query.get("name");
+    let Overview { clusters, external_targets, view, views, .. } = overview::overview(&admin, query.view()).await?;
+    let cluster = clusters.iter().find(|cluster| cluster.name == name);
+    let Some(share) = cluster.map(|cluster| cluster.share).or(external_targets.get(name).copied()) else {
+        let error = ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
+        return Err(error.help("the overview lists all clusters"));
+    };
+    let mut outages = crate::impact::of_clusters(&admin.monitor().health, None, now());
+    outages.retain(|outage| outage.clusters.iter().any(|other| other == name));
+    let affected = affected_names(&admin, name, &query).await?;
+    let last_hour =
+        history::last_hour(&admin, TimelineQuery { cluster: Some(name.to_owned()), ..TimelineQuery::default() })
+            .await?;
+    let names = |key| link("/ui/names", &[(key, name), ("view", query.get("view"))]);
+    let live = html! {
+        (impact::list(&outages, 0))
+        (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), PATH, &query))
+        dl.figures {
+            @if let Some(cluster) = cluster {
+                div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
+                div { dt { "Records" } dd { a href=(names("cluster")) { (cluster.records) } } }
+                div { dt { "Down for" } dd { a href=(names("failing")) { (cluster.records_down) } small { " of them" } } }
+            }
+            div { dt { "Share of answers" } dd { a href=(names("cluster")) { (percent(share)) } } }
+        }
+        div.columns {
+            @if let Some(cluster) = cluster { (card("Details", &details(&admin, cluster))) }
+            (history::recent(&last_hour, &link("/ui/history", &[("cluster", name)])))
+        }
+        (affected)
+        @if let Some(cluster) = cluster { (drains(cluster)) (actions(cluster)) }
+    };
+    let kind = if cluster.is_some() { "Cluster" } else { "External target" };
+    Ok(View::new(&format!("{kind} {name}"), html! {}).live(live))
+}
+
+fn details(admin: &Admin, cluster: &ClusterSummary) -> Markup {
+    let problems = admin.runtime.problems();
+    let is_error_of_cluster = |problem: &&Problem| {
+        let has_cluster = matches!(&problem.cause, Some(Cause::Cluster(name)) if **name == *cluster.name);
+        has_cluster && problem.severity != Severity::Info && problem.reason.outage_rank().is_some()
+    };
+    html! {
+        dl.facts {
+            dt { "Health" } dd { (cluster.health) @if let Some(reason) = &cluster.reason { " (" (reason) ")" } }
+            @if let Some(since) = cluster.unready_since { dt { "Not ready since" } dd { (widgets::time(since)) } }
+            @for problem in problems.iter().filter(is_error_of_cluster).take(ERRORS) {
+                dt { @if problem.severity == Severity::Error { "Error" } @else { "Warning" } }
+                dd { (prose(&problem.message)) @if let Some(help) = &problem.help { (widgets::remedy(problem.severity, help)) } }
+            }
+            dt { "Region" } dd { (cluster.region.as_deref().unwrap_or("None")) }
+            dt { "Availability zones" }
+            dd { @if cluster.availability_zones.is_empty() { "None" } @else { (cluster.availability_zones.join(", ")) } }
+        }
+        @if cluster.status == ClusterStatus::InGrace { p.note { "It keeps its targets until its grace period ends." } }
+    }
+}
+
+/// Lists the first names for which the pool fails: those that are down, and then those that other pools serve.
+async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Markup> {
+    let mut cards = Vec::new();
+    for state in [WorkloadState::Down, WorkloadState::Reduced] {
+        let search = NamesQuery {
+            workload: Some(state),
+            failing: Some(pool.to_owned()),
+            view: query.view().map(str::to_owned),
+            limit: Limit(NAMES),
+            ..NamesQuery::default()
+        };
+        let found = names::search(admin, &search).await?;
+        let parameters =
+            [("workload", &*widgets::workload_parameter(state)), ("failing", pool), ("view", query.get("view"))];
+        let all = link("/ui/names", &parameters);
+        cards.push(html! {
+            @if found.workloads > 0 {
+                section.card.affected {
+                    h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (crate::impact::state_label(state)) } }
+                    (super::names::table(&found.page.items))
+                    @if found.page.next_offset.is_some() { p.note { a href=(all) { "All " (found.page.total) " names" } } }
+                }
+            }
+        });
+    }
+    Ok(html! { @for card in cards { (card) } })
+}
+
+fn drains(cluster: &ClusterSummary) -> Markup {
+    let rows = html! {
+        @for drain in &cluster.drains {
+            tr {
+                td { (drain) }
+                td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
+                td { div.meter { (widgets::bar(drain.percent.into())) (drain.percent) "%" } }
+                td { (drain.message) }
+            }
+        }
+    };
+    html! { @if !cluster.drains.is_empty() { (card("Drains", &widgets::table(&["Drain", "Phase", "Moved", "Message"], &rows))) } }
+}
+
+fn actions(cluster: &ClusterSummary) -> Markup {
+    let preview = |action, label| {
+        html! { a.button href=(link("/ui/what-if", &[("action", action), ("cluster", &cluster.name)])) { (label) } }
+    };
+    let content = html! {
+        div.buttons {
+            (preview("fail", "What if it fails?"))
+            (preview("drain", "Drain…"))
+            @if !cluster.drains.is_empty() { (preview("undrain", "Undrain…")) }
+            @if cluster.cordoned { (preview("uncordon", "Uncordon…")) } @else { (preview("cordon", "Cordon…")) }
+        }
+        p.note { "Each action first shows which names it moves." }
+    };
+    card("Actions", &content)
+}

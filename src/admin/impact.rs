@@ -1,0 +1,319 @@
+//! Counts the workloads by state, and summarizes each outage in one sentence.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_engine::{PoolFault, WorkloadState};
+use mcdns_model::{ClusterName, ObjectRef, RecordId, Timestamp, check::Severity, health::Standing};
+use mcdns_runtime::internal::{Audience, ProblemList, TOGETHER_MILLIS};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    monitor::health::{self, ClusterHealth, Health, TrackedPool, TrackedRecord},
+    text::{clock_time, place, verb},
+};
+
+/// The number of workloads in each state. A workload with several hosts or views counts once, by the worst of them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct WorkloadCounts {
+    /// No healthy pool serves them.
+    pub down: usize,
+    /// They have failed over, or are served by fewer pools or addresses than they have.
+    pub reduced: usize,
+    /// Nothing is down.
+    pub healthy: usize,
+    /// Their clusters are not read yet, or they wait for their first address or health check.
+    pub unknown: usize,
+}
+
+/// One outage, and what it does to the workloads.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Impact {
+    /// An error if a cluster or a workload is down.
+    pub severity: Severity,
+    /// The whole outage in one sentence.
+    pub message: String,
+    /// When it began, in milliseconds since 1970.
+    #[schema(value_type = i64)]
+    pub since: Timestamp,
+    /// The clusters and external targets that fail.
+    pub clusters: Vec<String>,
+    /// The affected workloads that no healthy pool serves.
+    pub down: usize,
+    /// Those that other pools serve.
+    pub served_elsewhere: usize,
+    /// Those whose answers still have a failing pool, for example during its grace period.
+    pub still_served: usize,
+    /// The part of the message before the colon.
+    #[serde(skip)]
+    pub(crate) cause: String,
+    /// `namespace/name`, if only one workload is affected.
+    #[serde(skip)]
+    pub(crate) only_workload: Option<String>,
+}
+
+/// What an outage does to one workload. The worst effect sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Effect {
+    Down,
+    StillServed,
+    ServedElsewhere,
+}
+
+/// Failures that have the same cause and began together.
+struct Outage {
+    since: Timestamp,
+    severity: Severity,
+    clusters: BTreeSet<ClusterName>,
+    workloads: BTreeMap<RecordId, Effect>,
+}
+
+/// Each state with its label, in the order in which they are shown.
+pub(crate) const STATES: [(WorkloadState, &str); 4] = [
+    (WorkloadState::Down, "down"),
+    (WorkloadState::Reduced, "failed over or reduced"),
+    (WorkloadState::Healthy, "healthy"),
+    (WorkloadState::Unknown, "unknown"),
+];
+
+/// The label of a state for people.
+pub fn state_label(state: WorkloadState) -> &'static str {
+    STATES.iter().find(|(other, _)| *other == state).map_or("unknown", |(_, label)| label)
+}
+
+impl WorkloadCounts {
+    pub(crate) fn of(health: &Health, namespace: Option<&str>) -> Self {
+        let is_counted = |key: &RecordId| namespace.is_none_or(|namespace| *key.name.namespace == *namespace);
+        let all: BTreeSet<_> =
+            health.records.keys().filter(|key| is_counted(key)).map(RecordId::without_host).collect();
+        let mut counts = Self { healthy: all.len(), ..Self::default() };
+        for (_, state) in health.unhealthy_workloads().into_iter().filter(|(key, _)| is_counted(key)) {
+            counts.healthy -= 1;
+            match state {
+                WorkloadState::Down => counts.down += 1,
+                WorkloadState::Reduced => counts.reduced += 1,
+                _ => counts.unknown += 1,
+            }
+        }
+        counts
+    }
+
+    /// Each state with its label and its count.
+    #[doc(hidden)]
+    pub fn by_state(self) -> impl Iterator<Item = (WorkloadState, &'static str, usize)> {
+        let counts = [self.down, self.reduced, self.healthy, self.unknown];
+        STATES.into_iter().zip(counts).map(|((state, label), count)| (state, label, count))
+    }
+}
+
+impl Impact {
+    /// The clauses after the colon, each with the state of the workloads that it counts.
+    pub(crate) fn effects(&self) -> Vec<(WorkloadState, String)> {
+        let all = [
+            (WorkloadState::Down, self.down, ["is down", "are down"]),
+            (WorkloadState::Reduced, self.served_elsewhere, ["is served elsewhere", "are served elsewhere"]),
+            (WorkloadState::Reduced, self.still_served, ["still gets traffic there", "still get traffic there"]),
+        ];
+        let mut clauses = Vec::new();
+        for (state, count, forms) in all.into_iter().filter(|(_, count, _)| *count > 0) {
+            let subject = match &self.only_workload {
+                Some(name) => name.clone(),
+                None if clauses.is_empty() => mcdns_runtime::plural(count, "workload"),
+                None => count.to_string(),
+            };
+            clauses.push((state, format!("{subject} {}", verb(count, forms))));
+        }
+        clauses
+    }
+}
+
+/// Stands for the effects of an outage that has none.
+pub(crate) const NO_EFFECT: &str = "no known workload is affected";
+
+/// Returns the outages that concern `audience`: first those of whole clusters, and then those of workloads.
+pub(crate) fn all(health: &Health, problems: &ProblemList, audience: &Audience, now: Timestamp) -> Vec<Impact> {
+    let namespace = audience.namespace();
+    let mut impacts = of_clusters(health, namespace, now);
+    if *audience != Audience::Installation {
+        impacts.extend(of_workloads(health, &severities(problems), namespace, now));
+    }
+    impacts
+}
+
+/// Returns the outages of clusters that are unready and not cordoned. With a namespace, only its workloads count.
+pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timestamp) -> Vec<Impact> {
+    let mut by_place = BTreeMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
+    for (name, cluster) in health.clusters.iter().filter(|(_, cluster)| cluster.standing != Standing::Cordoned) {
+        if let Some(since) = cluster.unready_since {
+            by_place.entry(cluster.region.as_deref().unwrap_or(name)).or_default().push((since, name));
+        }
+    }
+    let mut outages = Vec::new();
+    let mut outage_of = BTreeMap::new();
+    for (since, clusters) in by_place.into_values().flat_map(group_by_start) {
+        outage_of.extend(clusters.iter().map(|name| (*name, outages.len())));
+        let clusters = clusters.into_iter().cloned().collect();
+        outages.push(Outage { since, severity: Severity::Warning, clusters, workloads: BTreeMap::new() });
+    }
+    if outages.is_empty() {
+        return Vec::new();
+    }
+    for (key, record) in affected_records(health, namespace) {
+        for (pool, _) in record.failing_pools().filter(|(_, fault)| *fault == PoolFault::ClusterLost) {
+            if let Some(index) = outage_of.get(&pool.health.name) {
+                outages[*index].add(key, record, Some(pool));
+            }
+        }
+    }
+    outages.retain(|outage| namespace.is_none() || !outage.workloads.is_empty());
+    sorted(outages.into_iter().map(|outage| outage.of_clusters(health, now)).collect())
+}
+
+/// Returns the failures of workloads in ready clusters, grouped by their fault and their start.
+fn of_workloads(
+    health: &Health,
+    severities: &BTreeMap<RecordId, Severity>,
+    namespace: Option<&str>,
+    now: Timestamp,
+) -> Vec<Impact> {
+    let mut by_fault = BTreeMap::<&str, Vec<_>>::new();
+    for (key, record) in affected_records(health, namespace) {
+        // A record has only information if its warning is accepted in the settings.
+        let severity = severities.get(key).copied().unwrap_or(Severity::Warning);
+        if severity == Severity::Info {
+            continue;
+        }
+        for (pool, fault) in record.failing_pools().filter(|(_, fault)| *fault != PoolFault::ClusterLost) {
+            by_fault
+                .entry(health::describe(fault))
+                .or_default()
+                .push((pool.since, (key, record, severity, Some(pool))));
+        }
+        if record.state == WorkloadState::Down && record.failing_pools().next().is_none() {
+            by_fault.entry("no cluster is available").or_default().push((record.since, (key, record, severity, None)));
+        }
+    }
+    let mut impacts = Vec::new();
+    for (fault, failures) in by_fault {
+        for (since, failures) in group_by_start(failures) {
+            let mut outage =
+                Outage { since, severity: Severity::Warning, clusters: BTreeSet::new(), workloads: BTreeMap::new() };
+            for (key, record, severity, pool) in failures {
+                outage.add(key, record, pool);
+                outage.clusters.extend(pool.map(|pool| pool.health.name.clone()));
+                if record.state == WorkloadState::Down {
+                    outage.severity = outage.severity.min(severity);
+                }
+            }
+            let place = place(&outage.clusters, health.region_of(&outage.clusters).as_deref());
+            let place = if outage.clusters.is_empty() { place } else { format!(" in {place}") };
+            impacts.push(outage.into_impact(format!("{fault}{place} since {}", clock_time(since, now))));
+        }
+    }
+    sorted(impacts)
+}
+
+fn affected_records<'a>(
+    health: &'a Health,
+    namespace: Option<&'a str>,
+) -> impl Iterator<Item = (&'a RecordId, &'a TrackedRecord)> {
+    health.records.iter().filter(move |(key, record)| {
+        matches!(record.state, WorkloadState::Down | WorkloadState::Reduced)
+            && namespace.is_none_or(|namespace| *key.name.namespace == *namespace)
+    })
+}
+
+/// Returns the worst severity among the problems about the health of each record.
+fn severities(problems: &ProblemList) -> BTreeMap<RecordId, Severity> {
+    let mut worst = BTreeMap::new();
+    for problem in problems.iter().filter(|problem| problem.is_about_health()) {
+        if let Some(record) = problem.subject.as_ref().and_then(ObjectRef::record) {
+            let severity = worst.entry(record).or_insert(problem.severity);
+            *severity = problem.severity.min(*severity);
+        }
+    }
+    worst
+}
+
+/// Groups the items that began shortly after the first of their group. Returns each group with that first time.
+fn group_by_start<T>(mut items: Vec<(Timestamp, T)>) -> Vec<(Timestamp, Vec<T>)> {
+    items.sort_by_key(|(since, _)| *since);
+    let mut groups: Vec<(Timestamp, Vec<T>)> = Vec::new();
+    for (since, item) in items {
+        match groups.last_mut() {
+            Some((first, group)) if since.0 - first.0 <= TOGETHER_MILLIS => group.push(item),
+            _ => groups.push((since, vec![item])),
+        }
+    }
+    groups
+}
+
+fn sorted(mut impacts: Vec<Impact>) -> Vec<Impact> {
+    impacts.sort_by_key(|one| (one.severity, Reverse((one.down, one.served_elsewhere + one.still_served, one.since))));
+    impacts
+}
+
+impl Outage {
+    fn add(&mut self, key: &RecordId, record: &TrackedRecord, pool: Option<&TrackedPool>) {
+        let effect = match record.state {
+            WorkloadState::Down => Effect::Down,
+            _ if pool.is_some_and(|pool| pool.health.is_served) => Effect::StillServed,
+            _ => Effect::ServedElsewhere,
+        };
+        let worst = self.workloads.entry(key.without_host()).or_insert(effect);
+        *worst = effect.min(*worst);
+    }
+
+    /// Describes unready clusters. Several that make up a whole region are named by that region.
+    fn of_clusters(mut self, health: &Health, now: Timestamp) -> Impact {
+        let is_past_grace = |name| health.clusters.get(name).is_some_and(|one| one.standing == Standing::Withdrawn);
+        let is_down = self.clusters.iter().any(is_past_grace);
+        if is_down || self.workloads.values().any(|effect| *effect == Effect::Down) {
+            self.severity = Severity::Error;
+        }
+        let state = if is_down { "down" } else { "not ready" };
+        let since = clock_time(self.since, now);
+        let count = self.clusters.len();
+        let size_of = |region: &Arc<str>| {
+            let is_member = |one: &&ClusterHealth| one.region.as_ref() == Some(region);
+            health.clusters.values().filter(is_member).count()
+        };
+        let cause = match health.region_of(&self.clusters) {
+            Some(region) if count > 1 && count == size_of(&region) => {
+                format!("{region} is {state} since {since} ({count} clusters)")
+            }
+            region => {
+                let place = place(&self.clusters, region.as_deref());
+                format!("{place} {} {state} since {since}", verb(count, ["is", "are"]))
+            }
+        };
+        self.into_impact(cause)
+    }
+
+    fn into_impact(self, cause: String) -> Impact {
+        let count = |effect| self.workloads.values().filter(|other| **other == effect).count();
+        let only = if self.workloads.len() == 1 { self.workloads.keys().next() } else { None };
+        let mut impact = Impact {
+            severity: self.severity,
+            message: String::new(),
+            since: self.since,
+            clusters: self.clusters.iter().map(ToString::to_string).collect(),
+            down: count(Effect::Down),
+            served_elsewhere: count(Effect::ServedElsewhere),
+            still_served: count(Effect::StillServed),
+            cause,
+            only_workload: only.map(|workload| workload.name.to_string()),
+        };
+        let effects: Vec<String> = impact.effects().into_iter().map(|(_, clause)| clause).collect();
+        let effects = if effects.is_empty() { NO_EFFECT.to_owned() } else { effects.join(", ") };
+        impact.message = format!("{}: {effects}", impact.cause);
+        impact
+    }
+}

@@ -1,0 +1,282 @@
+//! The current health of each cluster and record, and since when it has been so.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_engine::{ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
+use mcdns_model::{ClusterName, RecordId, Timestamp, health, health::Standing};
+use mcdns_runtime::internal::Commit;
+
+use super::samples::SPAN_SECONDS;
+use crate::timeline::Unresolved;
+
+/// The most changes of pools that are kept for one record.
+const MAX_POOL_CHANGES: usize = 64;
+
+/// All clusters, and all records that have a name.
+#[derive(Default)]
+pub(crate) struct Health {
+    pub(crate) clusters: BTreeMap<ClusterName, ClusterHealth>,
+    pub(crate) records: BTreeMap<RecordId, TrackedRecord>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ClusterHealth {
+    pub(crate) region: Option<Arc<str>>,
+    pub(crate) standing: Standing,
+    /// `None` while it is ready.
+    pub(crate) unready_since: Option<Timestamp>,
+    /// The reason in its Ready condition.
+    pub(crate) reason: Option<Arc<str>>,
+    /// False for a new member that has not been ready yet.
+    pub(crate) has_been_ready: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct TrackedRecord {
+    pub(crate) state: WorkloadState,
+    /// When it entered that state.
+    pub(crate) since: Timestamp,
+    pub(crate) pools: Box<[TrackedPool]>,
+    /// From when on `changes` is complete.
+    pub(crate) known_since: Timestamp,
+    /// The changes of its pools within the last hour, oldest first.
+    pub(crate) changes: Vec<PoolChange>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct TrackedPool {
+    pub(crate) health: PoolHealth,
+    /// When it failed, or was last seen to recover.
+    pub(crate) since: Timestamp,
+}
+
+/// What a pool does for a record, as the page of a name draws it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PoolRole {
+    Serving,
+    Standby,
+    Failing,
+    TakenOut,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct PoolChange {
+    pub(crate) at: Timestamp,
+    pub(crate) pool: ClusterName,
+    /// `None` if it was no pool of the record before.
+    pub(crate) before: Option<PoolRole>,
+}
+
+/// What one commit has changed.
+#[derive(Default)]
+pub(crate) struct HealthChanges {
+    pub(crate) has_read_clusters: bool,
+    /// Each changed record with its previous health; `None` if the record is new.
+    pub(crate) records: Vec<(RecordId, Option<RecordHealth>)>,
+}
+
+impl PoolRole {
+    pub(crate) fn of(pool: &PoolHealth) -> Self {
+        match pool.fault {
+            _ if pool.is_taken_out => Self::TakenOut,
+            Some(PoolFault::Recovering | PoolFault::AwaitsFailback) => Self::Standby,
+            Some(_) => Self::Failing,
+            None if pool.is_served => Self::Serving,
+            None => Self::Standby,
+        }
+    }
+}
+
+/// Describes a fault so that a place can follow, as in `health checks fail in ohio-1`.
+pub(crate) fn describe(fault: PoolFault) -> &'static str {
+    match fault {
+        PoolFault::ClusterLost => "the cluster is not ready",
+        PoolFault::Unready | PoolFault::Empty => "no endpoint is ready",
+        PoolFault::Scarce => "too few endpoints are ready",
+        PoolFault::Blocked => "a proxy is down",
+        PoolFault::CheckFailing => "health checks fail",
+        PoolFault::Recovering => "the failback is delayed",
+        PoolFault::AwaitsFailback => "a manual failback is awaited",
+        PoolFault::NoAddress | PoolFault::AddressPending => "the load balancer has no address",
+        PoolFault::Absent => "the object is missing",
+    }
+}
+
+impl Health {
+    /// `restored` has the outages from before a restart, which keep their start times.
+    pub(super) fn update(
+        &mut self,
+        commit: &Commit,
+        engine: &Engine,
+        restored: Option<&Unresolved>,
+        now: Timestamp,
+    ) -> HealthChanges {
+        let concerns_all = commit.initial || commit.updates.iter().any(|update| update.all_records);
+        let mut changes = HealthChanges { has_read_clusters: concerns_all || commit.review, records: Vec::new() };
+        if changes.has_read_clusters {
+            self.update_clusters(engine, restored, now);
+        }
+        let inspector = engine.inspect();
+        // Reading the last unknown list can change a record's state without recomputing the record.
+        let is_reread = |record: &TrackedRecord| concerns_all || record.state == WorkloadState::Unknown;
+        let mut keys: Vec<RecordId> = Vec::new();
+        if changes.has_read_clusters {
+            keys.extend(self.records.iter().filter(|(_, record)| is_reread(record)).map(|(key, _)| key.clone()));
+        }
+        if concerns_all {
+            keys.extend(inspector.record_ids().filter(|key| !self.records.contains_key(key)).cloned());
+        } else {
+            keys.extend(commit.updates.iter().flat_map(|update| &update.records).cloned());
+        }
+        for key in keys {
+            let failed_at = restored.and_then(|restored| restored.start_of_record(&key)).unwrap_or(now);
+            let health = inspector.health_of(&key);
+            self.set(key, health, failed_at, now, &mut changes);
+        }
+        changes
+    }
+
+    /// Replaces the health of a record. Faults that it did not have before began at `failed_at`.
+    pub(crate) fn set(
+        &mut self,
+        key: RecordId,
+        health: Option<RecordHealth>,
+        failed_at: Timestamp,
+        now: Timestamp,
+        changes: &mut HealthChanges,
+    ) {
+        match (self.records.get_mut(&key), health) {
+            (None, None) => {}
+            (Some(record), Some(health)) if record.has(&health) => {}
+            (Some(record), Some(health)) => {
+                changes.records.push((key, Some(record.health())));
+                record.change_to(health, failed_at, now);
+            }
+            (Some(record), None) => {
+                let before = record.health();
+                self.records.remove(&key);
+                changes.records.push((key, Some(before)));
+            }
+            (None, Some(health)) => {
+                self.records.insert(key.clone(), TrackedRecord::new(health, failed_at, now));
+                changes.records.push((key, None));
+            }
+        }
+    }
+
+    fn update_clusters(&mut self, engine: &Engine, restored: Option<&Unresolved>, now: Timestamp) {
+        let before = std::mem::take(&mut self.clusters);
+        for (name, state) in engine.facts().cluster_states() {
+            let known = before.get(name);
+            let is_ready = state.health == health::Health::Ready;
+            let unready_since = match known {
+                _ if is_ready => None,
+                Some(known) => Some(known.unready_since.unwrap_or(now)),
+                None => {
+                    let before_restart = restored.and_then(|restored| restored.start_of_cluster(name));
+                    Some(before_restart.or_else(|| transition_time(state, now)).unwrap_or(now))
+                }
+            };
+            let condition = state.fact().ready.as_ref().or(state.fact().offline.as_ref());
+            let cluster = ClusterHealth {
+                region: state.locality.region.as_deref().map(Arc::from),
+                standing: state.standing,
+                unready_since,
+                reason: condition.and_then(|condition| condition.reason.clone()),
+                has_been_ready: is_ready || known.is_some_and(|known| known.has_been_ready),
+            };
+            self.clusters.insert(name.clone(), cluster);
+        }
+    }
+
+    /// Returns the region that all these pools are in, if there is one.
+    pub(crate) fn region_of<'a>(&self, pools: impl IntoIterator<Item = &'a ClusterName>) -> Option<Arc<str>> {
+        let mut regions = pools.into_iter().map(|name| self.clusters.get(name).and_then(|one| one.region.as_ref()));
+        let first = regions.next()??;
+        regions.all(|region| region == Some(first)).then(|| first.clone())
+    }
+
+    /// Returns the records for which one of these pools fails.
+    pub(crate) fn failing_in(&self, pools: &BTreeSet<&str>) -> BTreeSet<RecordId> {
+        let fails = |record: &TrackedRecord| record.failing_pools().any(|(pool, _)| pools.contains(&*pool.health.name));
+        self.records.iter().filter(|(_, record)| fails(record)).map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Returns the state of each workload that is not healthy. A workload is as bad as the worst of its records.
+    pub(crate) fn unhealthy_workloads(&self) -> BTreeMap<RecordId, WorkloadState> {
+        let mut workloads = BTreeMap::new();
+        for (key, record) in self.records.iter().filter(|(_, record)| record.state != WorkloadState::Healthy) {
+            let worst = workloads.entry(key.without_host()).or_insert(record.state);
+            *worst = record.state.min(*worst);
+        }
+        workloads
+    }
+}
+
+/// When the Ready condition of a cluster last changed, unless that time is unknown or in the future.
+fn transition_time(cluster: &ClusterState, now: Timestamp) -> Option<Timestamp> {
+    cluster.fact().readiness().since.filter(|since| since.0 > 0 && *since <= now)
+}
+
+impl TrackedRecord {
+    fn new(health: RecordHealth, failed_at: Timestamp, now: Timestamp) -> Self {
+        let pools = health.pools.into_iter().map(|health| TrackedPool { health, since: failed_at }).collect();
+        Self { state: health.state, since: failed_at, pools, known_since: now, changes: Vec::new() }
+    }
+
+    pub(crate) fn pool(&self, name: &str) -> Option<&TrackedPool> {
+        self.pools.iter().find(|pool| *pool.health.name == *name)
+    }
+
+    /// Returns the pools that have a fault, with that fault.
+    pub(crate) fn failing_pools(&self) -> impl Iterator<Item = (&TrackedPool, PoolFault)> {
+        self.pools.iter().filter_map(|pool| Some((pool, pool.health.fault?)))
+    }
+
+    /// When the most recent of its current faults began.
+    pub(super) fn last_failure(&self) -> Option<Timestamp> {
+        self.failing_pools().map(|(pool, _)| pool.since).max()
+    }
+
+    fn has(&self, health: &RecordHealth) -> bool {
+        self.state == health.state && self.pools.iter().map(|pool| &pool.health).eq(&health.pools)
+    }
+
+    fn health(&self) -> RecordHealth {
+        RecordHealth { state: self.state, pools: self.pools.iter().map(|pool| pool.health.clone()).collect() }
+    }
+
+    fn change_to(&mut self, health: RecordHealth, failed_at: Timestamp, now: Timestamp) {
+        let mut before: BTreeMap<_, _> = self.pools.iter().map(|pool| (&pool.health.name, pool)).collect();
+        let mut pools = Vec::with_capacity(health.pools.len());
+        for health in health.pools {
+            let known = before.remove(&health.name);
+            let role = known.map(|known| PoolRole::of(&known.health));
+            if role != Some(PoolRole::of(&health)) {
+                self.changes.push(PoolChange { at: now, pool: health.name.clone(), before: role });
+            }
+            let unchanged = known.filter(|known| known.health.fault.is_some() == health.fault.is_some());
+            pools.push(TrackedPool { health, since: unchanged.map_or(failed_at, |known| known.since) });
+        }
+        for (name, gone) in before {
+            self.changes.push(PoolChange { at: now, pool: name.clone(), before: Some(PoolRole::of(&gone.health)) });
+        }
+        if self.state != health.state {
+            self.since = failed_at;
+        }
+        self.state = health.state;
+        self.pools = pools.into();
+        self.forget_old_changes(now);
+    }
+
+    fn forget_old_changes(&mut self, now: Timestamp) {
+        let expired = self.changes.partition_point(|change| change.at < now.plus_seconds(-SPAN_SECONDS));
+        let excess = self.changes.len().saturating_sub(MAX_POOL_CHANGES);
+        if let Some(last) = self.changes.drain(..expired.max(excess)).next_back() {
+            self.known_since = last.at;
+        }
+    }
+}

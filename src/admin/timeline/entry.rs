@@ -1,0 +1,159 @@
+//! An entry of the timeline, as it is stored.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{ClusterName, RecordId, Timestamp};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// What has happened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum EntryKind {
+    /// Failing pools have left the answers of workloads that other pools serve.
+    Failover,
+    /// Such pools have returned to the answers.
+    Failback,
+    /// Workloads have lost their last healthy pool.
+    Down,
+    /// Workloads that were down are served again.
+    Recovered,
+    /// Members have become unready.
+    MemberLost,
+    /// Members are ready again.
+    MemberReturned,
+    /// A cluster was cordoned.
+    Cordon,
+    /// A cordon was removed.
+    Uncordon,
+    /// A drain has started.
+    Drain,
+    /// A drain is complete.
+    Drained,
+    /// A drain was removed.
+    Undrain,
+    /// A mass deletion is held.
+    Hold,
+    /// A hold was released.
+    Release,
+    /// A hold has ended without a release at this server.
+    HoldEnded,
+    /// Another error of the installation has begun.
+    Problem,
+    /// Such an error has ended.
+    ProblemEnded,
+    /// This server has started. It records nothing while it is stopped.
+    Started,
+    /// A kind of a later release.
+    #[serde(other)]
+    Other,
+}
+
+/// The fields are part of the format of the state directory.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Entry {
+    pub(super) kind: EntryKind,
+    pub(super) at: Timestamp,
+    /// When the last cluster or record was added.
+    pub(super) until: Timestamp,
+    /// Identifies a drain, a hold or a problem, so that its end can be recognized after a restart.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) subject: String,
+    /// Empty for entries about members and workloads, which are summarized when they are read.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) summary: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) cause: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) actor: Option<String>,
+    /// The region that all its clusters are in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) region: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) clusters: BTreeSet<ClusterName>,
+    /// Empty if the entry is not limited to namespaces.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) namespaces: BTreeSet<Arc<str>>,
+    /// Each record with the pools that it has left or returned to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) records: Vec<(RecordId, Vec<ClusterName>)>,
+    /// The number of its workloads, once `records` has been emptied to save space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unlisted: Option<usize>,
+}
+
+impl EntryKind {
+    /// Whether the entries of this kind list records.
+    pub(crate) fn is_about_workloads(self) -> bool {
+        matches!(self, Self::Failover | Self::Failback | Self::Down | Self::Recovered)
+    }
+
+    /// The words for people.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Failover => "Failover",
+            Self::Failback => "Failback",
+            Self::Down => "Down",
+            Self::Recovered => "Recovered",
+            Self::MemberLost => "Member lost",
+            Self::MemberReturned => "Member back",
+            Self::Cordon => "Cordon",
+            Self::Uncordon => "Uncordon",
+            Self::Drain => "Drain",
+            Self::Drained => "Drained",
+            Self::Undrain => "Undrain",
+            Self::Hold => "Hold",
+            Self::Release => "Release",
+            Self::HoldEnded => "Hold ended",
+            Self::Problem => "Error",
+            Self::ProblemEnded => "Error ended",
+            Self::Started => "Start",
+            Self::Other => "Other",
+        }
+    }
+}
+
+impl Entry {
+    pub(super) fn new(kind: EntryKind, at: Timestamp) -> Self {
+        Self {
+            kind,
+            at,
+            until: at,
+            subject: String::new(),
+            summary: String::new(),
+            cause: String::new(),
+            actor: None,
+            region: None,
+            clusters: BTreeSet::new(),
+            namespaces: BTreeSet::new(),
+            records: Vec::new(),
+            unlisted: None,
+        }
+    }
+
+    pub(super) fn has_cause_of(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.cause == other.cause && self.region == other.region && self.unlisted.is_none()
+    }
+
+    pub(super) fn absorb(&mut self, other: Self) {
+        self.until = other.until;
+        self.clusters.extend(other.clusters);
+        self.namespaces.extend(other.namespaces);
+        self.records.extend(other.records);
+    }
+
+    /// Replaces the list of records by the number of their workloads.
+    pub(super) fn abridge(&mut self) {
+        let workloads: BTreeSet<_> =
+            std::mem::take(&mut self.records).iter().map(|(key, _)| key.without_host()).collect();
+        self.unlisted = Some(workloads.len());
+    }
+
+    /// The entries with which this one competes for space: those of its namespace, those of several namespaces, or those
+    /// of the installation.
+    pub(super) fn group(&self) -> (bool, Option<&str>) {
+        let namespace = if self.namespaces.len() == 1 { self.namespaces.first() } else { None };
+        (self.kind.is_about_workloads(), namespace.map(AsRef::as_ref))
+    }
+}

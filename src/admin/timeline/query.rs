@@ -1,0 +1,252 @@
+//! Filters the timeline, and describes its entries.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, RecordId, Timestamp, check::OneLine};
+use mcdns_runtime::{now, plural};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::entry::{Entry, EntryKind};
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+    monitor::health::Health,
+    paging::{Limit, Page},
+    text::{place, verb},
+};
+
+/// The most workloads that an item names, unless its entry is asked for.
+const NAMED_WORKLOADS: usize = 10;
+
+/// A part of the timeline of one server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TimelinePage {
+    /// The time from which no entry is missing, in milliseconds since 1970. Absent until the server is ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub complete_since: Option<Timestamp>,
+    /// Whether the timeline survives a restart.
+    pub persistent: bool,
+    /// The entries of this page, newest first.
+    pub items: Vec<TimelineItem>,
+    /// The number of entries in all pages.
+    pub total: usize,
+    /// The `offset` of the next page; absent on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_offset: Option<usize>,
+}
+
+/// One entry of the timeline. With a filter, it counts and names only the matching workloads.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TimelineItem {
+    /// Identifies the entry at this server.
+    pub id: u64,
+    /// When this server noticed it, in milliseconds since 1970.
+    #[schema(value_type = i64)]
+    pub at: Timestamp,
+    /// When the last of its clusters or workloads followed.
+    #[schema(value_type = i64)]
+    pub until: Timestamp,
+    /// What has happened.
+    pub kind: EntryKind,
+    /// The same for people, with its clusters and workloads.
+    pub summary: String,
+    /// Why it has happened.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// Who has acted, if the action came through this server's admin port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor: Option<String>,
+    /// The clusters and external targets concerned.
+    pub clusters: Vec<String>,
+    /// The number of workloads concerned.
+    pub workload_count: usize,
+    /// The first ten of them as `Kind namespace/name`, or all with the parameter `entry`. Empty for an old large entry.
+    pub workloads: Vec<String>,
+}
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct TimelineQuery {
+    /// Only entries about the workloads of this namespace, and about the clusters that they use.
+    pub(crate) namespace: Option<String>,
+    /// The same for one DNS name, or for the workloads called `NAME` or `NAMESPACE/NAME`.
+    pub(crate) name: Option<String>,
+    /// Only entries about this cluster or external target.
+    pub(crate) cluster: Option<String>,
+    /// Only entries from this time on: RFC 3339, or a duration before now such as `2h`.
+    pub(crate) since: Option<String>,
+    /// Only entries up to this time, written like `since`.
+    pub(crate) until: Option<String>,
+    /// Only the entry with this ID, with all its workloads.
+    pub(crate) entry: Option<u64>,
+    /// Items to skip.
+    pub(crate) offset: usize,
+    /// Most items.
+    #[param(value_type = usize, minimum = 1, maximum = 1000, default = 100)]
+    pub(crate) limit: Limit,
+}
+
+/// A checked query.
+#[derive(Debug, Default)]
+pub(super) struct Filter<'a> {
+    pub(super) namespace: Option<&'a str>,
+    pub(super) name: Option<&'a str>,
+    /// The record that has the DNS name `name` now.
+    pub(super) owner: Option<RecordId>,
+    pub(super) cluster: Option<&'a str>,
+    pub(super) since: Option<Timestamp>,
+    pub(super) until: Option<Timestamp>,
+    pub(super) entry: Option<u64>,
+}
+
+/// The namespaces and clusters of the workloads that a filter selects.
+pub(super) struct Reach {
+    namespaces: BTreeSet<Arc<str>>,
+    clusters: BTreeSet<ClusterName>,
+}
+
+impl TimelinePage {
+    /// Says how far back the timeline reaches.
+    pub fn extent(&self) -> String {
+        let Some(since) = self.complete_since else { return "the timeline begins once the server is ready".to_owned() };
+        let restart = if self.persistent { "" } else { "; without a state directory, a restart clears it" };
+        format!("the timeline of this server is complete since {}{restart}", crate::text::full_time(since))
+    }
+}
+
+pub(crate) async fn search(admin: &Admin, query: &TimelineQuery) -> Result<TimelinePage> {
+    let time =
+        |parameter, text: &Option<String>| text.as_deref().map(|text| parse_time(parameter, text, now())).transpose();
+    let name = query.name.as_ref().map(|name| name.trim_end_matches('.').to_lowercase());
+    let owner = match name.as_deref().and_then(|name| OwnerName::parse(name).ok()) {
+        Some(name) => admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?,
+        None => None,
+    };
+    let filter = Filter {
+        namespace: query.namespace.as_deref(),
+        name: name.as_deref(),
+        owner,
+        cluster: query.cluster.as_deref(),
+        since: time("since", &query.since)?,
+        until: time("until", &query.until)?,
+        entry: query.entry,
+    };
+    let monitor = admin.monitor();
+    let entries = monitor.timeline.entries.clone();
+    let complete_since = monitor.timeline.complete_since;
+    let reach = filter.reach(&monitor.health);
+    drop(monitor);
+    let matching = entries.iter().rev().filter(|(id, entry)| filter.matches(**id, entry, reach.as_ref()));
+    let Page { items, total, next_offset } =
+        Page::of(matching, query.offset, query.limit, |(id, entry)| filter.describe(*id, entry));
+    Ok(TimelinePage { complete_since, persistent: admin.runtime.status().state.is_some(), items, total, next_offset })
+}
+
+fn parse_time(parameter: &str, text: &str, now: Timestamp) -> Result<Timestamp> {
+    if let Ok(time) = text.parse::<jiff::Timestamp>() {
+        return Ok(Timestamp(time.as_millisecond()));
+    }
+    let ago = mcdns_config::parse::duration(text).map_err(|_| {
+        ApiError::invalid(parameter, format!("`{}` is not a time", OneLine(text)))
+            .help("write a duration such as 30m or 2h, or a time such as 2027-01-01T10:00:00Z")
+    })?;
+    Ok(now.plus_seconds(-i64::try_from(ago.as_secs()).unwrap_or(i64::MAX)))
+}
+
+impl Filter<'_> {
+    /// Returns `None` if the filter does not select workloads.
+    pub(super) fn reach(&self, health: &Health) -> Option<Reach> {
+        self.namespace.or(self.name)?;
+        let mut reach =
+            Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect(), clusters: BTreeSet::new() };
+        for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key)) {
+            reach.namespaces.insert(key.name.namespace.clone());
+            reach.clusters.extend(record.pools.iter().map(|pool| pool.health.name.clone()));
+        }
+        Some(reach)
+    }
+
+    fn has_record(&self, key: &RecordId) -> bool {
+        let is_named = |name: &str| match name.split_once('/') {
+            Some((namespace, name)) => *key.name.namespace == *namespace && *key.name.name == *name,
+            None => {
+                *key.name.name == *name
+                    || key.host().is_some_and(|host| **host == *name)
+                    || self.owner.as_ref() == Some(key)
+            }
+        };
+        self.namespace.is_none_or(|namespace| *key.name.namespace == *namespace) && self.name.is_none_or(is_named)
+    }
+
+    fn records<'e>(&self, entry: &'e Entry) -> impl Iterator<Item = &'e (RecordId, Vec<ClusterName>)> {
+        let has_cluster =
+            |pools: &[ClusterName]| self.cluster.is_none_or(|name| pools.iter().any(|pool| **pool == *name));
+        entry.records.iter().filter(move |(key, pools)| self.has_record(key) && has_cluster(pools))
+    }
+
+    pub(super) fn matches(&self, id: u64, entry: &Entry, reach: Option<&Reach>) -> bool {
+        let is_selected = self.entry.is_none_or(|wanted| wanted == id)
+            && self.since.is_none_or(|since| entry.until >= since)
+            && self.until.is_none_or(|until| entry.at <= until)
+            && self.cluster.is_none_or(|name| entry.clusters.contains(name));
+        if !is_selected {
+            return false;
+        }
+        if !entry.records.is_empty() {
+            return self.records(entry).next().is_some();
+        }
+        // An entry that no longer lists its records may have the wanted ones, so it is shown.
+        let Some(reach) = reach else { return true };
+        match (entry.namespaces.is_empty(), entry.clusters.is_empty()) {
+            (false, _) => !entry.namespaces.is_disjoint(&reach.namespaces),
+            (true, false) => !entry.clusters.is_disjoint(&reach.clusters),
+            (true, true) => entry.kind == EntryKind::Started,
+        }
+    }
+
+    pub(super) fn describe(&self, id: u64, entry: &Entry) -> TimelineItem {
+        let workloads: BTreeSet<RecordId> = self.records(entry).map(|(key, _)| key.without_host()).collect();
+        let clusters: BTreeSet<ClusterName> = if entry.records.is_empty() {
+            entry.clusters.clone()
+        } else {
+            self.records(entry).flat_map(|(_, pools)| pools).cloned().collect()
+        };
+        let workload_count = entry.unlisted.unwrap_or(workloads.len());
+        let who = match workloads.first() {
+            Some(only) if workloads.len() == 1 => only.name.to_string(),
+            _ => plural(workload_count, "workload"),
+        };
+        let place = place(&clusters, entry.region.as_deref());
+        let summary = match entry.kind {
+            EntryKind::Failover => format!("{who} failed over from {place}"),
+            EntryKind::Failback => format!("{who} returned to {place}"),
+            EntryKind::Down if clusters.is_empty() => format!("{who} went down"),
+            EntryKind::Down => format!("{who} went down in {place}"),
+            EntryKind::Recovered => format!("{who} {} served again by {place}", verb(workload_count, ["is", "are"])),
+            EntryKind::MemberLost => format!("{place} became unready"),
+            EntryKind::MemberReturned => format!("{place} {} ready again", verb(clusters.len(), ["is", "are"])),
+            _ => entry.summary.clone(),
+        };
+        let named = if self.entry.is_some() { usize::MAX } else { NAMED_WORKLOADS };
+        TimelineItem {
+            id,
+            at: entry.at,
+            until: entry.until,
+            kind: entry.kind,
+            summary,
+            cause: (!entry.cause.is_empty()).then(|| entry.cause.clone()),
+            actor: entry.actor.clone(),
+            clusters: clusters.iter().map(ToString::to_string).collect(),
+            workload_count,
+            workloads: workloads.iter().take(named).map(ToString::to_string).collect(),
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Records when workloads fail over, fail back, go down and recover.
+
+use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
+use mcdns_model::{ClusterName, RecordId, Timestamp};
+
+use super::{Recorder, Subject};
+use crate::{
+    monitor::health::{self, Health, TrackedRecord},
+    timeline::{
+        Timeline,
+        entry::{Entry, EntryKind},
+    },
+};
+
+/// A change of one record.
+struct Transition {
+    kind: EntryKind,
+    cause: &'static str,
+    pools: Vec<ClusterName>,
+}
+
+impl Recorder {
+    /// Takes each changed record with its previous health.
+    pub(in crate::timeline) fn record_workloads(
+        &mut self,
+        timeline: &mut Timeline,
+        health: &Health,
+        changes: &[(RecordId, Option<RecordHealth>)],
+        now: Timestamp,
+    ) {
+        for (key, before) in changes {
+            match (health.records.get(key), before) {
+                (Some(record), Some(before)) => self.record_workload(timeline, health, (key, record), before, now),
+                (None, _) => drop(self.unresolved.records.remove(key)),
+                // A new workload has had no traffic that could move.
+                (Some(_), None) => {}
+            }
+        }
+    }
+
+    /// Completes the start. Compares each record with the timeline, as if its preferred pools had all been in the answers.
+    pub(in crate::timeline) fn start_with_workloads(
+        &mut self,
+        timeline: &mut Timeline,
+        health: &Health,
+        now: Timestamp,
+    ) {
+        self.unresolved.records.retain(|key, _| health.records.contains_key(key));
+        for (key, record) in &health.records {
+            let pools = record
+                .pools
+                .iter()
+                .map(|pool| PoolHealth { is_served: pool.health.is_preferred, ..pool.health.clone() });
+            let before = RecordHealth { state: WorkloadState::Healthy, pools: pools.collect() };
+            self.record_workload(timeline, health, (key, record), &before, now);
+        }
+        self.has_started = true;
+    }
+
+    fn record_workload(
+        &mut self,
+        timeline: &mut Timeline,
+        health: &Health,
+        (key, record): (&RecordId, &TrackedRecord),
+        before: &RecordHealth,
+        now: Timestamp,
+    ) {
+        for Transition { kind, cause, pools } in self.transitions(key, record, before) {
+            let entry = Entry {
+                cause: cause.to_owned(),
+                region: health.region_of(&pools),
+                clusters: pools.iter().cloned().collect(),
+                namespaces: [key.name.namespace.clone()].into(),
+                records: vec![(key.clone(), pools)],
+                ..Entry::new(kind, now)
+            };
+            self.add_to_similar(timeline, Subject::Record(key.clone()), entry);
+        }
+    }
+
+    fn transitions(&self, key: &RecordId, record: &TrackedRecord, before: &RecordHealth) -> Vec<Transition> {
+        let outage = self.unresolved.records.get(key);
+        let is_reported_down = outage.is_some_and(|outage| outage.is_down);
+        let has_left = |pool: &PoolHealth| outage.is_some_and(|outage| outage.left.contains(&pool.name));
+        let earlier = |pool: &PoolHealth| before.pools.iter().find(|other| other.name == pool.name);
+        let was_served = |pool: &PoolHealth| earlier(pool).is_some_and(|earlier| earlier.is_served);
+        let pools = || record.pools.iter().map(|pool| &pool.health);
+        let failed = || pools().filter(|pool| pool.fault.is_some() && was_served(pool) && !has_left(pool));
+        // A new workload is down until its first Pod is ready, which is no outage.
+        let had_traffic = before.state != WorkloadState::Down && before.pools.iter().any(|pool| pool.is_served);
+        match record.state {
+            WorkloadState::Unknown => Vec::new(),
+            WorkloadState::Down if is_reported_down || !had_traffic => Vec::new(),
+            WorkloadState::Down => vec![failure(EntryKind::Down, failed())],
+            _ if is_reported_down => {
+                let serving = pools().filter(|pool| pool.is_served).map(|pool| pool.name.clone());
+                vec![Transition { kind: EntryKind::Recovered, cause: "", pools: serving.collect() }]
+            }
+            _ => {
+                let returned: Vec<_> = pools().filter(|pool| pool.is_served && has_left(pool)).collect();
+                let was_pinned =
+                    |pool: &&PoolHealth| earlier(pool).is_some_and(|one| one.fault == Some(PoolFault::AwaitsFailback));
+                let failback = Transition {
+                    kind: EntryKind::Failback,
+                    cause: if returned.iter().any(was_pinned) {
+                        "the wait for a manual failback has ended"
+                    } else {
+                        ""
+                    },
+                    pools: returned.iter().map(|pool| pool.name.clone()).collect(),
+                };
+                let failover = failure(EntryKind::Failover, failed().filter(|pool| !pool.is_served));
+                [failback, failover].into_iter().filter(|transition| !transition.pools.is_empty()).collect()
+            }
+        }
+    }
+}
+
+/// The loss of these pools. The worst of their faults is its cause.
+fn failure<'a>(kind: EntryKind, pools: impl Iterator<Item = &'a PoolHealth>) -> Transition {
+    let pools: Vec<_> = pools.collect();
+    let worst = pools.iter().filter_map(|pool| pool.fault).min();
+    Transition {
+        kind,
+        cause: worst.map_or("no cluster is available", health::describe),
+        pools: pools.into_iter().map(|pool| pool.name.clone()).collect(),
+    }
+}

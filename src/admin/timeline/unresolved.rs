@@ -1,0 +1,103 @@
+//! What the timeline has reported as begun, and not yet as ended.
+//!
+//! It follows from the entries alone. A restarted server replays them, and so reports only what has changed meanwhile.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::{ClusterName, RecordId, Timestamp};
+
+use super::entry::{Entry, EntryKind};
+
+/// A state of the installation that one entry begins and another ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Condition {
+    LostMember,
+    Cordon,
+    Drain,
+    CompleteDrain,
+    Hold,
+    Problem,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Unresolved {
+    /// The entry that has begun each condition, by the name of its cluster or by its subject.
+    pub(super) conditions: BTreeMap<(Condition, String), Entry>,
+    pub(super) records: BTreeMap<RecordId, RecordOutage>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct RecordOutage {
+    since: Timestamp,
+    pub(super) is_down: bool,
+    /// The pools that have left its answers because of a fault.
+    pub(super) left: BTreeSet<ClusterName>,
+}
+
+impl Unresolved {
+    pub(crate) fn start_of_record(&self, key: &RecordId) -> Option<Timestamp> {
+        self.records.get(key).map(|outage| outage.since)
+    }
+
+    pub(crate) fn start_of_cluster(&self, name: &str) -> Option<Timestamp> {
+        self.conditions.get(&(Condition::LostMember, name.to_owned())).map(|entry| entry.at)
+    }
+
+    /// Returns the subjects of the conditions of one kind, each with the entry that has begun it.
+    pub(super) fn subjects(&self, wanted: Condition) -> impl Iterator<Item = (&String, &Entry)> {
+        let conditions = self.conditions.iter().filter(move |((condition, _), _)| *condition == wanted);
+        conditions.map(|((_, subject), entry)| (subject, entry))
+    }
+
+    pub(super) fn has(&self, condition: Condition, subject: &str) -> bool {
+        self.conditions.contains_key(&(condition, subject.to_owned()))
+    }
+
+    pub(super) fn forget(&mut self, condition: Condition, subject: &str) -> Option<Entry> {
+        self.conditions.remove(&(condition, subject.to_owned()))
+    }
+
+    pub(super) fn apply(&mut self, entry: &Entry) {
+        use EntryKind as Kind;
+        let (condition, begins) = match entry.kind {
+            Kind::Failover | Kind::Failback | Kind::Down | Kind::Recovered => return self.apply_to_records(entry),
+            Kind::MemberLost | Kind::MemberReturned => (Condition::LostMember, entry.kind == Kind::MemberLost),
+            Kind::Cordon | Kind::Uncordon => (Condition::Cordon, entry.kind == Kind::Cordon),
+            Kind::Drain | Kind::Undrain => (Condition::Drain, entry.kind == Kind::Drain),
+            Kind::Drained => (Condition::CompleteDrain, true),
+            Kind::Hold | Kind::Release | Kind::HoldEnded => (Condition::Hold, entry.kind == Kind::Hold),
+            Kind::Problem | Kind::ProblemEnded => (Condition::Problem, entry.kind == Kind::Problem),
+            Kind::Started | Kind::Other => return,
+        };
+        if entry.kind == Kind::Undrain {
+            self.forget(Condition::CompleteDrain, &entry.subject);
+        }
+        let subjects = match condition {
+            Condition::LostMember | Condition::Cordon => entry.clusters.iter().map(ToString::to_string).collect(),
+            _ => vec![entry.subject.clone()],
+        };
+        for subject in subjects {
+            if begins {
+                self.conditions.insert((condition, subject), entry.clone());
+            } else {
+                self.forget(condition, &subject);
+            }
+        }
+    }
+
+    fn apply_to_records(&mut self, entry: &Entry) {
+        for (key, pools) in &entry.records {
+            let new = || RecordOutage { since: entry.at, is_down: false, left: BTreeSet::new() };
+            let outage = self.records.entry(key.clone()).or_insert_with(new);
+            if matches!(entry.kind, EntryKind::Failover | EntryKind::Down) {
+                outage.left.extend(pools.iter().cloned());
+            } else {
+                outage.left.retain(|pool| !pools.contains(pool));
+            }
+            outage.is_down = entry.kind == EntryKind::Down;
+            if !outage.is_down && outage.left.is_empty() {
+                self.records.remove(key);
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! `mcdns names`: the list of the console, in a terminal.
+
+use anyhow::Result;
+use mcdns_admin::{
+    internal::name_state_label,
+    names::{NameSummary, PoolSummary},
+};
+use mcdns_engine::NameState;
+use mcdns_model::check::OneLine;
+
+use super::{Outcome, server_choice::ServerChoice};
+use crate::{
+    args,
+    output::{Output, Paint},
+    settings::Settings,
+};
+
+/// Prints the names of one replica that match the filters.
+pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output) -> Result<Outcome> {
+    let port = ServerChoice::of(&arguments.server, settings, output).cluster_first()?;
+    let joined = |items: &[String], separator| (!items.is_empty()).then(|| items.join(separator));
+    let query = [
+        ("q", joined(&arguments.search, " ")),
+        ("namespace", arguments.namespace.clone()),
+        ("workload", arguments.workload.clone()),
+        ("state", arguments.state.clone()),
+        ("cluster", arguments.cluster.clone()),
+        ("failing", joined(&arguments.failing, ",")),
+        ("view", arguments.view.clone()),
+    ];
+    let names: Vec<NameSummary> = port.request_all("names", &query)?;
+    match arguments.output {
+        args::Output::Json => output.print(&(serde_json::to_string_pretty(&names)? + "\n"))?,
+        args::Output::Text if names.is_empty() => output.say(&format!("no name matches at {}", port.describe())),
+        args::Output::Text => {
+            let rows: Vec<_> = names.iter().map(|name| row(name, output)).collect();
+            output.print(&output.table(&["NAME", "STATE", "TRAFFIC", "SOURCE"], &rows))?;
+        }
+    }
+    if let Some(view) = names.first().and_then(|name| name.view.as_ref()).filter(|_| arguments.view.is_none()) {
+        output.say(&format!("these are the names of view {}; --view selects another", OneLine(view)));
+    }
+    Ok(Outcome::Fine)
+}
+
+fn row(name: &NameSummary, output: Output) -> Vec<String> {
+    let state = name.state.map(|state| {
+        let paint = match state {
+            NameState::Healthy => Paint::Good,
+            NameState::FailedOver | NameState::Degraded => Paint::Odd,
+            _ => Paint::Bad,
+        };
+        output.paint(paint, name_state_label(state))
+    });
+    let describe =
+        |pool: &PoolSummary| format!("{} {:.0}%{}", pool.name, pool.share, if pool.down { " down" } else { "" });
+    let pools: Vec<String> = name.pools.iter().map(describe).collect();
+    let traffic = (!pools.is_empty()).then(|| pools.join(", "));
+    let cells = [Some(name.name.clone()), state, traffic, name.record.clone()];
+    cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
+}

@@ -1,0 +1,62 @@
+//! Reports the tokens of members that will expire soon, so that `mcdns status` agrees with the alert about them.
+
+use std::{sync::Arc, time::Duration};
+
+use mcdns_model::{
+    ClusterName, ObjectKey, ResourceKind,
+    check::{Diagnostic, Reason, Severity},
+};
+use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
+use mcdns_sources::kubernetes::{Handle, Validity};
+
+const SOURCE: SourceId = SourceId("member tokens");
+const INTERVAL: Duration = Duration::from_secs(15);
+/// The earliest warning, in seconds before the expiry. The alert `McdnsMemberTokenExpiring` has the same thresholds.
+const EARLIEST_WARNING: i64 = 7 * 86_400;
+
+/// Runs until the runtime stops. `namespace` has the KubeFedClusters.
+pub(super) async fn watch(members: Arc<Handle>, runtime: RuntimeHandle, namespace: String) {
+    let mut reported = Vec::new();
+    while runtime.is_running() {
+        let now = jiff::Timestamp::now();
+        let tokens = members.member_tokens();
+        let findings: Vec<_> =
+            tokens.iter().filter_map(|(name, token)| finding(name, *token, &namespace, now)).collect();
+        if findings != reported {
+            runtime.report_status(SOURCE, SourceStatus::with_findings(findings.clone()));
+            reported = findings;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// A token is normally renewed after a tenth of its lifetime, so one with less than half left has missed its renewal.
+fn finding(cluster: &ClusterName, token: Validity, namespace: &str, now: jiff::Timestamp) -> Option<Diagnostic> {
+    let remaining = token.expires.as_second() - now.as_second();
+    if remaining >= (token.lifetime / 2).min(EARLIEST_WARNING) {
+        return None;
+    }
+    let message = format!("the token in its Secret was not renewed, and is valid only until {}", token.expires);
+    let finding = Diagnostic::new(Reason::TokenRenewalFailed, message)
+        .with_severity(Severity::Warning)
+        .with_subject(ObjectKey::host(ResourceKind::Cluster, namespace, cluster))
+        .help(format!("restore access to the member, or run `mcdns join {cluster}` again"));
+    Some(finding)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_reported_in_the_second_half_of_its_life_or_in_its_last_week() {
+        const DAY: i64 = 86_400;
+        for (lifetime, remaining, is_reported) in
+            [(DAY, 50_000, false), (DAY, 43_000, true), (365 * DAY, 8 * DAY, false), (365 * DAY, 6 * DAY, true)]
+        {
+            let token = Validity { expires: jiff::Timestamp::from_second(remaining).unwrap(), lifetime };
+            let found = finding(&"c1".into(), token, "fed", jiff::Timestamp::UNIX_EPOCH);
+            assert_eq!(found.is_some(), is_reported, "{lifetime} {remaining}");
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Summarizes the health of each record in one of four states, for the counts and the timeline of a server.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use mcdns_model::{ClusterName, RecordId};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Inspector;
+use crate::layer::{NameState, PoolFault, PoolUsage, RecordState};
+
+/// How well a workload is served. The worst state sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum WorkloadState {
+    /// No healthy pool serves it.
+    Down,
+    /// It has failed over, or is served by fewer pools or addresses than it has.
+    Reduced,
+    /// Its clusters are not read yet, or it waits for its first address or health check.
+    Unknown,
+    /// Nothing is down.
+    Healthy,
+}
+
+/// The state of a record and its pools.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordHealth {
+    /// The state of the record.
+    pub state: WorkloadState,
+    /// The clusters and external targets that have the workload, or whose lack of it has caused a failover.
+    pub pools: Vec<PoolHealth>,
+}
+
+/// The state of one cluster or external target for one record.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PoolHealth {
+    /// The cluster or external target.
+    pub name: ClusterName,
+    /// What is wrong with it. A pool that is cordoned or drained has no fault.
+    pub fault: Option<PoolFault>,
+    /// Whether the answers have its addresses.
+    pub is_served: bool,
+    /// Whether it is in the active tier or an earlier one, rather than a standby.
+    pub is_preferred: bool,
+    /// Whether a cordon or a drain applies to it.
+    pub is_taken_out: bool,
+}
+
+impl<'a> Inspector<'a> {
+    /// Returns the health of a record in the view where it is worst; `None` if the record has no name in any view.
+    #[doc(hidden)]
+    pub fn health_of(&self, key: &RecordId) -> Option<RecordHealth> {
+        let views = self.served().filter(|view| !self.is_only_in_other_views(key, view));
+        let all = views.filter_map(|view| view.health_in_view(key));
+        all.min_by_key(|health| {
+            let faults = health.pools.iter().filter(|pool| pool.fault.is_some()).count();
+            (health.state, Reverse(faults))
+        })
+    }
+
+    /// Sums the [`PoolUsage::parts`] of each pool over all records that have a name.
+    #[doc(hidden)]
+    pub fn parts_by_pool(&self) -> BTreeMap<&'a ClusterName, u64> {
+        let mut sums = BTreeMap::new();
+        let records = self.layer.records().values().filter(|state| self.has_name(state));
+        for pool in records.flat_map(|state| &state.usage.pools) {
+            *sums.entry(&pool.name).or_default() += u64::from(pool.parts);
+        }
+        sums
+    }
+
+    fn has_name(&self, state: &RecordState) -> bool {
+        state.claims.iter().any(|claim| self.is_name_of(&claim.name, state))
+    }
+
+    fn health_in_view(&self, key: &RecordId) -> Option<RecordHealth> {
+        let state = self.layer.records().get(key)?;
+        if state.claimant.is_challenge || !self.has_name(state) {
+            return None;
+        }
+        let mut pools: Vec<PoolUsage> = self.pools(key, state).collect();
+        let is_failed_over = state.usage.state == NameState::FailedOver;
+        if is_failed_over && let Some(policy) = self.policy_of(key) {
+            pools.extend(self.missing_pools(key, state, policy));
+        }
+        let active_tier = pools.iter().filter(|pool| pool.parts > 0).map(|pool| pool.tier).max();
+        pools.retain(|pool| pool.fault != Some(PoolFault::Absent) || is_failed_over && Some(pool.tier) < active_tier);
+        let describe = |pool: PoolUsage| {
+            let is_taken_out = self.is_taken_out(key, &pool.name);
+            PoolHealth {
+                fault: if is_taken_out { None } else { pool.fault },
+                is_served: pool.parts > 0,
+                is_preferred: active_tier.is_none_or(|active| pool.tier <= active),
+                is_taken_out,
+                name: pool.name,
+            }
+        };
+        let pools: Vec<PoolHealth> = pools.into_iter().map(describe).collect();
+        Some(RecordHealth { state: self.workload_state(key, state.usage.state, &pools), pools })
+    }
+
+    fn workload_state(&self, key: &RecordId, state: NameState, pools: &[PoolHealth]) -> WorkloadState {
+        let has = |fault| pools.iter().any(|pool| pool.fault == Some(fault));
+        let awaits_first_address = || has(PoolFault::AddressPending) && !self.layers.target_history().has_any(key);
+        match state {
+            NameState::NoAddresses
+                if self.facts.may_lack_targets(key) || self.awaits_resolver(key) || awaits_first_address() =>
+            {
+                WorkloadState::Unknown
+            }
+            // Before their first result, health checks neither pass nor fail.
+            NameState::FailedOpen if !has(PoolFault::CheckFailing) && !has(PoolFault::ClusterLost) => {
+                WorkloadState::Unknown
+            }
+            NameState::NoAddresses | NameState::NoReadyEndpoints | NameState::FailedOpen | NameState::AllUnready => {
+                WorkloadState::Down
+            }
+            NameState::FailedOver | NameState::Degraded => WorkloadState::Reduced,
+            NameState::Healthy => WorkloadState::Healthy,
+        }
+    }
+}

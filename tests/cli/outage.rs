@@ -1,0 +1,165 @@
+//! What `status`, `names` and `history` say during the outage of a region, and afterwards.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
+use std::{fs, path::Path};
+
+use serde_json::{Value, json};
+use support::process::Process;
+
+use crate::program::{
+    Finished, Program, Scratch, edit, endpoints, eventually, mcdns, replace, request, run, set_ohio_ready,
+    without_times,
+};
+
+const DEMO: &str = "deploy/demo/two-regions";
+const OUTAGE: &str = "us-east-2 is down since 10:02:11 UTC (2 clusters): 1 workload is down, 2 are served elsewhere\n";
+
+fn ask(program: &Program, line: &str) -> Finished {
+    run(&line.split(' ').chain(["--admin", &program.admin.to_string()]).collect::<Vec<_>>())
+}
+
+/// Repeats a command until its output, with fixed times, has `part`.
+#[track_caller]
+fn until_prints(program: &Program, line: &str, part: &str) -> String {
+    eventually(&format!("`{line}` prints {part:?}"), || {
+        let printed = without_times(&ask(program, line).stdout);
+        if printed.contains(part) { Ok(printed) } else { Err(printed) }
+    })
+}
+
+/// The summaries of the matching entries, oldest first.
+fn history(program: &Program, filters: &str) -> Vec<String> {
+    let printed = ask(program, format!("history -o json {filters}").trim()).expect_code(0).stdout;
+    let timeline: Value = serde_json::from_str(&printed).unwrap();
+    timeline["items"].as_array().unwrap().iter().map(|item| item["summary"].as_str().unwrap().to_owned()).collect()
+}
+
+fn start(federation: &Path, scratch: &Scratch) -> Program {
+    let program = Program::run_with_state(federation, &scratch.path("state"));
+    until_prints(&program, "history", "this server started");
+    program
+}
+
+#[test]
+fn status_begins_with_the_outage_and_names_lists_what_it_counts() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = start(&federation, &scratch);
+    let mut watch = Process::start(&mut mcdns(&["status", "--watch", "--admin", &program.admin.to_string()]));
+    let mut until_watched = |part: &str| {
+        watch.wait_until(part, |watch| watch.stdout().contains(part).then_some(()).ok_or_else(|| watch.stdout()));
+    };
+    until_watched("3 workloads: 0 down, 0 failed over or reduced, 3 healthy, 0 unknown");
+
+    set_ohio_ready(&federation, false);
+    let status = until_prints(&program, "status", "likewise ohio-2 (since 10:02:11 UTC)");
+    assert!(status.starts_with(OUTAGE), "{status}");
+    assert!(status.contains("\n3 workloads: 1 down, 2 failed over or reduced, 0 healthy, 0 unknown\n"), "{status}");
+    until_watched("1 workload is down");
+    let all = ask(&program, "status --all").expect_code(1).stdout;
+    assert!(all.contains("so ohio-2 is down") && !all.contains("likewise"), "{all}");
+    assert!(without_times(&ask(&program, "status -n shop").stdout).starts_with(OUTAGE));
+    assert!(ask(&program, "status -n blog").expect_code(0).stdout.starts_with("namespace blog has no names"));
+
+    let overview = program.api("GET overview");
+    assert_eq!(overview["workloads"], json!({"down": 1, "reduced": 2, "healthy": 0, "unknown": 0}));
+    assert_eq!(overview["impact"][0]["since"], overview["clusters"][0]["unreadySince"]);
+    let findings: Vec<Value> = serde_json::from_str(&ask(&program, "findings -n shop -o json").stdout).unwrap();
+    let is_of_shop =
+        |finding: &Value| finding["object"].as_str().unwrap().contains(" shop/") && finding["since"].is_i64();
+    assert!(findings.len() == 3 && findings.iter().all(is_of_shop), "{findings:?}");
+
+    assert_eq!(
+        ask(&program, "names --workload down --failing ohio-1").expect_code(0).stdout,
+        "NAME\tSTATE\tTRAFFIC\tSOURCE\n\
+         checkout.shop.galactic.svc.example.com\tAll unready\tohio-1 100% down\tServiceDNSRecord shop/checkout\n"
+    );
+    let names = |filters: &str| serde_json::from_str::<Vec<Value>>(&ask(&program, filters).stdout).unwrap().len();
+    assert_eq!(["names web -o json", "names -n shop -o json", "names -n blog -o json"].map(names), [2, 5, 0]);
+}
+
+#[test]
+fn the_timeline_outlasts_the_outage_and_a_kill() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = start(&federation, &scratch);
+    set_ohio_ready(&federation, false);
+    until_prints(&program, "history", "2 workloads failed over from ohio-1 and ohio-2\tthe cluster is not ready");
+    let during = history(&program, "");
+    let since = program.api("GET overview")["impact"][0]["since"].clone();
+    eventually("the entries are saved", || {
+        let journal = fs::read_to_string(scratch.path("state/observations.journal")).unwrap();
+        (journal.contains(r#""kind":"failover""#) && journal.contains(r#""kind":"down""#))
+            .then_some(())
+            .ok_or("not yet")
+    });
+    program.kill();
+
+    let program = start(&federation, &scratch);
+    let restarted = [&during[..], &["this server started".to_owned()]].concat();
+    eventually("only the start is added", || {
+        Some(history(&program, "")).filter(|all| *all == restarted).ok_or("not yet")
+    });
+    assert_eq!(program.api("GET overview")["impact"][0]["since"], since);
+    program.stop().expect_code(0);
+
+    set_ohio_ready(&federation, true);
+    let program = start(&federation, &scratch);
+    until_prints(&program, "history", "2 workloads returned to ohio-1 and ohio-2\tfound when this server started");
+    let mut of_name = history(&program, "checkout.shop.galactic.svc.example.com");
+    of_name.retain(|summary| summary != "this server started");
+    assert_eq!(
+        of_name,
+        [
+            "ohio-1 and ohio-2 became unready",
+            "shop/checkout went down in ohio-1",
+            "ohio-1 and ohio-2 are ready again",
+            "shop/checkout is served again by ohio-1"
+        ]
+    );
+    assert_eq!(history(&program, "--cluster tokyo-1"), [""; 0]);
+    assert_eq!(history(&program, "--until 1h"), [""; 0]);
+    assert!(ask(&program, "history --since 1h").stderr.contains("the timeline of this server is complete since 20"));
+    assert!(ask(&program, "history --since soon").expect_code(2).stderr.contains("such as 30m"));
+}
+
+#[test]
+fn the_timeline_says_who_has_cordoned_drained_and_released() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    replace(&federation.join("host/endpoints.json"), &endpoints(13));
+    let program = start(&federation, &scratch);
+    let preview = ask(&program, "cordon ohio-1 --dry-run").expect_code(0);
+    assert!(preview.stdout.contains("checkout.shop.galactic.svc.example.com\tohio-1\t-"), "{}", preview.summary());
+    assert_eq!(history(&program, ""), ["this server started"]);
+
+    let user = "mcdns-stated-user: alice%40example.com%1B\r\n";
+    assert_eq!(request(program.admin, "POST /api/v1/clusters/ohio-2/cordon", user, "").0, 200);
+    until_prints(&program, "history", "ohio-2 was cordoned\t-\talice@example.com\\");
+    ask(&program, "uncordon ohio-2").expect_code(0);
+    until_prints(&program, "history", "ohio-2 was uncordoned\t-\tloopback");
+    ask(&program, "drain ohio-2 -n shop").expect_code(0);
+    until_prints(&program, "history -n shop", "namespaces shop, over 10m) started\ta request to this server\tloopback");
+    ask(&program, "undrain ohio-2").expect_code(0);
+    until_prints(&program, "history --cluster ohio-2", "was removed\t-\tloopback");
+
+    replace(&federation.join("host/endpoints.json"), &endpoints(1));
+    until_prints(&program, "history -n shop", "deleted objects are held");
+    let checksum = program.api("GET holds")[0]["checksum"].as_str().unwrap().to_owned();
+    ask(&program, &format!("release {checksum}")).expect_code(0);
+    until_prints(&program, "history", &format!("hold {checksum} was released\t-\tloopback"));
+}
+
+#[test]
+fn a_pending_load_balancer_is_named_and_is_not_counted_as_down() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let address = "    ingress:\n      - hostname: d4c3pay-4444.elb.us-east-2.amazonaws.test";
+    edit(&federation.join("members/ohio-1/checkout.yaml"), address, "    ingress: []");
+    let program = start(&federation, &scratch);
+    let status = until_prints(&program, "status", "no load balancer has an address yet");
+    assert!(status.contains("`kubectl describe service checkout -n shop` in ohio-1"), "{status}");
+    assert!(status.starts_with("3 workloads: 0 down, 0 failed over or reduced, 2 healthy, 1 unknown"), "{status}");
+    until_prints(&program, "explain checkout.shop.galactic.svc.example.com", "its load balancer has no address yet");
+}
