@@ -555,14 +555,12 @@ groups:
       max by (job, namespace, check, subject, reason)
       (mcdns_problem{severity='error'} unless mcdns_problem{reason='server-not-ready'} unless
       mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
-      mcdns_problem{check='members',severity='error'} unless mcdns_problem{check='names',subject=~'Drain
-      .*'} unless mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}
-      unless mcdns_problem{reason='peer-unreadable'} unless
-      mcdns_problem{reason='publish-held'} unless
+      mcdns_problem{check='members',severity='error'} unless mcdns_problem{reason='token-renewal-failed'}
+      unless mcdns_problem{check='names',subject=~'Drain .*'} unless
+      mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'} unless
+      mcdns_problem{reason='peer-unreadable'} unless mcdns_problem{reason='publish-held'} unless
       mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'} unless
-      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'} unless
-      mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'} unless
-      mcdns_problem{reason='signatures-expired'})
+      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'} unless mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'} unless mcdns_problem{reason='signatures-expired'})
     for: 10m
     labels:
       scope: installation
@@ -602,13 +600,13 @@ groups:
       max by (job, namespace, check, subject, reason)
       (mcdns_problem{severity='warning'} unless mcdns_problem{reason='server-not-ready'} unless
       mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
-      mcdns_problem{check='names',subject=~'Drain .*'} unless
-      mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'} unless
-      mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'} unless
-      mcdns_problem{reason='peer-unreadable'} unless mcdns_problem{reason='publish-held'} unless
-      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'}
-      unless mcdns_problem{reason='signatures-expired'}) unless on (job, namespace)
-      mcdns_problem{reason='no-zones'}
+      mcdns_problem{reason='token-renewal-failed'} unless mcdns_problem{check='names',subject=~'Drain
+      .*'} unless mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}
+      unless
+      mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'} unless mcdns_problem{reason='peer-unreadable'} unless
+      mcdns_problem{reason='publish-held'} unless
+      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'} unless
+      mcdns_problem{reason='signatures-expired'}) unless on (job, namespace) mcdns_problem{reason='no-zones'}
     for: 15m
     labels:
       scope: installation
