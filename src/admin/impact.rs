@@ -190,7 +190,14 @@ fn of_workloads(
         if severity == Severity::Info {
             continue;
         }
-        for (pool, fault) in record.failing_pools().filter(|(_, fault)| *fault != PoolFault::ClusterLost) {
+        let is_outage = |fault: PoolFault| match fault {
+            // The outage of the cluster counts these pools.
+            PoolFault::ClusterLost => false,
+            // Moving traffic is the purpose of a cordon.
+            PoolFault::Cordoned => record.state == WorkloadState::Down,
+            _ => true,
+        };
+        for (pool, fault) in record.failing_pools().filter(|(_, fault)| is_outage(*fault)) {
             by_fault
                 .entry(health::describe(fault))
                 .or_default()

@@ -1,6 +1,6 @@
 //! The list of names, and everything about one name.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+use std::{collections::BTreeSet, net::IpAddr, slice, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation, WorkloadState};
@@ -98,7 +98,7 @@ pub(crate) struct NamesQuery {
     /// Only names in this state.
     #[param(inline)]
     pub(crate) state: Option<NameState>,
-    /// Only names whose workload is in this state.
+    /// Only the names because of which workloads are in this state.
     #[param(inline)]
     pub(crate) workload: Option<WorkloadState>,
     /// Only names of the workloads in this namespace.
@@ -107,7 +107,7 @@ pub(crate) struct NamesQuery {
     pub(crate) cluster: Option<String>,
     /// Only names for which one of these clusters or external targets fails; they are separated by commas.
     pub(crate) failing: Option<String>,
-    /// The view whose names are listed; by default the last.
+    /// The view whose names are listed; by default the last, or all with `workload` or `failing`.
     pub(crate) view: Option<String>,
     /// Items to skip.
     pub(crate) offset: usize,
@@ -146,8 +146,10 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     let text = query.q.to_lowercase();
     let terms: Vec<&str> = text.split_whitespace().map(|term| term.trim_end_matches('.')).collect();
     let index = admin.index().await?;
-    let index = index.in_view(query.view.as_deref())?;
+    let views =
+        if query.spans_views() { &index.views[..] } else { slice::from_ref(index.in_view(query.view.as_deref())?) };
     let unhealthy = admin.monitor().health.unhealthy_workloads();
+    let in_state = query.workload.map(|state| admin.monitor().health.records_in(state));
     let failing = query.failing.as_deref().map(|pools| admin.monitor().health.failing_in(&pools.split(',').collect()));
     let workload_state =
         |record: &IndexedRecord| unhealthy.get(&record.key.without_host()).copied().unwrap_or(WorkloadState::Healthy);
@@ -155,22 +157,28 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         let usage = &record.summary.usage;
         query.state.is_none_or(|state| usage.state == state)
             && query.workload.is_none_or(|state| workload_state(record) == state)
+            && in_state.as_ref().is_none_or(|records| records.contains(&record.key))
             && query.namespace.as_deref().is_none_or(|namespace| *record.key.name.namespace == *namespace)
             && query.cluster.as_deref().is_none_or(|cluster| usage.pools.iter().any(|pool| *pool.name == *cluster))
             && failing.as_ref().is_none_or(|failing| failing.contains(&record.key))
     };
-    let of_records = index.names.iter().map(|(name, record)| (name, Some(&**record)));
-    let others = index.other_names.iter().filter(|name| !index.names.contains_key(*name)).map(|name| (name, None));
-    let matches = |(name, record): &(&String, Option<&IndexedRecord>)| {
-        record.map_or(!query.selects_workloads(), is_selected)
-            && terms.iter().all(|term| name.contains(term) || record.is_some_and(|one| one.searched.contains(term)))
-    };
-    let mut found: Vec<_> = of_records.chain(others).filter(matches).collect();
-    found.sort_by_key(|(name, _)| *name);
-    let records = found.iter().filter_map(|(_, record)| *record);
+    let mut found = Vec::new();
+    for view in views {
+        let of_records = view.names.iter().map(|(name, record)| (name, Some(&**record)));
+        let others = view.other_names.iter().filter(|name| !view.names.contains_key(*name)).map(|name| (name, None));
+        let matches = |(name, record): &(&String, Option<&IndexedRecord>)| {
+            record.map_or(!query.selects_workloads(), is_selected)
+                && terms.iter().all(|term| name.contains(term) || record.is_some_and(|one| one.searched.contains(term)))
+        };
+        found.extend(of_records.chain(others).filter(matches).map(|(name, record)| (name, record, view.name())));
+    }
+    // A name that several views have is listed with the view in which it is worst.
+    found.sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state)));
+    found.dedup_by_key(|(name, ..)| *name);
+    let records = found.iter().filter_map(|(_, record, _)| *record);
     let names_of_workloads = records.clone().count();
     let workloads = records.map(|record| record.key.without_host()).collect::<BTreeSet<_>>().len();
-    let page = Page::of(found, query.offset, query.limit, |(name, record)| {
+    let page = Page::of(found, query.offset, query.limit, |(name, record, view)| {
         let pools = record.iter().flat_map(|record| &record.summary.usage.pools).map(|pool| PoolSummary {
             name: pool.name.to_string(),
             share: f64::from(pool.parts) * 100.0 / f64::from(RecordUsage::WHOLE),
@@ -183,13 +191,18 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             workload: record.map(workload_state),
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
             pools: pools.collect(),
-            view: index.name().map(str::to_owned),
+            view: view.map(str::to_owned),
         }
     });
     Ok(Found { page, names_of_workloads, workloads })
 }
 
 impl NamesQuery {
+    /// Whether all views are searched. Workloads are counted across views, and a list must match the count that links to it.
+    pub(crate) fn spans_views(&self) -> bool {
+        self.view.is_none() && (self.workload.is_some() || self.failing.is_some())
+    }
+
     /// Whether it has a filter that no static name can match.
     pub(crate) fn selects_workloads(&self) -> bool {
         let has_text_filter = [&self.namespace, &self.cluster, &self.failing].iter().any(|filter| filter.is_some());

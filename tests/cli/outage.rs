@@ -121,7 +121,16 @@ fn the_timeline_outlasts_the_outage_and_a_kill() {
     assert_eq!(history(&program, "--cluster tokyo-1"), [""; 0]);
     assert_eq!(history(&program, "--until 1h"), [""; 0]);
     assert!(ask(&program, "history --since 1h").stderr.contains("the timeline of this server is complete since 20"));
-    assert!(ask(&program, "history --since soon").expect_code(2).stderr.contains("such as 30m"));
+    for (filters, error) in [
+        ("--since soon", "such as 30m"),
+        ("--since 1h --until 2h", "is later than"),
+        ("--cluster tokio-1", "tokyo-1"),
+        ("--entry 999", "knows no entry 999"),
+        ("wbe.example.com", "knows no workload with the name"),
+    ] {
+        let refused = ask(&program, &format!("history {filters}")).expect_code(2).stderr;
+        assert!(refused.contains(error), "{refused}");
+    }
 }
 
 #[test]
@@ -149,6 +158,27 @@ fn the_timeline_says_who_has_cordoned_drained_and_released() {
     let checksum = program.api("GET holds")[0]["checksum"].as_str().unwrap().to_owned();
     ask(&program, &format!("release {checksum}")).expect_code(0);
     until_prints(&program, "history", &format!("hold {checksum} was released\t-\tloopback"));
+}
+
+#[test]
+fn a_drain_hides_no_outage_and_a_cordon_is_named_as_a_cause() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = start(&federation, &scratch);
+    ask(&program, "cordon ohio-1").expect_code(0);
+    until_prints(
+        &program,
+        "status",
+        "a cordon is in force in ohio-1 since 10:02:11 UTC: shop/checkout is down\n3 work",
+    );
+    until_prints(&program, "history --cluster ohio-1", "2 workloads failed over from ohio-1\ta cordon is in force");
+    ask(&program, "uncordon ohio-1").expect_code(0);
+    until_prints(&program, "history", "2 workloads returned to ohio-1");
+
+    set_ohio_ready(&federation, false);
+    until_prints(&program, "status", OUTAGE);
+    ask(&program, "drain ohio-1").expect_code(0);
+    assert!(until_prints(&program, "status", "drain ohio-1").starts_with(&format!("{OUTAGE}3 workloads")));
 }
 
 #[test]

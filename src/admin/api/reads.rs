@@ -208,6 +208,7 @@ pub(super) async fn history(State(admin): Shared, Params(query): Params<HistoryQ
 #[utoipa::path(get, path = "/timeline", params(TimelineQuery),
     responses((status = OK, description = "Newest first.", body = TimelinePage)))]
 pub(super) async fn timeline(State(admin): Shared, Params(query): Params<TimelineQuery>) -> Result<Json<TimelinePage>> {
+    timeline::check_filters(&admin, &query).await?;
     timeline::search(&admin, &query).await.map(Json)
 }
 

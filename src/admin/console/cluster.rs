@@ -41,7 +41,7 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
     let last_hour =
         history::last_hour(&admin, TimelineQuery { cluster: Some(name.to_owned()), ..TimelineQuery::default() })
             .await?;
-    let names = |key| link("/ui/names", &[(key, name), ("view", query.get("view"))]);
+    let names = |key| link("/ui/names", &[(key, name), ("view", view.as_deref().unwrap_or_default())]);
     let live = html! {
         (impact::list(&outages, 0))
         (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), PATH, &query))
@@ -105,7 +105,7 @@ async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Mark
             @if found.workloads > 0 {
                 section.card.affected {
                     h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (crate::impact::state_label(state)) } }
-                    (super::names::table(&found.page.items))
+                    (super::names::table(&found.page.items, search.spans_views()))
                     @if found.page.next_offset.is_some() { p.note { a href=(all) { "All " (found.page.total) " names" } } }
                 }
             }

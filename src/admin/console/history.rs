@@ -29,14 +29,15 @@ pub(super) async fn history(admin: Arc<Admin>, query: Query) -> Result<View> {
     if search.entry.is_some() {
         search.offset = 0;
     }
+    timeline::check_filters(&admin, &search).await?;
     let found = timeline::search(&admin, &search).await?;
     let controls = html! {
         form.controls action=(PATH) {
             @for (label, key) in [("Namespace", "namespace"), ("Name", "name"), ("Cluster", "cluster")] {
                 (widgets::text_filter(label, key, &query))
             }
-            @for (label, key, example) in [("Since", "since", "2h"), ("Until", "until", "2027-01-01T10:00:00Z")] {
-                label { (label) input name=(key) value=(query.get(key)) placeholder=(example) size="18"; }
+            @for (label, key, example) in [("Since", "since", "2h"), ("Until", "until", "10:02:11")] {
+                label { (label) input name=(key) value=(query.get(key)) placeholder=(example) size="12"; }
             }
             button { "Filter" }
         }

@@ -26,7 +26,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     search.q = search.q.trim().to_owned();
     let Found { page, names_of_workloads, workloads } = names::search(&admin, &search).await?;
     let views = admin.view(|state| state.engine().views().to_vec()).await?;
-    let shown = query.view().or(views.last().map(|view| &*view.name));
+    let shown = if search.spans_views() { None } else { query.view().or(views.last().map(|view| &*view.name)) };
     let controls = html! {
         form.controls action="/ui/names" data-instant {
             label { "Search" input #search type="search" name="q" value=(search.q) placeholder="Name or workload"; }
@@ -51,10 +51,13 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
             @for (label, key) in [("Namespace", "namespace"), ("Cluster", "cluster"), ("Failing in", "failing")] {
                 (widgets::text_filter(label, key, &query))
             }
-            @if let Some(shown) = shown {
+            @if !views.is_empty() {
                 label {
                     "View"
-                    select name="view" { @for view in &views { option selected[*view.name == *shown] { (&*view.name) } } }
+                    select name="view" {
+                        @if shown.is_none() { option value="" { "All" } }
+                        @for view in &views { option selected[shown == Some(&*view.name)] { (&*view.name) } }
+                    }
                 }
             }
             button { "Search" }
@@ -72,7 +75,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
                 @if let Some(view) = shown { " in view " (view) }
             }
             @if !page.items.is_empty() {
-                (table(&page.items))
+                (table(&page.items, search.spans_views()))
             } @else if is_filtered || search.offset > 0 {
                 (widgets::empty("No name matches", "Region, availability zone and SkyDNS names are not listed."))
             } @else {
@@ -88,13 +91,16 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
 }
 
 /// Lists names with their state and their pools. Pools that are down come first.
-pub(super) fn table(names: &[NameSummary]) -> Markup {
+pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
     let row = |name: &NameSummary| {
         let mut pools: Vec<_> = name.pools.iter().collect();
         pools.sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
         html! {
             tr {
-                td { (widgets::name_link(&name.name, name.view.as_deref())) }
+                td {
+                    (widgets::name_link(&name.name, name.view.as_deref()))
+                    @if shows_views && let Some(view) = &name.view { " " span.chip { "view " (view) } }
+                }
                 td { @if let Some(state) = name.state { (widgets::name_state(state)) } }
                 td {
                     @for pool in pools.iter().take(POOLS) {

@@ -49,7 +49,7 @@ pub(crate) struct TrackedRecord {
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedPool {
     pub(crate) health: PoolHealth,
-    /// When it failed, or was last seen to recover.
+    /// When its role last changed, or its fault began.
     pub(crate) since: Timestamp,
 }
 
@@ -102,6 +102,7 @@ pub(crate) fn describe(fault: PoolFault) -> &'static str {
         PoolFault::AwaitsFailback => "a manual failback is awaited",
         PoolFault::NoAddress | PoolFault::AddressPending => "the load balancer has no address",
         PoolFault::Absent => "the object is missing",
+        PoolFault::Cordoned => "a cordon is in force",
     }
 }
 
@@ -199,6 +200,10 @@ impl Health {
         regions.all(|region| region == Some(first)).then(|| first.clone())
     }
 
+    pub(crate) fn records_in(&self, state: WorkloadState) -> BTreeSet<RecordId> {
+        self.records.iter().filter(|(_, record)| record.state == state).map(|(key, _)| key.clone()).collect()
+    }
+
     /// Returns the records for which one of these pools fails.
     pub(crate) fn failing_in(&self, pools: &BTreeSet<&str>) -> BTreeSet<RecordId> {
         let fails = |record: &TrackedRecord| record.failing_pools().any(|(pool, _)| pools.contains(&*pool.health.name));
@@ -258,7 +263,9 @@ impl TrackedRecord {
             if role != Some(PoolRole::of(&health)) {
                 self.changes.push(PoolChange { at: now, pool: health.name.clone(), before: role });
             }
-            let unchanged = known.filter(|known| known.health.fault.is_some() == health.fault.is_some());
+            let has_same_fault = |known: &&TrackedPool| known.health.fault.is_some() == health.fault.is_some();
+            let unchanged =
+                known.filter(has_same_fault).filter(|known| PoolRole::of(&known.health) == PoolRole::of(&health));
             pools.push(TrackedPool { health, since: unchanged.map_or(failed_at, |known| known.since) });
         }
         for (name, gone) in before {

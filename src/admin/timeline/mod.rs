@@ -26,7 +26,7 @@ pub use self::{
     query::{TimelineItem, TimelinePage},
 };
 pub(crate) use self::{
-    query::{TimelineQuery, search},
+    query::{TimelineQuery, check_filters, search},
     recorder::{Observed, Recorder},
     unresolved::Unresolved,
 };
@@ -58,6 +58,7 @@ pub(crate) struct Timeline {
     listed_records: usize,
     /// The entries that were added, changed or dropped since the last save.
     unsaved: BTreeSet<u64>,
+    /// `None` after a new entry, which is saved at once.
     saved_at: Option<Timestamp>,
 }
 
@@ -108,6 +109,7 @@ impl Timeline {
     fn push(&mut self, entry: Entry) -> u64 {
         let id = self.next_id;
         self.next_id += 1;
+        self.saved_at = None;
         self.complete_since.get_or_insert(entry.at);
         self.listed_records += entry.records.len();
         self.entries.insert(id, Arc::new(entry));

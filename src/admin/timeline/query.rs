@@ -2,8 +2,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, RecordId, Timestamp, check::OneLine};
+use mcdns_model::{
+    ClusterName, RecordId, Timestamp,
+    check::{OneLine, suggestion},
+};
 use mcdns_runtime::{now, plural};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -67,7 +71,8 @@ pub struct TimelineItem {
     pub clusters: Vec<String>,
     /// The number of workloads concerned.
     pub workload_count: usize,
-    /// The first ten of them as `Kind namespace/name`, or all with the parameter `entry`. Empty for an old large entry.
+    /// The first ten of them, or all with the parameter `entry`, as `Kind namespace/name` with any host. Empty for an old
+    /// large entry.
     pub workloads: Vec<String>,
 }
 
@@ -81,7 +86,7 @@ pub(crate) struct TimelineQuery {
     pub(crate) name: Option<String>,
     /// Only entries about this cluster or external target.
     pub(crate) cluster: Option<String>,
-    /// Only entries from this time on: RFC 3339, or a duration before now such as `2h`.
+    /// Only entries from this time on: RFC 3339, a time in UTC such as `10:02:11`, or a duration before now such as `2h`.
     pub(crate) since: Option<String>,
     /// Only entries up to this time, written like `since`.
     pub(crate) until: Option<String>,
@@ -98,7 +103,7 @@ pub(crate) struct TimelineQuery {
 #[derive(Debug, Default)]
 pub(super) struct Filter<'a> {
     pub(super) namespace: Option<&'a str>,
-    pub(super) name: Option<&'a str>,
+    pub(super) name: Option<String>,
     /// The record that has the DNS name `name` now.
     pub(super) owner: Option<RecordId>,
     pub(super) cluster: Option<&'a str>,
@@ -117,28 +122,48 @@ impl TimelinePage {
     /// Says how far back the timeline reaches.
     pub fn extent(&self) -> String {
         let Some(since) = self.complete_since else { return "the timeline begins once the server is ready".to_owned() };
-        let restart = if self.persistent { "" } else { "; without a state directory, a restart clears it" };
+        let restart = if self.persistent {
+            ", except while the server was stopped"
+        } else {
+            "; without a state directory, a restart clears it"
+        };
         format!("the timeline of this server is complete since {}{restart}", crate::text::full_time(since))
     }
 }
 
+/// Fails if the query names something that neither exists nor has an entry. An empty result would read as "no incident".
+pub(crate) async fn check_filters(admin: &Admin, query: &TimelineQuery) -> Result<()> {
+    let filter = Filter::of(admin, query).await?;
+    let monitor = admin.monitor();
+    let entries = || monitor.timeline.entries.values();
+    let unknown = |parameter: &str, what: String| {
+        Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("this server knows no {what}")).about(parameter))
+    };
+    if let Some(id) = filter.entry.filter(|id| !monitor.timeline.entries.contains_key(id)) {
+        return unknown(
+            "entry",
+            format!("entry {id}\n  help: each server numbers its own entries, and drops old ones"),
+        );
+    }
+    if let Some(name) = filter.cluster
+        && !monitor.health.clusters.contains_key(name)
+        && !monitor.health.records.values().any(|record| record.pool(name).is_some())
+        && !entries().any(|entry| entry.clusters.contains(name))
+    {
+        let help = suggestion(name, monitor.health.clusters.keys().map(|name| &**name), "clusters");
+        return unknown("cluster", format!("cluster {}\n  help: {help}", OneLine(name)));
+    }
+    let mut records = monitor.health.records.keys().chain(entries().flat_map(|one| &one.records).map(|(key, _)| key));
+    if let Some(name) = &filter.name
+        && !records.any(|key| filter.has_record(key))
+    {
+        return unknown("name", format!("workload with the name {}\n  help: `mcdns names` lists them", OneLine(name)));
+    }
+    Ok(())
+}
+
 pub(crate) async fn search(admin: &Admin, query: &TimelineQuery) -> Result<TimelinePage> {
-    let time =
-        |parameter, text: &Option<String>| text.as_deref().map(|text| parse_time(parameter, text, now())).transpose();
-    let name = query.name.as_ref().map(|name| name.trim_end_matches('.').to_lowercase());
-    let owner = match name.as_deref().and_then(|name| OwnerName::parse(name).ok()) {
-        Some(name) => admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?,
-        None => None,
-    };
-    let filter = Filter {
-        namespace: query.namespace.as_deref(),
-        name: name.as_deref(),
-        owner,
-        cluster: query.cluster.as_deref(),
-        since: time("since", &query.since)?,
-        until: time("until", &query.until)?,
-        entry: query.entry,
-    };
+    let filter = Filter::of(admin, query).await?;
     let monitor = admin.monitor();
     let entries = monitor.timeline.entries.clone();
     let complete_since = monitor.timeline.complete_since;
@@ -150,21 +175,45 @@ pub(crate) async fn search(admin: &Admin, query: &TimelineQuery) -> Result<Timel
     Ok(TimelinePage { complete_since, persistent: admin.runtime.status().state.is_some(), items, total, next_offset })
 }
 
-fn parse_time(parameter: &str, text: &str, now: Timestamp) -> Result<Timestamp> {
-    if let Ok(time) = text.parse::<jiff::Timestamp>() {
+pub(super) fn parse_time(parameter: &str, text: &str, now: Timestamp) -> Result<Timestamp> {
+    // The last two forms are those that the console and `mcdns status` print.
+    let in_utc = text.trim_end_matches(" UTC");
+    let today = now.to_utc().split('T').next().unwrap_or_default().to_owned();
+    let forms = [text.to_owned(), format!("{in_utc}Z"), format!("{today}T{in_utc}Z")];
+    if text.contains(':')
+        && let Some(time) = forms.iter().find_map(|form| form.parse::<jiff::Timestamp>().ok())
+    {
         return Ok(Timestamp(time.as_millisecond()));
     }
     let ago = mcdns_config::parse::duration(text).map_err(|_| {
         ApiError::invalid(parameter, format!("`{}` is not a time", OneLine(text)))
-            .help("write a duration such as 30m or 2h, or a time such as 2027-01-01T10:00:00Z")
+            .help("write a duration such as 30m or 2h, or a time in UTC such as 10:02:11 or 2027-01-01T10:02:11Z")
     })?;
     Ok(now.plus_seconds(-i64::try_from(ago.as_secs()).unwrap_or(i64::MAX)))
 }
 
-impl Filter<'_> {
+impl<'a> Filter<'a> {
+    async fn of(admin: &Admin, query: &'a TimelineQuery) -> Result<Self> {
+        let time = |parameter, text: &Option<String>| text.as_deref().map(|text| parse_time(parameter, text, now()));
+        let since = time("since", &query.since).transpose()?;
+        let until = time("until", &query.until).transpose()?;
+        if since.zip(until).is_some_and(|(since, until)| since > until) {
+            return Err(ApiError::invalid("since", "is later than `until`").help("swap them"));
+        }
+        let name = query.name.as_ref().map(|name| name.trim_end_matches('.').to_lowercase());
+        let owner = match name.as_deref().and_then(|name| OwnerName::parse(name).ok()) {
+            Some(name) => {
+                admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?
+            }
+            None => None,
+        };
+        let namespace = query.namespace.as_deref();
+        Ok(Self { namespace, name, owner, cluster: query.cluster.as_deref(), since, until, entry: query.entry })
+    }
+
     /// Returns `None` if the filter does not select workloads.
     pub(super) fn reach(&self, health: &Health) -> Option<Reach> {
-        self.namespace.or(self.name)?;
+        self.namespace.or(self.name.as_deref())?;
         let mut reach =
             Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect(), clusters: BTreeSet::new() };
         for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key)) {
@@ -183,7 +232,8 @@ impl Filter<'_> {
                     || self.owner.as_ref() == Some(key)
             }
         };
-        self.namespace.is_none_or(|namespace| *key.name.namespace == *namespace) && self.name.is_none_or(is_named)
+        self.namespace.is_none_or(|namespace| *key.name.namespace == *namespace)
+            && self.name.as_deref().is_none_or(is_named)
     }
 
     fn records<'e>(&self, entry: &'e Entry) -> impl Iterator<Item = &'e (RecordId, Vec<ClusterName>)> {
@@ -213,7 +263,8 @@ impl Filter<'_> {
     }
 
     pub(super) fn describe(&self, id: u64, entry: &Entry) -> TimelineItem {
-        let workloads: BTreeSet<RecordId> = self.records(entry).map(|(key, _)| key.without_host()).collect();
+        let records: BTreeSet<&RecordId> = self.records(entry).map(|(key, _)| key).collect();
+        let workloads: BTreeSet<RecordId> = records.iter().map(|key| key.without_host()).collect();
         let clusters: BTreeSet<ClusterName> = if entry.records.is_empty() {
             entry.clusters.clone()
         } else {
@@ -246,7 +297,7 @@ impl Filter<'_> {
             actor: entry.actor.clone(),
             clusters: clusters.iter().map(ToString::to_string).collect(),
             workload_count,
-            workloads: workloads.iter().take(named).map(ToString::to_string).collect(),
+            workloads: records.into_iter().take(named).map(ToString::to_string).collect(),
         }
     }
 }

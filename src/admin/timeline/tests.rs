@@ -148,7 +148,7 @@ fn a_filter_counts_only_its_workloads_and_keeps_their_clusters() {
             Filter { namespace: Some("blog"), ..Filter::default() },
             &[lost, "blog/1 went down in b", "499 workloads failed over from 3 clusters of east"][..],
         ),
-        (Filter { name: Some("shop/8"), ..Filter::default() }, &[lost, "shop/8 failed over from c"]),
+        (Filter { name: Some("shop/8".to_owned()), ..Filter::default() }, &[lost, "shop/8 failed over from c"]),
         (Filter { cluster: Some("c"), ..Filter::default() }, &[lost, "333 workloads failed over from c"]),
         (Filter { namespace: Some("other"), ..Filter::default() }, &[]),
         (Filter { since: Some(Timestamp(31_000)), ..Filter::default() }, &[]),
@@ -187,7 +187,7 @@ fn an_old_large_entry_keeps_its_count_and_is_still_found() {
     for fault in [None, Some(PoolFault::CheckFailing), None, Some(PoolFault::CheckFailing), None] {
         (0..15_000).for_each(|index| world.set(key("shop", index), &[("a", fault), ("w", None)]));
     }
-    let items = world.items(&Filter { name: Some("shop/7"), ..Filter::default() });
+    let items = world.items(&Filter { name: Some("shop/7".to_owned()), ..Filter::default() });
     let counts: Vec<_> = items.iter().map(|item| (item.workload_count, item.workloads.len())).collect();
     assert_eq!(counts, [(15_000, 0), (1, 1), (1, 1), (1, 1)]);
     assert!(world.timeline.listed_records <= MAX_RECORDS);
@@ -203,6 +203,14 @@ fn notes_of_a_later_release_are_neither_lost_nor_overwritten() {
     let mut notes = notes.map(|(key, note)| (key.to_owned(), note)).into();
     let timeline = Timeline::restore(&mut notes);
     assert_eq!((timeline.entries[&3].kind, timeline.next_id, notes.len()), (EntryKind::Other, 8, 1));
+}
+
+#[test]
+fn a_time_may_be_written_as_it_is_printed() {
+    let at = Timestamp(1_798_797_731_000);
+    for text in ["2027-01-01T10:02:11Z", "2027-01-01T19:02:11+09:00", "2027-01-01 10:02:11 UTC", "10:02:11", "90m"] {
+        assert_eq!(query::parse_time("since", text, at.plus_seconds(5400)), Ok(at), "{text}");
+    }
 }
 
 proptest! {
@@ -228,7 +236,7 @@ proptest! {
         }
         for (key, record) in &world.health.records {
             let mut left = BTreeSet::new();
-            for item in world.items(&Filter { name: Some(&key.name.to_string()), ..Filter::default() }) {
+            for item in world.items(&Filter { name: Some(key.name.to_string()), ..Filter::default() }) {
                 let is_failure = matches!(item.kind, EntryKind::Failover | EntryKind::Down);
                 for cluster in item.clusters {
                     let is_change = if is_failure { left.insert(cluster) } else { left.remove(&cluster) };

@@ -27,7 +27,7 @@ pub(crate) struct Names {
     /// Only names of the workloads in this namespace
     #[arg(short, long, value_name = "NAMESPACE", value_parser = object_name)]
     pub(crate) namespace: Option<String>,
-    /// Only names whose workload is in this state; `reduced` includes failed over
+    /// Only the names that put a workload in this state; `reduced` includes failed over
     #[arg(long, value_name = "STATE", value_parser = ["down", "reduced", "healthy", "unknown"])]
     pub(crate) workload: Option<String>,
     /// Only names in this state
@@ -39,7 +39,7 @@ pub(crate) struct Names {
     /// Only names for which this cluster or external target fails; can be repeated
     #[arg(long, value_name = "CLUSTER", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) failing: Vec<String>,
-    /// Use this entry of serve.views [default: the last]
+    /// Use this entry of serve.views [default: the last, or all with --workload or --failing]
     #[arg(long, value_name = "NAME")]
     pub(crate) view: Option<String>,
     /// Output format
@@ -68,7 +68,7 @@ pub(crate) struct History {
     /// Only entries about this cluster or external target
     #[arg(long, value_name = "CLUSTER", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) cluster: Option<String>,
-    /// Only entries from this time on, such as 2h (ago) or 2027-01-01T10:00:00Z
+    /// Only entries from this time on, such as 2h (ago), 10:02:11 (UTC) or 2027-01-01T10:02:11Z
     #[arg(long, value_name = "TIME")]
     pub(crate) since: Option<String>,
     /// Only entries up to this time

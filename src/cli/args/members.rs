@@ -145,7 +145,7 @@ pub struct Cordon {
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
-    /// Reason, kept in the annotation
+    /// Reason, kept in the annotation; not with --admin
     #[arg(long, value_name = "TEXT", value_parser = reason, conflicts_with = "admin")]
     pub reason: Option<String>,
     /// Apply to one replica through its admin address: ADDR:PORT or a URL

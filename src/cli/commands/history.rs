@@ -40,7 +40,7 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
     if let Some(item) = arguments.entry.and(timeline.items.first()) {
         let lines: Vec<String> = item.workloads.iter().map(|workload| format!("{}\n", OneLine(workload))).collect();
         output.print(&lines.concat())?;
-        if item.workloads.len() < item.workload_count {
+        if item.workloads.is_empty() && item.workload_count > 0 {
             output.say("the names of its workloads were dropped to make room for newer entries");
         }
     }

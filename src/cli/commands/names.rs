@@ -6,7 +6,6 @@ use mcdns_admin::{
     names::{NameSummary, PoolSummary},
 };
 use mcdns_engine::NameState;
-use mcdns_model::check::OneLine;
 
 use super::{Outcome, server_choice::ServerChoice};
 use crate::{
@@ -34,11 +33,10 @@ pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output
         args::Output::Text if names.is_empty() => output.say(&format!("no name matches at {}", port.describe())),
         args::Output::Text => {
             let rows: Vec<_> = names.iter().map(|name| row(name, output)).collect();
-            output.print(&output.table(&["NAME", "STATE", "TRAFFIC", "SOURCE"], &rows))?;
+            let headers =
+                ["NAME", "STATE", "TRAFFIC", "SOURCE"].into_iter().chain(names[0].view.as_ref().map(|_| "VIEW"));
+            output.print(&output.table(&headers.collect::<Vec<_>>(), &rows))?;
         }
-    }
-    if let Some(view) = names.first().and_then(|name| name.view.as_ref()).filter(|_| arguments.view.is_none()) {
-        output.say(&format!("these are the names of view {}; --view selects another", OneLine(view)));
     }
     Ok(Outcome::Fine)
 }
@@ -57,5 +55,5 @@ fn row(name: &NameSummary, output: Output) -> Vec<String> {
     let pools: Vec<String> = name.pools.iter().map(describe).collect();
     let traffic = (!pools.is_empty()).then(|| pools.join(", "));
     let cells = [Some(name.name.clone()), state, traffic, name.record.clone()];
-    cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
+    cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into_iter().chain(name.view.clone()).collect()
 }

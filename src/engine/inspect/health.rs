@@ -210,7 +210,7 @@ impl Inspector<'_> {
         self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.health != Health::Ready)
     }
 
-    fn is_cordoned(&self, pool: &ClusterName) -> bool {
+    pub(super) fn is_cordoned(&self, pool: &ClusterName) -> bool {
         self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.cordoned)
     }
 

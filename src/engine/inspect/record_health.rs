@@ -40,13 +40,13 @@ pub struct RecordHealth {
 pub struct PoolHealth {
     /// The cluster or external target.
     pub name: ClusterName,
-    /// What is wrong with it. A pool that is cordoned or drained has no fault.
+    /// What is wrong with it. The faults of a pool no longer count once a drain has moved its traffic.
     pub fault: Option<PoolFault>,
     /// Whether the answers have its addresses.
     pub is_served: bool,
     /// Whether it is in the active tier or an earlier one, rather than a standby.
     pub is_preferred: bool,
-    /// Whether a cordon or a drain applies to it.
+    /// Whether a cordon or a drain keeps it out of the answers.
     pub is_taken_out: bool,
 }
 
@@ -90,9 +90,14 @@ impl<'a> Inspector<'a> {
         let active_tier = pools.iter().filter(|pool| pool.parts > 0).map(|pool| pool.tier).max();
         pools.retain(|pool| pool.fault != Some(PoolFault::Absent) || is_failed_over && Some(pool.tier) < active_tier);
         let describe = |pool: PoolUsage| {
-            let is_taken_out = self.is_taken_out(key, &pool.name);
+            let is_taken_out = pool.parts == 0 && self.is_taken_out(key, &pool.name);
+            let fault = match pool.fault {
+                _ if self.is_cordoned(&pool.name) => Some(PoolFault::Cordoned),
+                Some(fault) if is_taken_out && fault != PoolFault::ClusterLost => None,
+                fault => fault,
+            };
             PoolHealth {
-                fault: if is_taken_out { None } else { pool.fault },
+                fault,
                 is_served: pool.parts > 0,
                 is_preferred: active_tier.is_none_or(|active| pool.tier <= active),
                 is_taken_out,

@@ -83,6 +83,8 @@ pub enum PoolFault {
     AddressPending,
     /// The cluster does not have the object.
     Absent,
+    /// Its cluster is cordoned. Only a [`PoolHealth`](crate::PoolHealth) has this fault, because no finding reports it.
+    Cordoned,
 }
 
 impl PoolFault {
@@ -125,6 +127,7 @@ impl PoolFault {
             Self::NoAddress => "has no usable address",
             Self::AddressPending => "has no load balancer address yet",
             Self::Absent => "does not have the object, or no source selects it there",
+            Self::Cordoned => "is cordoned",
         }
     }
 }

@@ -193,7 +193,7 @@ fn commands_reach_a_replica_through_the_api_server() {
 
 #[test]
 fn a_hold_is_listed_and_released_through_the_api_server() {
-    let (world, mcdns) = thirteen_records();
+    let (world, mut mcdns) = thirteen_records();
     let (kubelet, kubeconfig) = (Kubelet::start(&world), world.kubeconfig("host", ADMINISTRATOR));
     kubelet.run(&pod("mcdns-0"), mcdns.admin, &json!({}));
     for number in 0..12 {
