@@ -1,5 +1,8 @@
 //! The Prometheus alerts. Conditions that need the same action from an operator share one alert.
 //!
+//! NXDOMAIN answers, REFUSED answers and rate limiting have no alerts, because their normal level depends on the
+//! clients.
+//!
 //! The placeholders `$site`, `$pod` and `$covered` in expressions are expanded in `rule.rs`.
 
 use anyhow::Context;
