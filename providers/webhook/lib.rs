@@ -108,7 +108,7 @@ struct State {
     /// For each name, the sets that were sent to `/adjustendpoints`, and the provider's response.
     adjusted: BTreeMap<OwnerName, (Group, Result<Group, String>)>,
     /// The desired records of each name whose change failed while other writes succeeded. Such a change is retried
-    /// alone.
+    /// alone, which usually takes two listings and one write.
     suspect_changes: BTreeMap<OwnerName, Option<Group>>,
     /// For each name, the new records that the provider refused when they were last tested at a temporary name.
     rejected: BTreeMap<OwnerName, Vec<RecordSet>>,
