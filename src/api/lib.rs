@@ -8,6 +8,9 @@
 //! Fields stand in the alphabetical order of their JSON names, because that is how `kubectl get -o yaml` prints them:
 //! what mcdns prints can be compared with it line by line. Only types are checked here; whether a value makes sense is
 //! decided in the core.
+//!
+//! The types are plain structs, from which `crd` generates the CRDs. kube's derive macro expects `spec` and `status`,
+//! but a KubeFed Domain has its fields at the top level.
 
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;

@@ -1,4 +1,8 @@
 //! The history of zones for incremental transfers, in memory and in the state directory.
+//!
+//! The difference is computed once for each serial, because a patch does not list the implied CNAMEs that secondaries
+//! must store. Keeping old snapshots would use too much memory, and comparing them would repeat work for every request.
+//! If the saved history does not lead to the served zone after a restart, secondaries get one full transfer.
 
 use std::{cmp::Ordering, sync::Arc};
 

@@ -4,6 +4,14 @@
 //! * A failed write is a diagnostic too, but is not in the list. The task that made the write sends its Event.
 //! * A transition, such as a failover or a new phase of a Drain, is no problem that lasts. The code that observes it
 //!   sends its Event.
+//!
+//! Transitions cannot come from the list, because it holds states and is up to two seconds old. It would miss a short
+//! failover, and a failback is no problem at all.
+//!
+//! The row of a failed write, such as a refused status or token renewal, says `Unlisted`. Only the replica that tried
+//! knows of the failure, and the released writer and token renewal must report it without a runtime. It changes no
+//! verdict, and `findings.accept` does not apply to it. If it blocks a whole kind of object, the list also has a
+//! `source-stale` warning.
 
 use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,

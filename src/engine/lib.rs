@@ -6,6 +6,18 @@
 //! ```
 //!
 //! Each part owns its state, and [`Engine`] calls them in order. Start reading at `engine/step.rs`.
+//! The state is private, so that no other part can change it, or serve internal addresses in the public view. A module
+//! imports only those above it in this list, and declares a small trait for any result that it needs from a later one:
+//!
+//! * `facts`, with `store` and `adapters`, holds objects, exports and clusters.
+//! * `guard` holds back mass deletions. It runs first, but needs `facts` to count the existing objects.
+//! * `traffic` applies policies, health and drains.
+//! * `layer` decides who owns each name, and builds the snapshot of one split-horizon view.
+//! * `inspect` derives findings, statuses and explanations.
+//! * `output` provides one view to the DNS server and the publishers. Only a `ServedView` has a snapshot and names to
+//!   publish.
+//! * `engine` calls the modules in order.
+//! * `simulation` tries a failure or a drain on a second engine.
 //!
 //! Tests check that the order of observations never matters, that an incremental result equals the full one, and that
 //! one bad object never affects another.

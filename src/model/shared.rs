@@ -1,5 +1,7 @@
 //! Lets equal values use one allocation, so that an object with many hosts and many addresses costs their sum instead
 //! of their product.
+//!
+//! Use it for any list that the hosts of one object have in common.
 
 use std::{
     collections::VecDeque,

@@ -3,6 +3,9 @@
 //! The state directory and the `ConfigMap` of holds use it. Replicas of different releases share that `ConfigMap`, and a
 //! rollback reads both, so the format does not follow the types of the program. It only gains optional fields, which
 //! older releases ignore.
+//!
+//! A replica that could not read a held deletion would delete the names. A new kind of resource therefore needs a row
+//! in `compat/extension.rs`, which wraps it in an envelope that older releases store unchanged.
 
 #![allow(deprecated, reason = "the stored format consists of the released types")]
 

@@ -2,6 +2,9 @@
 //!
 //! A *lane* holds the items of one namespace. Items without a namespace use the lane with the empty name, and items
 //! that several namespaces need get a lane of their own; see [`Users::lane`].
+//!
+//! Any queue or cap that namespaces share must use this module, and have a row in the table "What namespaces share" of
+//! `docs/reference/limits.md`.
 
 use std::{collections::BTreeMap, sync::Arc};
 

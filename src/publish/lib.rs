@@ -8,6 +8,9 @@
 //!
 //! The publishing loop is independent of any provider. Each provider implements [`Publisher`], and runs the conformance
 //! suite in [`battery`] to test that it meets the trait's contract.
+//!
+//! To add a provider, start a new crate from `providers/memory`. Add its settings to `src/config`, and its constructor
+//! to `src/cli/commands/publishers.rs`.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 

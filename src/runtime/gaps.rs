@@ -2,6 +2,8 @@
 //!
 //! A server may deny a name or delete a published record only if it has read the source and found the name absent. A
 //! test compares the table in `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
+//!
+//! Report a new gap in a source's `SourceStatus::gaps`, or in `state/gaps.rs`.
 
 #[cfg(test)]
 mod tests;

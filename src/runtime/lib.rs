@@ -7,6 +7,11 @@
 //! ```
 //!
 //! [`State::process`] decides everything and reads no clock. [`Runtime`] supplies time, signals and sockets.
+//!
+//! The serial is part of the SOA, so it must be set before anything sees a change. The catalog and the journal
+//! therefore run inside `State::process`, which can make it wait for the disk. Subscribers learn only what has changed,
+//! and read the content when they are ready to write. Their writes are rate-limited, so rendering every intermediate
+//! state would be wasted work.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 

@@ -3,6 +3,10 @@
 //!
 //! `mcdns status` prints a checklist with one line, a *check*, for each topic. A *verdict* summarises problems as ok,
 //! warning or error. A problem that another problem explains is a *consequence* of that root cause.
+//!
+//! The list is rebuilt at most two seconds after a change. A problem's owner follows from its subject, and its root
+//! cause from `Diagnostic::caused_by`. If the subject is a workload or a TrafficPolicy, its team gets the alert. A
+//! consequence has no alert, unless it is a team's error.
 
 mod causes;
 mod checklist;

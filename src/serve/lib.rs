@@ -17,6 +17,10 @@
 //! query log and dnstap ([`TapStore`]), written by threads of their own.
 //!
 //! This crate only authenticates dynamic updates. The consumer of the [`UpdateQueue`] applies them.
+//!
+//! The listeners use rustls, hyper and quinn directly, and so must conform to RFC 7766, 7858, 8484 and 9250 themselves.
+//! In tests, those of hickory-server rejected DNS over HTTPS with GET or HTTP/1.1, let one stalled QUIC handshake block
+//! others, could not stream a transfer, and had no connection limit.
 
 mod access;
 mod client;

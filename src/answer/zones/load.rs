@@ -1,5 +1,8 @@
 //! Loads a whole zone at once, as from a master file. The result is the same as that of a patch with all of its names,
 //! but no entry has to be made for each name.
+//!
+//! A patch with a million names would need millions of small allocations. A master file is instead read into one arena,
+//! from which the table is built directly. A property test checks that both ways agree.
 
 use mcdns_dns::{RecordType, encoded_record_length, max_rrset_octets};
 

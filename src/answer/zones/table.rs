@@ -11,6 +11,9 @@
 //! [`super::node`]). How many slots there are stands in the list: a look-up waits for each line of memory on its way,
 //! and that of the shard's head would be one more (a third of what the search takes where the table is larger than the
 //! caches).
+//!
+//! Locks would make readers write to shared memory, and copying the zone would make every change as slow as the zone is
+//! large. In return, names are unordered, and a snapshot keeps old shards alive until its last reader drops it.
 
 use std::{hint::black_box, sync::Arc};
 

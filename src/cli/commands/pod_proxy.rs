@@ -1,4 +1,6 @@
 //! Connects to the admin port of a Pod: by a port forward, or else read-only through the proxy of the API server.
+//!
+//! Actions need the port forward, because the proxy drops the `Authorization` header.
 
 use std::convert::Infallible;
 

@@ -177,6 +177,9 @@ pub(super) fn add_options(builder: &mut Builder, records: (StaticRecords, Source
 }
 
 /// Adds the source of the addresses of load balancers that have host names: a hosts file, or else the resolvers.
+///
+/// A directory's file `hosts` is used without `--hosts`, because forgetting the flag would change the answers, possibly
+/// to someone else's addresses.
 pub(super) fn add_resolver(builder: &mut Builder, hosts: Option<&Path>, recovered: RecoveredObjects) -> Result<()> {
     if let Some(file) = hosts {
         builder.components.add_source(HostsSource::launch(file, recovered)?);

@@ -12,6 +12,9 @@
 //! An accepted record claims every name in its spec, published or not. A service record claims its global name and all
 //! its region and availability-zone names as one *family*, so the number of claims does not grow with the number of
 //! levels.
+//!
+//! A record without `mcdns.io/view` reserves its names for its namespace in every view. Otherwise another tenant could
+//! take a public name in the internal view.
 
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc};
 

@@ -2,6 +2,18 @@
 //!
 //! A row may have columns in square brackets, which [`Columns`] describes. The columns of a code apply to the code
 //! itself, and to each of its reasons that does not set them.
+//!
+//! To add a finding:
+//!
+//! 1. Add a row below its code, with a comment that explains it to users. `columns.rs` has the values and defaults of
+//!    the columns.
+//! 2. Create a `Diagnostic` with a subject and a `help` text where the problem is detected. It has the severity of its
+//!    code, unless you set another. Keep running counts and durations out of the message, because the leader sends an
+//!    Event whenever the text changes.
+//! 3. If the problem leaves data of the server out of date, call `mark_stale`, or create it with `Diagnostic::stale`.
+//!    `/readyz` then shows it as a `stale` line, and `mcdns_stale_sources` counts it.
+//! 4. Return it with the engine's findings, or in a component's `SourceStatus`, while the problem lasts.
+//!    `src/runtime/problems.rs` does the rest.
 
 use super::{
     EventRule::{self, AtEverySite, Named, Never, UnlessRecord, Unlisted},

@@ -1,4 +1,15 @@
 //! The TrafficPolicy, after validation.
+//!
+//! To add a field:
+//!
+//! 1. Declare it in `src/api/internal.rs` and `src/sources/objects/shapes.rs`, with its limits in
+//!    `src/api/crd/limits/traffic.rs`. Run `cargo xtask generate`.
+//! 2. Add it to `Policy`, and follow the compiler's errors. In `src/model/stored/policy.rs`, store it, and list it for
+//!    publishers if it routes traffic.
+//! 3. Apply it in `src/model/traffic`, or in `src/answer/zones/steering` if it varies by query.
+//! 4. Raise `Policy::SCHEMA` once per release, and keep the field in `src/sites/config/added_fields.rs` when an older
+//!    site's copy wins.
+//! 5. Explain it in `src/engine/inspect/explain_traffic.rs` and `docs/reference/traffic-policy.md`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -2,6 +2,9 @@
 //!
 //! The client opens one bidirectional stream, which registers the connection and carries requests from the server.
 //! Requests from the client are unary calls on the same connection.
+//!
+//! `nacos-sdk` 0.8.3 is not used, because it loads `.env` files, connects a socket to 8.8.8.8, writes a cache, and logs
+//! the password at debug level. It also hides failed subscriptions, so a caller cannot tell "unreadable" from "empty".
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 

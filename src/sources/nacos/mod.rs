@@ -2,7 +2,7 @@
 //!
 //! | File | Job |
 //! |---|---|
-//! | `client.rs` | the gRPC protocol; `docs/internals/decisions.md` says why the SDK is not used |
+//! | `client.rs` | the gRPC protocol, and why the SDK is not used |
 //! | `login.rs` | access tokens |
 //! | `service.rs` | converting instances to facts |
 //! | `grace.rs` | keeping instances while they register again |

@@ -2,6 +2,7 @@
 //! *row*, a `ResourceType`. The rows for optional discovery sources, such as Istio, are in `discovery/`.
 //!
 //! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
+//! Grant access to the kind in the chart or in `join`.
 
 use std::{collections::BTreeSet, sync::Arc};
 

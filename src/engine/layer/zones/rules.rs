@@ -2,6 +2,9 @@
 //!
 //! A name that is written in the entry of one namespace is *assigned*. A pattern that is the same for all namespaces
 //! does not allow an assigned name, so two entries can assign one name and leave the rest of the zone open.
+//!
+//! Otherwise an operator could take one name from a namespace only by listing all its other names, and every other
+//! namespace. A namespace's own patterns still allow the name, so no rule can take one name out of its wildcard.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::NamespaceRule;

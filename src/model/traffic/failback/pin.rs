@@ -1,4 +1,7 @@
 //! The rules for pins, which keep a workload with `failback: Manual` away from the tiers that it has left.
+//!
+//! Only the leader makes a pin, and it applies once it is read back. Otherwise one replica with a broken route could
+//! pin a workload for good.
 
 #[cfg(test)]
 mod tests;

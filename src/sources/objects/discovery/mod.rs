@@ -3,6 +3,15 @@
 //! These kinds are watched independently of those in [`RESOURCES`](super::RESOURCES), which KubeFed's record objects
 //! use. A Service can be read through both, with different selectors, so enabling discovery does not affect those
 //! records.
+//!
+//! To discover names from another kind:
+//!
+//! 1. Add a `SourceKind`, a `ResourceKind` and an adapter in `src/engine/adapters`, following `traefik.rs`. Give the
+//!    resource a stored form, as `src/model/stored.rs` describes.
+//! 2. Add its parser and table rows here. The watches, and the permissions that `join` grants, follow from the rows.
+//! 3. List the kind in `src/model/report.rs`. In `src/report/wire.rs`, put its entries in a field that older releases
+//!    ignore.
+//! 4. Add a fixture to `src/sources/tests/kubernetes/discovery/suite`, and a demo to `deploy/demo/sources`.
 
 mod argocd;
 mod builtin;
