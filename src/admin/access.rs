@@ -1,4 +1,4 @@
-//! Who may read and who may act.
+//! Authentication and authorization on the admin port: who may read, and who may run actions.
 
 use std::{
     collections::HashMap,
@@ -32,7 +32,7 @@ use crate::{
 /// How long the host's verdict on a reader is reused. Actions are always reviewed.
 const CACHE_TIME: Duration = Duration::from_secs(10);
 const CACHE_SIZE: usize = 1024;
-/// Most reviews in progress, so that invalid tokens cannot flood the host.
+/// The maximum number of token reviews in progress, so that invalid tokens cannot flood the host cluster.
 const REVIEWS: usize = 4;
 /// The paths for the kubelet and Prometheus, which need neither a token nor TLS.
 const OPEN: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
@@ -58,7 +58,7 @@ pub struct Access {
     trusts_loopback: bool,
     token_file: Option<PathBuf>,
     pub(crate) tls: Option<CertificateFiles>,
-    /// By the digest of the token.
+    /// The cached reviews of read requests, keyed by the SHA-256 digest of the token.
     readers: Mutex<HashMap<[u8; 32], (Instant, Review)>>,
     reviews: Semaphore,
 }
@@ -141,7 +141,7 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 }
 
 impl Admin {
-    /// Runs an action if the caller may, and logs it. It runs to its end even if the caller disconnects.
+    /// Authorizes an action, logs it and runs it. The action completes even if the caller disconnects.
     pub(crate) async fn act<T: Send + 'static>(
         &self,
         caller: &Caller,
@@ -195,7 +195,7 @@ impl Admin {
         self.access.trusts_loopback && caller.is_loopback()
     }
 
-    /// Returns the name of the token's holder, who has the permission.
+    /// Returns the name of the token's holder. Fails unless the holder has the permission.
     async fn identify(&self, caller: &Caller, permission: &Permission) -> Result<String> {
         let unauthorized = |why| {
             let token = match (&self.host, &self.access.token_file) {
@@ -224,7 +224,10 @@ impl Admin {
     }
 
     async fn review(&self, token: &str, permission: &Permission) -> Result<Review> {
-        let Some(host) = self.host.as_ref().filter(|_| !token.is_empty()) else { return Ok(Review::Unauthenticated) };
+        let Some(host) = &self.host else { return Ok(Review::Unauthenticated) };
+        if token.is_empty() {
+            return Ok(Review::Unauthenticated);
+        }
         let readers = || self.access.readers.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (*permission == Permission::Read).then(|| <[u8; 32]>::from(Sha256::digest(token)));
         let cached = key.and_then(|key| readers().get(&key).cloned());
@@ -238,14 +241,18 @@ impl Admin {
         })?;
         let mut readers = readers();
         readers.retain(|_, (at, _)| at.elapsed() < CACHE_TIME);
-        let key = key.filter(|_| readers.len() < CACHE_SIZE);
-        readers.extend(key.map(|key| (key, (Instant::now(), review.clone()))));
+        if let Some(key) = key
+            && readers.len() < CACHE_SIZE
+        {
+            readers.insert(key, (Instant::now(), review.clone()));
+        }
         Ok(review)
     }
 
-    /// The checks of every request. Actions check their own permission.
+    /// Runs the checks that apply to every request: origin, TLS and read access. Actions check their own permission.
     async fn admit(&self, parts: &Parts) -> Result<Caller> {
-        let (caller, path) = (Caller::of(parts)?, parts.uri.path());
+        let caller = Caller::of(parts)?;
+        let path = parts.uri.path();
         let arrival = *parts.extensions.get::<Arrival>().ok_or_else(ApiError::internal)?;
         let check = if is_api(path) || console::owns(path) { browser::check_same_origin } else { browser::check };
         check(&parts.method, &parts.headers, arrival == Arrival::Loopback).map_err(|(status, why)| {
@@ -281,7 +288,8 @@ fn is_api(path: &str) -> bool {
     path.starts_with("/api/")
 }
 
-/// Refuses what the rules do not allow, in the format of the path, and adds the headers that confine a browser.
+/// The middleware that enforces the access rules and adds the security headers for browsers. A refusal is JSON for the
+/// API, HTML for the console, and plain text for all other paths.
 pub(crate) async fn guard(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     let mut response = match admin.admit(&parts).await {

@@ -1,4 +1,4 @@
-//! What a client gets for a question, by the same code that answers on the wire, and the records of an answer as text.
+//! Answers a query with the code that serves real clients, and formats the records of an answer as text.
 
 use std::{
     fmt,
@@ -21,7 +21,8 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 /// The message for an answer that is not a DNS message, or has data that does not fit its type.
 pub const UNREADABLE: &str = "the answer cannot be read";
 
-/// Asks the snapshot, as a server in this condition would. Without a `client`, the query has no location.
+/// Answers a query from the snapshot, as a server in this condition would. Without a `client`, the query has no
+/// location.
 pub fn answer(
     snapshot: &Snapshot,
     condition: Condition,
@@ -47,8 +48,8 @@ pub fn answer(
 
 /// A record of an answer.
 ///
-/// Its text is that of master files. `hickory-proto` has text of its own, without quotes, and with octets that can do
-/// anything to a terminal.
+/// It is displayed in master file format. The `Display` of `hickory-proto` is not used, because it omits quotes and
+/// passes control characters through to the terminal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Received {
     /// Owner name.

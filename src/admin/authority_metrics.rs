@@ -17,13 +17,14 @@ pub fn collect_authority(authority: &Authority, snapshot: &Snapshot, families: &
     for (apex, dynamic) in &authority.dynamic {
         let zone = &*apex.to_string();
         let mut updates = families.counter("mcdns_dynamic_updates_total", "Correctly signed updates, by response code");
-        // A series must exist before its first failure, or that is no increase.
+        // Prometheus sees no increase when a series first appears, so NOERROR, SERVFAIL and REFUSED start at 0.
         let mut counts = dynamic.counts();
         counts.extend([0, 2, 5].map(|rcode| (rcode, counts.get(&rcode).copied().unwrap_or(0))));
         for (rcode, total) in counts {
             updates.value(&[("zone", zone), ("rcode", &rcode_name(rcode))], total);
         }
-        let (bytes, limit) = (dynamic.bytes() as u64, DynamicZone::MAX_BYTES as u64);
+        let bytes = dynamic.bytes() as u64;
+        let limit = DynamicZone::MAX_BYTES as u64;
         families.gauge("mcdns_dynamic_records_bytes", "Size of the dynamic records").value(&[("zone", zone)], bytes);
         families
             .gauge("mcdns_dynamic_records_limit_bytes", "Size limit of the dynamic records")

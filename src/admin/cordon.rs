@@ -82,7 +82,8 @@ pub(crate) async fn set(
     scope: Option<Scope>,
 ) -> Result<CordonResponse> {
     admin.require_federation("cluster to cordon")?;
-    let (name, cordoned) = (cluster.clone(), reason.is_some());
+    let name = cluster.clone();
+    let cordoned = reason.is_some();
     let Some(host) = admin.host_for(scope)? else {
         if reason.is_some_and(|reason| !reason.is_empty()) {
             return Err(ApiError::invalid("reason", "is kept only in a host cluster").help("leave it out"));
@@ -94,8 +95,9 @@ pub(crate) async fn set(
     }
     let wanted = reason.clone();
     let checked = admin.view(move |state| {
-        let (engine, Sites { roster, operations, .. }) = (state.engine(), state.sites());
-        // An order outlives its cluster.
+        let engine = state.engine();
+        let Sites { roster, operations, .. } = state.sites();
+        // A cordon order can outlive its cluster, and must still be removable then.
         if operations.cordon_reason(&name).is_none() {
             require_cluster(engine, &name)?;
         }
@@ -117,21 +119,26 @@ pub(crate) async fn set(
         at_host(host.check_orders(std::slice::from_ref(&order))).await?;
         at_host(host.orders().submit(&site, &[order])).await?;
     }
-    // A local override would outlast a write that changes nothing in the host.
+    // An opposite cordon state at this replica overrides the annotation until the host reports the cluster again. That
+    // does not happen if the write changed nothing in the host, so the local state is changed too.
     if local == Some(!cordoned) {
         at_replica(&admin, cluster.clone(), cordoned).await?;
     }
-    let message = format!("{cluster} {} {reach}", state_words(cordoned));
+    let message = format!("{cluster} {} {reach}", state_phrase(cordoned));
     Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new(), emptied_views: Vec::new() })
 }
 
 async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<CordonResponse> {
-    let (persistent, name) = (admin.runtime.status().state.is_some(), cluster.clone());
+    let persistent = admin.runtime.status().state.is_some();
+    let name = cluster.clone();
     let reply = admin.runtime.execute(Input::Cordon(cluster.as_str().into(), cordoned), move |commit, state| {
         require_cluster(state.engine(), &name)?;
-        let update = commit.updates.first().filter(|_| !commit.failed).ok_or_else(ApiError::internal)?;
-        let (names, (emptied_names, emptied_views)) =
-            (views::changed_names(update).len(), emptied(state.engine(), update));
+        if commit.failed {
+            return Err(ApiError::internal());
+        }
+        let update = commit.updates.first().ok_or_else(ApiError::internal)?;
+        let names = views::changed_names(update).len();
+        let (emptied_names, emptied_views) = emptied(state.engine(), update);
         tracing::warn!(cluster = name, cordoned, names, "cordon changed at the admin port");
         Ok(CordonResponse {
             scope: Scope::Replica,
@@ -145,18 +152,18 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
     Ok(response)
 }
 
-/// A `persistent` cordon survives a restart.
+/// Describes a cordon or an uncordon at this replica. `persistent` means that it survives a restart.
 fn local_message(cluster: &str, cordoned: bool, persistent: bool, names: usize) -> String {
     let restart = if persistent { "also after a restart" } else { "or until a restart" };
     format!(
         "{cluster} {} at this replica: {} changed; this overrides the annotation until the host reports its \
          KubeFedCluster again, {restart}",
-        state_words(cordoned),
+        state_phrase(cordoned),
         plural(names, "name")
     )
 }
 
-fn state_words(cordoned: bool) -> &'static str {
+fn state_phrase(cordoned: bool) -> &'static str {
     if cordoned { "is cordoned" } else { "is not cordoned" }
 }
 

@@ -157,7 +157,8 @@ impl DrainSummary {
         }
     }
 
-    /// Returns one drain of an engine. A Drain in the host is shown as the leader has written it, whatever `now` is.
+    /// Returns one drain of an engine. For a Drain in the host cluster, this shows the status that the leader has
+    /// written, and ignores `now`.
     pub fn of(engine: &Engine, name: &str, now: Option<Timestamp>) -> Option<Self> {
         let written = engine.inspect().report_drain(name, None)?;
         let source = match written.object.as_ref().map(|object| &object.origin) {
@@ -171,7 +172,8 @@ impl DrainSummary {
         Some(Self::new(name, &report.spec, source, report.status.as_ref(), message))
     }
 
-    /// Describes a Drain as the host has it, or why its spec is invalid. A status for an earlier spec does not count.
+    /// Describes a Drain that was read from the host cluster, or returns why its spec is invalid. A status that belongs
+    /// to an earlier spec is ignored.
     pub fn stored(stored: &StoredDrain) -> Result<Self, String> {
         let spec = stored
             .spec
@@ -261,7 +263,8 @@ impl DrainRequest {
         Ok(DrainPlan { name: existing.name.clone(), spec, change })
     }
 
-    /// Sorts the drains of a cluster for `undrain`. A request without a scope selects all of them.
+    /// Divides the drains of a cluster into those that `undrain` removes, refuses and leaves. A request without
+    /// namespaces and records selects all of them.
     pub fn select(&self, cluster: &str, all: Vec<DrainSummary>, writable: &DrainSource) -> UndrainResponse {
         let mut response = UndrainResponse::default();
         let selects_all = self.namespaces.is_empty() && self.records.is_empty();
@@ -310,9 +313,13 @@ impl DrainSource {
     }
 }
 
-/// An empty entry stays, and is refused later: dropping it could widen the drain to all records.
+/// Splits a comma-separated list. An empty entry, as in `","`, is kept so that validation refuses it: dropping it could
+/// widen the drain to all records.
 fn entries(list: &str) -> BTreeSet<Arc<str>> {
-    list.split(',').filter(|_| !list.is_empty()).map(Arc::from).collect()
+    if list.is_empty() {
+        return BTreeSet::new();
+    }
+    list.split(',').map(Arc::from).collect()
 }
 
 fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
@@ -369,7 +376,7 @@ pub(crate) async fn start(
         return Ok(DrainResponse { change, persistent: true, drain });
     }
     let reply = admin.runtime.execute(Input::Drain(name.clone(), Some(spec)), move |commit, state| {
-        DrainSummary::of(state.engine(), &name, Some(now())).filter(|_| !commit.failed)
+        if commit.failed { None } else { DrainSummary::of(state.engine(), &name, Some(now())) }
     });
     let drain = reply.await.flatten().ok_or_else(ApiError::unavailable)?;
     tracing::warn!(%drain, "drain requested at the admin port");
@@ -390,7 +397,8 @@ pub(crate) async fn remove(
         all.retain(|drain| drain.source != DrainSource::Host);
         let stored = at_host(host.drains()).await?;
         let stored: Vec<_> = stored.iter().flat_map(DrainSummary::stored).collect();
-        let (request, cluster) = (request.clone(), cluster.clone());
+        let request = request.clone();
+        let cluster = cluster.clone();
         let selected = admin.view(move |state| {
             (
                 request.select_at_sites(&cluster, stored, state.sites(), state.engine()),

@@ -42,7 +42,7 @@ pub(crate) struct Params<T>(pub(crate) T);
 pub(crate) struct NoParams {}
 
 impl ApiError {
-    /// The text may end with a help line.
+    /// Creates an error. If the text ends with a `help:` line, that line becomes the field `help`.
     pub(crate) fn new(status: StatusCode, text: impl fmt::Display) -> Self {
         let text = text.to_string();
         let (error, help) = text.split_once(HELP).map_or((&*text, None), |(error, help)| (error, Some(help)));
@@ -53,7 +53,7 @@ impl ApiError {
         Self::new(StatusCode::BAD_REQUEST, format!("parameter {}: {why}", OneLine(parameter))).about(parameter)
     }
 
-    /// The runtime has not replied.
+    /// The error for when the runtime does not reply.
     pub(crate) fn unavailable() -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "the server is stopping or had an internal error")
     }
@@ -78,7 +78,7 @@ impl ApiError {
         (self.status, challenge, body).into_response()
     }
 
-    /// The response of the unversioned routes.
+    /// Responds with the error as plain text, as the unversioned routes do.
     pub(crate) fn into_text(self) -> Response {
         self.respond(format!("{self}\n"))
     }
@@ -111,8 +111,9 @@ impl<S: Sync, T: DeserializeOwned> FromRequestParts<S> for Params<T> {
 pub(crate) fn parse<T: DeserializeOwned>(query: &str) -> Result<T> {
     let deserializer = serde_urlencoded::Deserializer::new(form_urlencoded::parse(query.as_bytes()));
     serde_path_to_error::deserialize(deserializer).map_err(|error| {
-        let (path, why) = (error.path().to_string(), error.inner().to_string());
-        // A missing or repeated parameter is an error of the whole query, whose message quotes it.
+        let path = error.path().to_string();
+        let why = error.inner().to_string();
+        // For a missing or repeated parameter, serde reports the path `.` and names the parameter in backticks.
         let parameter = if path == "." { why.split('`').nth(1).unwrap_or_default() } else { &path };
         ApiError::invalid(parameter, OneLine(&why)).help("/api/v1/openapi.json describes the parameters")
     })

@@ -26,7 +26,7 @@ const SLOW_SECONDS: u64 = 30;
 struct ZoneChanges<'a> {
     publisher: &'a dyn Publisher,
     plan: &'a Plan,
-    /// The global names and hosts whose clients do not wait for a change.
+    /// The global names and hosts that the provider fails over by itself, so that their clients do not wait for mcdns.
     automatic: &'a BTreeSet<OwnerName>,
 }
 
@@ -39,7 +39,8 @@ pub(crate) fn estimate_plans(plans: &[Plan], publishers: &[Arc<dyn Publisher>]) 
     }))
 }
 
-/// Runs a simulation, and estimates its changes. Each destination is assumed to hold what is wanted beforehand.
+/// Runs a simulation, and estimates how long its changes take to publish. Each destination is assumed to be in sync
+/// before the scenario begins.
 pub(crate) fn simulate(
     mut simulator: Simulator,
     scenario: &Scenario,
@@ -59,7 +60,8 @@ pub(crate) fn simulate(
 
     let mut planned = Vec::new();
     for ((destination, apex), before) in zones.into_iter().zip(before) {
-        let (publisher, after) = (&*destination.publisher, wanted_names(simulator.engine(), views, destination, apex));
+        let publisher = &*destination.publisher;
+        let after = wanted_names(simulator.engine(), views, destination, apex);
         let view = views.engine(simulator.engine(), publisher.name());
         let translate = |name: &RoutedName| {
             let mut group = publisher.translate_routed(name).ok()?.group;
@@ -68,13 +70,17 @@ pub(crate) fn simulate(
             }
             Some(group)
         };
-        let (mut current, mut desired, mut automatic) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        let mut current = Vec::new();
+        let mut desired = BTreeMap::new();
+        let mut automatic = BTreeSet::new();
         for owner in before.keys().chain(after.keys().filter(|owner| !before.contains_key(owner))) {
-            let (old, new) = (before.get(owner), after.get(owner));
+            let old = before.get(owner);
+            let new = after.get(owner);
             if old == new {
                 continue;
             }
-            let (old, new) = (old.and_then(translate), new.and_then(translate));
+            let old = old.and_then(translate);
+            let new = new.and_then(translate);
             if failed_over.contains(&(views.of(publisher.name()), owner))
                 && level(apex, owner).is_none()
                 && fails_over(publisher, apex, old.as_ref(), new.as_ref())
@@ -146,7 +152,9 @@ fn estimate<'a>(zones: impl Iterator<Item = ZoneChanges<'a>>) -> Vec<PublishingE
 }
 
 fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEstimate {
-    let (mut estimate, mut work, mut is_unmonitored) = (PublishingEstimate::default(), Vec::new(), false);
+    let mut estimate = PublishingEstimate::default();
+    let mut work = Vec::new();
+    let mut is_unmonitored = false;
     for &ZoneChanges { publisher, plan, automatic } in zones {
         for (change, urgency) in plan.changes.iter().zip(urgencies(&plan.zone, &plan.changes)) {
             work.push((urgency, publisher.cost(&plan.zone, change)));
@@ -167,8 +175,9 @@ fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEst
     let times = budget.limit().estimate(work);
     let checks = zones.iter().map(|zone| zone.publisher.check_creation_time(estimate.health_checks));
     let seconds = |time: Duration| time.as_secs() + u64::from(time.subsec_nanos() > 0);
-    estimate.global_seconds =
-        times.get(&Urgency::Global).copied().filter(|_| estimate.global_names > 0).map_or(0, seconds);
+    if estimate.global_names > 0 {
+        estimate.global_seconds = times.get(&Urgency::Global).copied().map_or(0, seconds);
+    }
     estimate.total_seconds = times.into_values().chain(checks).max().map_or(0, seconds);
     estimate.needs_health_checks = is_unmonitored && estimate.global_seconds > SLOW_SECONDS;
     estimate
@@ -198,7 +207,9 @@ pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'
         // Creating or deleting a record set costs one token.
         let sets = usize::try_from(estimate.tokens).unwrap_or(usize::MAX);
         let mut work = vec![plural(estimate.names, "name"), plural(sets, "record set") + " to create or delete"];
-        work.extend((estimate.health_checks > 0).then(|| plural(estimate.health_checks, "new health check")));
+        if estimate.health_checks > 0 {
+            work.push(plural(estimate.health_checks, "new health check"));
+        }
         add(format!("at the rate limits, {first} {} ({})", time(estimate.total_seconds), work.join(", ")), None);
     }
     if estimate.needs_health_checks {

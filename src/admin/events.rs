@@ -1,4 +1,7 @@
-//! The stream of changes. The engine's thread only adds to one pending event, whatever the number of readers.
+//! The server-sent events of `/api/v1/events`.
+//!
+//! The engine's thread only merges each commit into one pending event, so its work does not grow with the number of
+//! readers.
 
 use std::{
     collections::BTreeSet,
@@ -38,7 +41,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// Events that are kept for a slow reader.
 const BACKLOG: usize = 64;
 const MAX_READERS: usize = 64;
-/// Most names in one event.
+/// The maximum number of names in one event.
 const MAX_NAMES: usize = 100;
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// A stream ends after this time, so that its token is checked again.
@@ -73,7 +76,7 @@ impl Default for Events {
 }
 
 impl Events {
-    /// Runs on the engine's thread.
+    /// Merges a commit into the pending event. This runs on the engine's thread.
     pub(crate) fn note(&self, commit: &Commit) {
         let traffic = &commit.traffic;
         let mut updates = commit.updates.iter();
@@ -104,9 +107,10 @@ impl Events {
 
 /// Sends the pending event at each interval, while there are readers.
 pub(crate) async fn pump(admin: Arc<Admin>) {
-    // These change without a commit that says so.
+    // No commit announces a change of these values, so they are polled.
     let unannounced = || {
-        let (status, generation) = (admin.runtime.status(), admin.runtime.store().load().generation().0);
+        let status = admin.runtime.status();
+        let generation = admin.runtime.store().load().generation().0;
         (status.stale, status.holds, publishers::list(&admin), generation)
     };
     let events = &admin.events;

@@ -145,8 +145,11 @@ pub fn in_views(
     Ok(explained)
 }
 
-/// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
-/// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
+/// Adds the answers to the explanation (A and AAAA, unless the question has a type), and the `findings` that may be the
+/// cause.
+///
+/// With `knows_zones`, a snapshot without zones means that there are none. Otherwise the server is still waiting for
+/// them, and answers as one that is not ready.
 #[doc(hidden)]
 pub fn add_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
@@ -207,7 +210,8 @@ pub(crate) async fn explain(
         let findings = state.source_diagnostics();
         let mut explained = add_answers(question, engine, state.clients(), knows_zones, explanation, findings);
         explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
-        // Only the served snapshot withholds the denial of names that may be unread.
+        // While a source is unread, the served snapshot answers SERVFAIL for names that the source may have. The
+        // engine's snapshot does not, so the served answer takes precedence in that case.
         let snapshot = store.load();
         let snapshot = views::served(&snapshot, explained.view.as_deref());
         for answered in &mut explained.answers {

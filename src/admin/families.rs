@@ -49,7 +49,7 @@ impl Families {
         self.0.into_iter().filter(|family| !family.get_metric().is_empty())
     }
 
-    /// The family of that name, so that several components may share one.
+    /// Returns the family with this name, and creates it if necessary. Several components can thus share a family.
     fn family(&mut self, name: &str, help: &str, kind: MetricType) -> Family<'_> {
         let known = self.0.iter().position(|family| family.name() == name);
         let at = known.unwrap_or_else(|| {

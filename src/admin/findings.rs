@@ -74,7 +74,8 @@ impl From<&Diagnostic> for ReportedFinding {
     }
 }
 
-/// The code stands in for a reason that is missing, unknown, or belongs to another code. The subject is not sent.
+/// If the reason is missing, unknown, or belongs to another code, the code is used as the reason. The API does not send
+/// the subject, so it is not restored.
 impl From<ReportedFinding> for Diagnostic {
     fn from(reported: ReportedFinding) -> Self {
         let ReportedFinding { place, object, field, code, severity, message, help, reason, since: _ } = reported;

@@ -88,7 +88,7 @@ pub use paging::Page;
 pub use scope::Scope;
 use traffic_metrics::TrafficMetrics;
 
-/// The successors of released items, for the crates of mcdns. They are no interface.
+/// Items for the other crates of mcdns. They are not part of the released interface.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
@@ -105,7 +105,7 @@ pub mod internal {
     };
 }
 
-/// What the admin port reads.
+/// The state that the handlers of the admin port share.
 pub struct Admin {
     runtime: RuntimeHandle,
     /// Components add their collectors here.
@@ -124,7 +124,7 @@ pub struct Admin {
     pub until_unready: Duration,
     /// The entries of `publish.to`, for the estimates of simulations.
     pub destinations: Vec<Destination>,
-    /// Their views.
+    /// The view that each publisher writes.
     #[doc(hidden)]
     pub publisher_views: PublisherViews,
     /// Explains the objects that no source selects.
@@ -142,7 +142,7 @@ pub struct Admin {
 pub struct AdminServer {
     admin: Arc<Admin>,
     traffic: Arc<Mutex<TrafficMetrics>>,
-    /// As of the last review, so that a scrape need not wait for the engine.
+    /// The linked sites as of the last review, cached so that a scrape need not wait for the engine.
     sites: watch::Sender<Vec<sites::SiteSummary>>,
     unsettled_inputs: watch::Sender<u64>,
     _close: oneshot::Sender<()>,
@@ -171,7 +171,7 @@ impl Admin {
         })
     }
 
-    /// Continues the timeline that a state directory has, and takes its notes out of what was recovered.
+    /// Restores the timeline from the state directory, and takes the timeline's notes out of the recovered state.
     #[doc(hidden)]
     pub fn restore_timeline(&mut self, (_, recovered): &mut OpenState) {
         let mut monitor = self.monitor();
@@ -192,7 +192,9 @@ impl Admin {
 
     /// Serves on `listener`, with the counters of `server` among the metrics.
     pub fn serve(mut self, listener: TcpListener, server: &Server) -> io::Result<AdminServer> {
-        let (counters, vitals, runtime) = (server.counters().clone(), server.vitals().clone(), self.runtime.clone());
+        let counters = server.counters().clone();
+        let vitals = server.vitals().clone();
+        let runtime = self.runtime.clone();
         self.metrics.add(move |families| {
             server_metrics::collect(&counters, &runtime.store().load(), families);
             vitals::collect(&vitals, runtime.store().transfers(), families);
@@ -221,8 +223,10 @@ impl Admin {
         listener.set_nonblocking(true)?;
         let certificate =
             self.access.tls.as_ref().map(CertificateFiles::resolver).transpose().map_err(io::Error::other)?;
-        let (admin, (close, closed)) = (Arc::new(self), oneshot::channel());
-        let (router, pump) = (routes::router(admin.clone()), events::pump(admin.clone()));
+        let admin = Arc::new(self);
+        let (close, closed) = oneshot::channel();
+        let router = routes::router(admin.clone());
+        let pump = events::pump(admin.clone());
         let rates = monitor::samples::measure_rates(admin.clone(), server.counters().clone());
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)?;
@@ -253,8 +257,10 @@ impl Subscriber for AdminServer {
         self.admin.shared_index.note(commit, state);
         self.admin.observe(commit, state);
         self.admin.events.note(commit);
-        for update in commit.updates.iter().filter(|_| !commit.initial) {
-            self.admin.metrics.updated(commit.latency.as_secs_f64(), views::changed_names(update).len());
+        if !commit.initial {
+            for update in &commit.updates {
+                self.admin.metrics.updated(commit.latency.as_secs_f64(), views::changed_names(update).len());
+            }
         }
     }
 

@@ -32,7 +32,7 @@ use crate::{
     views,
 };
 
-/// The most names in each view, and the most findings.
+/// The maximum number of names in each view, and of findings.
 const MAX_LISTED: usize = 100;
 /// Limits the concurrent reads in members, because anyone who reaches the admin port can cause them.
 static READS: Semaphore = Semaphore::const_new(16);
@@ -123,7 +123,10 @@ pub fn parse_workload(kind: &str, namespace: &str, name: &str) -> Result<Workloa
 /// The Service that a name of the form `SERVICE.NAMESPACE.DOMAIN.svc.…` refers to.
 pub fn suggested_service(name: &OwnerName) -> Option<WorkloadRef> {
     let label = |index| std::str::from_utf8(name.labels().nth(index)?).ok();
-    parse_workload("service", label(1)?, label(0)?).ok().filter(|_| label(3) == Some("svc"))
+    if label(3) != Some("svc") {
+        return None;
+    }
+    parse_workload("service", label(1)?, label(0)?).ok()
 }
 
 impl ExplainedObject {
@@ -165,7 +168,10 @@ impl ExplainedObject {
             names.extend(claimed.into_iter().take(MAX_LISTED).map(|name| {
                 let Explanation { zone, verdict, record, .. } = view.explain_brief(&name);
                 let is_own = zone.is_some() && view.owner_of(&name).is_some_and(|owner| records.contains(&owner));
-                let answer = record.filter(|_| is_own).map_or(verdict, |record| record.holds);
+                let answer = match record {
+                    Some(record) if is_own => record.holds,
+                    _ => verdict,
+                };
                 ObjectName { name, zone, view: views::name_of(&view), answer, publishers: Vec::new() }
             }));
         }
@@ -188,7 +194,8 @@ impl ExplainedObject {
 
     /// Reads the object in the clusters where it is not selected, and says why.
     pub async fn look_up(mut self, workload: &WorkloadRef, selection: &Selection) -> Self {
-        let (deadline, has_record) = (Instant::now() + READ_TIME, self.has_record_object);
+        let deadline = Instant::now() + READ_TIME;
+        let has_record = self.has_record_object;
         let open: Vec<_> = self.clusters.iter_mut().filter(|one| one.reason.is_empty()).collect();
         stream::iter(open)
             .for_each_concurrent(None, |one| async move {
@@ -209,8 +216,8 @@ impl ExplainedObject {
         self
     }
 
-    /// Adds a hint for each cluster where the object exists but is not selected. If that is all there is to say, these
-    /// replace the guesses about other Services.
+    /// Adds a hint for each cluster where the object exists but is not selected. If that fully explains why the name is
+    /// missing, these hints replace the guesses about other Services.
     pub fn add_hints(&self, explanation: &mut Explanation) {
         let ignored = self.clusters.iter().filter(|one| one.exists == Some(true) && !one.selected);
         let hints: Vec<_> =

@@ -1,4 +1,4 @@
-//! Lists that are read in pages.
+//! Pagination of the lists that the API and the console return.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -47,7 +47,8 @@ impl<T> Page<T> {
         Limit(limit): Limit,
         convert: impl FnMut(I) -> T,
     ) -> Self {
-        let (mut total, end) = (0, offset.saturating_add(limit));
+        let mut total = 0;
+        let end = offset.saturating_add(limit);
         let shown = all.into_iter().filter(|_| {
             total += 1;
             offset < total && total <= end

@@ -49,7 +49,8 @@ fn refuse_unversioned(request: &Request) -> Result<()> {
     refuse_empty(request)
 }
 
-/// Ignoring a body with the scope of a drain would drain everything.
+/// Refuses a request with a body. If a client sent the namespaces of a drain there, ignoring them would drain all
+/// records.
 fn refuse_body(request: &Request) -> Result<()> {
     let headers = request.headers();
     if headers.contains_key(header::TRANSFER_ENCODING)
@@ -62,7 +63,8 @@ fn refuse_body(request: &Request) -> Result<()> {
     Ok(())
 }
 
-/// An empty value is usually a variable that a script has not set. Only the reason of a cordon selects nothing.
+/// Refuses a parameter with an empty value, which usually comes from an unset variable in a script: `namespaces=` would
+/// drain all namespaces. `reason` may be empty, because it does not affect what an action applies to.
 fn refuse_empty(request: &Request) -> Result<()> {
     match pairs(request).find(|(name, value)| value.is_empty() && name != "reason") {
         Some((name, _)) => {

@@ -84,7 +84,7 @@ struct JsonReport<'a> {
     views: &'a PublisherViews,
 }
 
-/// [`respond`], if anything is published.
+/// Calls [`respond`]. Fails if there are no publishers, or if they have not started yet.
 pub(crate) async fn answer(admin: Arc<Admin>, query: PlanQuery) -> Result<PlanAnswer> {
     let nothing = || {
         if admin.runtime.has_publishers() {
@@ -122,7 +122,10 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
         return PlanAnswer { text, failed: Vec::new(), findings };
     }
     let (plans, failed) = publishing.plans(to).await;
-    if let Some(to) = to.filter(|_| plans.is_empty() && failed.is_empty()) {
+    if let Some(to) = to
+        && plans.is_empty()
+        && failed.is_empty()
+    {
         let failed = vec![format!("there is no publisher {}", OneLine(to))];
         return PlanAnswer { text: String::new(), failed, findings: true };
     }
@@ -130,13 +133,15 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     findings.extend(plans.iter().flat_map(|plan| publishing.notices(&plan.publisher, &plan.zone)));
     let is_failing = |report: &&ZoneReport| {
         let plan = plans.iter().find(|plan| plan.publisher == report.publisher && plan.zone == report.zone);
-        // An outage is over if the zone can be read and needs no change, but reading says nothing about permissions.
+        // A past failure is over if the zone can be read and needs no change. A denied write is still reported, because
+        // a successful read does not show that writes are permitted.
         to.is_none_or(|to| to == report.publisher)
             && (report.last_error_kind == Some("denied") || plan.is_none_or(|plan| !plan.changes.is_empty()))
     };
     findings.extend(publishing.reports().iter().filter(is_failing).filter_map(ZoneReport::failure));
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
-    let (output, views) = (query.output, publishing.views().clone());
+    let output = query.output;
+    let views = publishing.views().clone();
     // A large plan must not delay the probes of the admin port.
     let answer =
         tokio::task::spawn_blocking(move || render_plans(&plans, &publishers, &views, failed, &findings, output));
@@ -188,7 +193,9 @@ pub fn render_plans(
         usage.iter().map(|one| format!("{} {}: {}", one.publisher, one.zone.fqdn(), one.summary())).collect();
     if findings.iter().all(|finding| finding.code != FindingCode::PublisherFailing) {
         messages.extend(describe_estimates(estimates));
-        messages.extend(plans.iter().any(|plan| !plan.changes.is_empty()).then(|| WRITES_UNTESTED.to_owned()));
+        if plans.iter().any(|plan| !plan.changes.is_empty()) {
+            messages.push(WRITES_UNTESTED.to_owned());
+        }
     }
     let text = match output {
         PlanFormat::Text => messages.iter().fold(report.to_text(), |text, message| text + message + "\n"),

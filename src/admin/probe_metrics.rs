@@ -8,8 +8,8 @@ use super::families::{Buckets, Families};
 /// Appends the prober's counts.
 pub fn collect_probes(statistics: &Statistics, families: &mut Families) {
     for protocol in [Protocol::Tcp, Protocol::Http, Protocol::Https, Protocol::Grpc] {
-        let (totals, protocol) =
-            (statistics.protocols.get(&protocol).copied().unwrap_or_default(), protocol.to_string());
+        let totals = statistics.protocols.get(&protocol).copied().unwrap_or_default();
+        let protocol = protocol.to_string();
         let mut probes = families.counter("mcdns_probes_total", "Health check attempts, by result");
         for (result, count) in
             [("passed", totals.passed), ("failed", totals.failed), ("local_error", totals.local_errors)]

@@ -1,5 +1,5 @@
-//! The list of problems as metrics. Only problems that need an alert have series, so that each owner hears of an
-//! outage once.
+//! Exports the list of problems as metrics. Only problems that need an alert get a series, so that each owner is
+//! alerted once for an outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,8 @@ pub(crate) fn collect(list: &ProblemList, families: &mut Families) {
         .value(&[("scope", "installation")], verdicts.installation as u64)
         .value(&[("scope", "namespaces")], verdicts.namespaces as u64);
 
-    let (mut installation, mut workloads) = (BTreeSet::new(), BTreeMap::new());
+    let mut installation = BTreeSet::new();
+    let mut workloads = BTreeMap::new();
     for problem in list.iter().filter(|one| one.needs_alert()) {
         let rank = (problem.severity, problem.reason.as_str());
         if let Some(workload) = workload(problem) {
@@ -102,7 +103,7 @@ fn workload(problem: &Problem) -> Option<[&str; 3]> {
     Some([problem.namespace()?, kind, subject.name()?.1])
 }
 
-/// Names what a problem is about, without any part of its message.
+/// Returns the value of the label `subject`. It contains no part of the message, so that the label stays bounded.
 fn subject(problem: &Problem) -> String {
     match (&problem.check, &problem.dns_name, &problem.object, &problem.cause) {
         (Topic::Publisher(publisher), Some(zone), ..) => format!("{zone} at {publisher}"),

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use crate::Admin;
 
-/// Most names in [`PublisherSummary::problems`].
+/// The maximum number of names in [`PublisherSummary::problems`].
 const MAX_PROBLEMS: usize = 20;
 
 /// One zone at one publisher.
@@ -96,7 +96,8 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
             let message = "`levels` omits the service names of this level".to_owned();
             condition = PublishedCondition { status: "False", reason: "Omitted", message };
         }
-        // That nothing is known against the name says little while the zone cannot be read or written.
+        // A name without a known problem counts as published only if this replica has compared the zone and can write
+        // it. Otherwise the state of the zone is reported.
         if condition.status == "True" && (report.last_error.is_some() || !report.leading || report.comparisons == 0) {
             condition = report.zone_condition();
         } else if condition.status == "True" {

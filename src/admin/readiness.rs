@@ -1,4 +1,4 @@
-//! What `/readyz` says. It never waits for the engine.
+//! The response of `/readyz`. Computing it never waits for the engine.
 
 use axum::http::StatusCode;
 use mcdns_model::check::OneLine;
@@ -12,11 +12,12 @@ pub(crate) fn of(admin: &Admin) -> ServerReadiness {
 
 /// The status and the body of `/readyz`.
 pub(crate) fn report(admin: &Admin) -> (StatusCode, String) {
-    // This is no part of `ServerReadiness`, which `mcdns status` reports as an error.
+    // Shutdown is kept out of `ServerReadiness`, because `mcdns status` would report it as an error.
     if admin.runtime.is_shutting_down() {
         return (StatusCode::SERVICE_UNAVAILABLE, "not ready: shutting down\n".to_owned());
     }
-    let (ServerReadiness { is_ready, summary, problems, .. }, status) = (of(admin), admin.runtime.status());
+    let ServerReadiness { is_ready, summary, problems, .. } = of(admin);
+    let status = admin.runtime.status();
     let mut lines = vec![summary];
     lines.extend(status.stale.iter().map(|stale| format!("stale: {stale}")));
     // A hold never makes a replica unready: all replicas have it, and they are answering correctly.

@@ -19,8 +19,8 @@ use crate::{
     publishers,
 };
 
-/// How long to wait while keys are being listed, before asking the client to try again.
-const PATIENCE: Duration = Duration::from_secs(4);
+/// How long a release waits while SkyDNS keys are being listed, before it asks the client to try again.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Deletions that wait for a release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -112,7 +112,7 @@ async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
             return Err(ApiError::internal());
         }
         let update = commit.updates.first().ok_or_else(|| no_match(&checksum))?;
-        // The entries of another site's report go in a later update.
+        // The held entries of another site's report are removed in the later updates of the commit.
         let entries: usize = commit.updates[1..].iter().map(|one| one.exporters.len()).sum();
         let names: usize = commit.updates.iter().map(|one| one.changes.len()).sum();
         // A held version of a Domain is one object, whose release recomputes all records.
@@ -160,14 +160,14 @@ async fn release_changes(admin: &Admin, checksum: &str) -> Result<String> {
     }
 }
 
-pub(crate) async fn release_keys(admin: Arc<Admin>, word: String) -> Result<String> {
+pub(crate) async fn release_keys(admin: Arc<Admin>, checksum: String) -> Result<String> {
     let releases = admin.releases.as_ref().ok_or_else(|| not_held("no SkyDNS keys are watched, so none are held"))?;
-    match tokio::time::timeout(PATIENCE, releases.release(&word)).await {
+    match tokio::time::timeout(LISTING_TIMEOUT, releases.release(&checksum)).await {
         Ok(Released::Keys(keys)) => Ok(format!(
             "released {}: this replica no longer answers from what was deleted in etcd",
             plural(keys, "key")
         )),
-        Ok(Released::AnotherWord(_)) => Err(no_match(&word)),
+        Ok(Released::AnotherWord(_)) => Err(no_match(&checksum)),
         Ok(Released::Nothing) => Err(not_held("no SkyDNS keys are held")),
         Err(_) => {
             let text = "the keys are being listed; nothing was released, try again";

@@ -71,7 +71,7 @@ fn line(result: Result<String>) -> Response {
     result.map_or_else(refusal, |text| (text + "\n").into_response())
 }
 
-/// An action without credentials gets 403 here.
+/// Formats an error as text. The unversioned routes answer 403 where `/api/v1` answers 401.
 fn refusal(mut error: ApiError) -> Response {
     if error.status == StatusCode::UNAUTHORIZED {
         error.status = StatusCode::FORBIDDEN;
@@ -124,7 +124,8 @@ async fn drain(
         return json(admin.operate(&caller, Operation::Drain(&cluster), action).await);
     }
     let DrainRequest { namespaces, records, to, over, ttl, .. } = request;
-    let (action, to) = (Action::Drain, to.map(|to| to.to_string()));
+    let action = Action::Drain;
+    let to = to.map(|to| to.to_string());
     let query = SimulateQuery { action, cluster, region: String::new(), namespaces, records, to, over, ttl };
     json(admin.act(&caller, Permission::Drain, async move { simulate::simulate(&shared, query).await }).await)
 }
@@ -150,8 +151,9 @@ async fn release(State(admin): Shared, caller: Caller, Path(checksum): Path<Stri
     line(released.map(|released| released.message))
 }
 
-async fn release_keys(State(admin): Shared, caller: Caller, Path(word): Path<String>) -> Response {
-    line(admin.operate(&caller, Operation::Release(&word), release::release_keys(admin.clone(), word.clone())).await)
+async fn release_keys(State(admin): Shared, caller: Caller, Path(checksum): Path<String>) -> Response {
+    let action = release::release_keys(admin.clone(), checksum.clone());
+    line(admin.operate(&caller, Operation::Release(&checksum), action).await)
 }
 
 #[cfg(test)]

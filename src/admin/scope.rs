@@ -1,4 +1,4 @@
-//! Where an action takes effect.
+//! The scope of an action: whether it is written to the host cluster or applies only to this replica.
 
 use std::{error::Error, time::Duration};
 
@@ -46,7 +46,7 @@ impl Admin {
     }
 }
 
-/// Awaits a request to the host.
+/// Awaits a request to the host cluster. An error or a timeout becomes a 502 response.
 pub(crate) async fn at_host<T, E: Error>(request: impl Future<Output = std::result::Result<T, E>>) -> Result<T> {
     let failure = match tokio::time::timeout(HOST_LIMIT, request).await {
         Ok(Ok(result)) => return Ok(result),

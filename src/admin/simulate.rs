@@ -54,7 +54,8 @@ pub(crate) struct SimulateQuery {
 impl SimulateQuery {
     fn scenario(self, engine: &Engine) -> Result<Scenario> {
         let Self { action, cluster, region, namespaces, records, to, over, ttl } = self;
-        let (is_drain, has_scope) = (action == Action::Drain, matches!(action, Action::Drain | Action::Undrain));
+        let is_drain = action == Action::Drain;
+        let has_scope = matches!(action, Action::Drain | Action::Undrain);
         for (parameter, is_set, applies) in [
             ("region", !region.is_empty(), action == Action::Fail),
             ("namespaces", !namespaces.is_empty(), has_scope),
@@ -103,7 +104,8 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         Ok::<_, ApiError>((Simulator::for_scenario(state.engine(), &scenario), scenario, Topology::of(state.sites())))
     });
     let (simulator, scenario, topology) = prepared.await??;
-    let (until_unready, destinations) = (admin.until_unready, admin.destinations.clone());
+    let until_unready = admin.until_unready;
+    let destinations = admin.destinations.clone();
     let views = admin.publisher_views.clone();
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;

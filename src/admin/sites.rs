@@ -92,7 +92,7 @@ pub struct Topology(Vec<SiteLocation>);
 #[derive(Debug)]
 struct SiteLocation {
     summary: SiteSummary,
-    /// The member that is its host.
+    /// The member cluster that is also the site's host cluster.
     host: Option<Arc<str>>,
     publications: Vec<Publication>,
     is_name_server_broken: bool,
@@ -129,7 +129,9 @@ impl SiteSummary {
     }
 
     fn of(sites: &Sites, name: &SiteName, link: &Link, contact: Contact) -> Self {
-        let (roster, report, is_server) = (&sites.roster, report_of(sites, name), link.role == SiteRole::Server);
+        let roster = &sites.roster;
+        let report = report_of(sites, name);
+        let is_server = link.role == SiteRole::Server;
         let header = report.and_then(|report| report.site.as_ref());
         let (contact, since) = match contact {
             Contact::Heard => (SiteContact::Heard, None),
@@ -139,9 +141,11 @@ impl SiteSummary {
         let mut clusters: Vec<_> =
             report.into_iter().flat_map(SiteReport::clusters).map(|(name, _)| name.to_string()).collect();
         clusters.sort();
-        let (mut publishes, mut standby) = (Vec::new(), Vec::new());
+        let mut publishes = Vec::new();
+        let mut standby = Vec::new();
         for Publication { publisher, zone, holder, .. } in sites.operations.publications(name) {
-            // A site that is only cut off goes on renewing its lease, which this site then sees.
+            // A site that is cut off from this one but still running keeps renewing its publishing lease. The local
+            // publisher sees that lease, so the site still counts as the writer.
             let mut seen = sites.operations.publications(roster.name()).iter();
             let is_seen = seen.any(|one| one.has_lease && one.zone == *zone && one.holder == *holder);
             let writes = holder.as_ref() == Some(name) && (contact == SiteContact::Heard || is_seen);
@@ -169,7 +173,7 @@ impl SiteSummary {
         self.role == "server"
     }
 
-    /// Names what keeps its report from being current, with the consequence.
+    /// If the site's report is not current, returns a short state and a message that says why.
     pub fn problem(&self) -> Option<(&'static str, String)> {
         let stale = "its last report stays in force";
         let (state, what) = match (self.contact, &self.refusal) {
@@ -234,7 +238,7 @@ impl Topology {
         Self(SiteSummary::all(sites).into_iter().map(locate).collect())
     }
 
-    /// Runs a simulation, and adds what a failure leaves of the sites, and how long the destinations would take.
+    /// Runs a simulation. The result also says which sites survive a failure, and how long publishing would take.
     pub fn simulate(
         &self,
         simulator: Simulator,
@@ -254,7 +258,8 @@ impl Topology {
 
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
         let regions: Vec<_> = regions.iter().filter_map(|region| level_label(region)).collect();
-        let (mut survival, mut writers) = (Survival::default(), BTreeMap::<_, Vec<String>>::new());
+        let mut survival = Survival::default();
+        let mut writers = BTreeMap::<_, Vec<String>>::new();
         for SiteLocation { summary: site, host, publications, is_name_server_broken } in &self.0 {
             let region = site.region.as_deref().and_then(level_label);
             let is_running = site.is_server() && site.contact != SiteContact::Silent && site.sequence.is_some();
@@ -273,9 +278,11 @@ impl Topology {
             let survives =
                 survival.name_servers.contains(&site.name) || survival.broken_name_servers.contains(&site.name);
             // Publishers of one name that see different holders write to different destinations.
-            for one in publications.iter().filter(|_| site.contact == SiteContact::Heard) {
-                let can_write = survives && (one.has_lease || site.coordinator);
-                writers.entry(one).or_default().extend(can_write.then(|| site.name.clone()));
+            if site.contact == SiteContact::Heard {
+                for one in publications {
+                    let can_write = survives && (one.has_lease || site.coordinator);
+                    writers.entry(one).or_default().extend(can_write.then(|| site.name.clone()));
+                }
             }
         }
         survival.publishers.extend(writers.into_iter().map(|(one, sites)| PublisherSurvival {

@@ -1,4 +1,7 @@
-//! Selects the view that a request or a command shows. With views, the engine itself has answers that no client gets.
+//! Selects the split-horizon view that a request or a command shows.
+//!
+//! When views are configured, every client is answered from one of them, so the engine's unfiltered answers must not be
+//! shown.
 
 use std::net::IpAddr;
 
@@ -46,7 +49,7 @@ impl ViewSummary {
     }
 }
 
-/// Returns the view with this name, else that of the client, else the last one.
+/// Returns the view with this name. Without a name, returns the client's view, or else the last view.
 pub fn select_view<'e>(engine: &'e Engine, name: Option<&str>, client: Option<IpAddr>) -> Result<ServedView<'e>> {
     let known = engine.views().iter().map(|view| &*view.name);
     let name = match (name, client) {
@@ -75,7 +78,7 @@ pub(crate) fn name_of(served: &ServedView<'_>) -> Option<String> {
     served.view().map(|view| view.name.to_string())
 }
 
-/// Returns a view of the served snapshot, which has none before the first commit.
+/// Returns a view of the served snapshot, or the snapshot itself if it lacks that view, as before the first commit.
 pub(crate) fn served<'s>(snapshot: &'s Snapshot, view: Option<&str>) -> &'s Snapshot {
     view.and_then(|view| snapshot.in_view(view)).unwrap_or(snapshot)
 }

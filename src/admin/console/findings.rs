@@ -1,4 +1,4 @@
-//! Findings and holds.
+//! The console pages that list findings and holds, and that release a hold.
 
 use std::sync::Arc;
 
@@ -21,7 +21,8 @@ struct FindingsQuery {
 }
 
 pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let (FindingsQuery { severity }, offset) = (query.parse(&[])?, query.offset()?);
+    let FindingsQuery { severity } = query.parse(&[])?;
+    let offset = query.offset()?;
     let page = Page::of(admin.index_with_findings().await?.findings(severity, None), offset, Limit(PAGE), Clone::clone);
     let holds = release::summaries(&admin, &admin.runtime.status());
     let controls = html! {
@@ -89,9 +90,10 @@ fn object_link(finding: &Problem, object: &str) -> Markup {
     html! { @if page == "/ui/findings" { (object) } @else { a href=(page) { (object) } } }
 }
 
-/// What a release deletes, and its confirmation.
+/// Renders the page that shows what releasing a hold would delete, and asks for confirmation.
 pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let (checksum, offset) = (query.get("checksum"), query.offset()?);
+    let checksum = query.get("checksum");
+    let offset = query.offset()?;
     let hold = release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum);
     let hold = hold.ok_or_else(|| release::no_match(checksum))?;
     let page = Page::of(&hold.objects, offset, Limit(PAGE), |object| object);

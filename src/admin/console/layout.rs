@@ -45,7 +45,7 @@ impl View {
         Self { live: Some(live), ..self }
     }
 
-    /// Sets the part that is too expensive for that, or that an operator is about to confirm.
+    /// Sets the part that is never refreshed, because it is expensive to compute or an operator is about to confirm it.
     pub(super) fn fixed(self, fixed: Markup) -> Self {
         Self { fixed, ..self }
     }

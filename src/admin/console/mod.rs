@@ -74,12 +74,12 @@ pub(crate) fn is_asset(path: &str) -> bool {
     ASSETS.iter().any(|(asset, ..)| *asset == path)
 }
 
-/// A page that has only an error, and nothing about the federation.
+/// Renders an error page without any data about the federation, because the caller may not be allowed to read it.
 pub(crate) fn refusal(error: &ApiError) -> Response {
     error.respond(layout::document(&error_view(error), None, &html! {}))
 }
 
-/// A path with those of the parameters that are not empty.
+/// Builds a URL from a path and query parameters. Parameters with an empty value are omitted.
 pub(crate) fn link(path: &str, parameters: &[(&str, &str)]) -> String {
     let given = parameters.iter().filter(|(_, value)| !value.is_empty());
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
@@ -109,7 +109,7 @@ impl Query {
         text.map_or(Ok(0), str::parse).map_err(|why| ApiError::invalid("offset", why))
     }
 
-    /// A link to `path` with this query and one other value.
+    /// Builds a link to `path` that keeps this query, but sets `key` to `value`.
     fn with(&self, path: &str, key: &str, value: &str) -> String {
         let others = self.0.iter().map(|(key, value)| (&**key, &**value)).filter(|(other, _)| *other != key);
         link(path, &others.chain([(key, value)]).collect::<Vec<_>>())

@@ -20,9 +20,9 @@ use crate::{
     timeline::TimelineQuery,
 };
 
-/// Most records, addresses or pools in one cell.
+/// The maximum number of records, addresses or pools in one cell.
 const SHOWN: usize = 8;
-/// Most records of one answer, and most probed addresses.
+/// The maximum number of records that are shown for one answer, and of rows in the table of probes.
 const MAX_ROWS: usize = 200;
 
 #[derive(Deserialize)]
@@ -107,7 +107,7 @@ fn verdict(explanation: &Explanation) -> Markup {
     }
 }
 
-/// The records of the name itself are shown without their owner.
+/// Renders the answers as a table. The owner name is omitted from the records that `name` itself owns.
 fn answers(answers: &[Answered], name: &str) -> Markup {
     let owner = format!("{name}. ");
     let rows = html! {

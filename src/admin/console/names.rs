@@ -18,7 +18,7 @@ use crate::{
 };
 
 const PAGE: usize = 50;
-/// Most pools in a row.
+/// The maximum number of pools that are shown in a row.
 const POOLS: usize = 6;
 
 pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {

@@ -1,4 +1,4 @@
-//! The overview.
+//! The console's start page: outages, problems, and where traffic goes.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::{
     views::ViewSummary,
 };
 
-/// With more clusters, the picture uses small tiles.
+/// With more clusters than this, the traffic diagram uses small tiles.
 const FEW_CLUSTERS: usize = 24;
 /// The width of a branch that carries all answers, in pixels.
 const TRUNK: f64 = 26.0;
@@ -67,7 +67,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     Ok(View::new("Overview", html! {}).live(live))
 }
 
-/// The verdicts, and each cause with its owner, its consequences and its fix.
+/// Renders the verdicts and the list of problems.
 fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup {
     let badge =
         |scope: &str, verdict: Verdict| Tone::of_verdict(verdict).badge(&format!("{scope}: {}", verdict.as_str()));
@@ -86,7 +86,7 @@ fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup 
     }
 }
 
-/// One cause with its owner, its start and its fix. Its consequences are folded.
+/// Renders one root cause with its owner, its start time and its fix. Its consequences are collapsed.
 fn problem(item: &Attention) -> Markup {
     // The script keeps a section open across updates by this ID.
     let id = format!("consequences-{:08x}", crc32fast::hash(item.link.as_bytes()));
@@ -95,7 +95,7 @@ fn problem(item: &Attention) -> Markup {
             (widgets::severity(item.severity))
             div {
                 p.note {
-                    // An item without a fix may only count others, whose owners differ.
+                    // An item without a fix may be just a count of other problems, which have different owners.
                     @if let Some(namespace) = &item.namespace {
                         "Namespace " a href=(link("/ui/names", &[("namespace", namespace)])) { (namespace) }
                     } @else if item.help.is_some() {
@@ -220,7 +220,8 @@ fn picture(overview: &Overview) -> Markup {
 /// Draws a branch off the trunk, and takes its share from what the trunk has `left`.
 fn branch(share: f64, left: &mut f64) -> Markup {
     *left = (*left - share).max(0.0);
-    let (trunk, width) = (TRUNK * *left / 100.0, TRUNK * share / 100.0);
+    let trunk = TRUNK * *left / 100.0;
+    let width = TRUNK * share / 100.0;
     html! {
         svg.branch.idle[share <= 0.0] aria-hidden="true" {
             rect x="8" width=(format!("{:.1}", trunk.max(1.0))) height="100%" {}

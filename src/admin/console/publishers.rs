@@ -1,4 +1,4 @@
-//! The publishers and their plans.
+//! The console pages that show the publishers and their pending plans.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{Admin, error::Result, publishers};
 
-/// Most lines of a diff.
+/// The maximum number of lines that are shown of a diff.
 const MAX_LINES: usize = 1000;
 
 pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
@@ -100,7 +100,10 @@ pub(super) fn badge(state: &str) -> Markup {
 pub(super) fn held_diff(admin: &Admin, checksum: &str) -> Option<Markup> {
     publishers::reports(admin).into_iter().find_map(|report| {
         let held = report.held.into_iter().find(|held| held.checksum == checksum)?;
-        let (publisher, zone, changes, checksum) = (report.publisher, report.zone, held.changes, held.checksum);
+        let publisher = report.publisher;
+        let zone = report.zone;
+        let changes = held.changes;
+        let checksum = held.checksum;
         Some(diff(&[Plan { publisher, zone, changes, skipped: Vec::new(), held: Vec::new(), checksum }]))
     })
 }

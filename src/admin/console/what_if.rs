@@ -1,4 +1,4 @@
-//! The preview of a failure or an action, below which the action can be confirmed.
+//! The console's "What if" page. It previews a failure or an action, and lets the operator confirm the action.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -20,7 +20,7 @@ use crate::{
 };
 
 const PAGE: usize = 100;
-/// Most pools in a cell.
+/// The maximum number of pools that are shown in a cell.
 const POOLS: usize = 6;
 const PATH: &str = "/ui/what-if";
 
@@ -35,7 +35,8 @@ const ACTIONS: [(Action, &str, &str); 5] = [
 
 pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
     admin.require_federation("federation to simulate")?;
-    let (request, offset): (SimulateQuery, _) = (query.parse(&["offset"])?, query.offset()?);
+    let request: SimulateQuery = query.parse(&["offset"])?;
+    let offset = query.offset()?;
     let overview = overview::overview(&admin, None).await?;
     let mut regions: Vec<&str> = overview.clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
     regions.sort_unstable();

@@ -1,4 +1,5 @@
-//! The pieces that pages share. A state always has a shape and a word beside its colour.
+//! The HTML components that console pages share. A state is never shown by colour alone: it also has an icon and a
+//! label.
 
 use maud::{Markup, html};
 use mcdns_engine::{NameState, WorkloadState};
@@ -10,13 +11,13 @@ use mcdns_model::{
 use super::{Query, link};
 use crate::{ApiError, Page, names::name_state_label, overview::ClusterStatus, text::clock_time};
 
-/// How good a state is.
+/// The visual style of a state, which selects its colour and its icon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tone {
     Good,
     Warn,
     Bad,
-    /// Taken out on purpose.
+    /// Taken out of service on purpose, by a cordon or a drain.
     Paused,
     Neutral,
 }
@@ -79,7 +80,7 @@ pub(super) fn name_state(state: NameState) -> Markup {
     tone.badge(name_state_label(state))
 }
 
-/// The value of a state in a query.
+/// Formats a state as the value of the query parameter `workload`.
 pub(super) fn workload_parameter(state: WorkloadState) -> String {
     format!("{state:?}").to_lowercase()
 }
@@ -130,12 +131,12 @@ pub(super) fn percent(share: f64) -> String {
     }
 }
 
-/// A bar that is `filled` to this percentage. The number must stand beside it.
+/// Renders a bar that is `filled` to this percentage. Screen readers skip it, so show the number beside it.
 pub(super) fn bar(filled: f64) -> Markup {
     html! { svg.bar aria-hidden="true" { rect width=(format!("{filled:.1}%")) height="100%" {} } }
 }
 
-/// The first items, and the number of the others.
+/// Joins the first `most` items and counts the rest, as in `a, b and 3 more`.
 pub(crate) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: usize, separator: &str) -> String {
     let mut items = items.into_iter();
     let shown = items.by_ref().take(most).map(|item| item.to_string()).collect::<Vec<_>>().join(separator);
@@ -202,7 +203,8 @@ pub(super) fn card(title: &str, content: &Markup) -> Markup {
     html! { section.card { h2 { (title) } (content) } }
 }
 
-/// The first cell of each row says what the row is about. A status must follow soon, or a phone does not show it.
+/// Renders a table. Put the subject of a row in its first cell and the status close to it, because a narrow screen
+/// shows only the first columns.
 pub(super) fn table(heads: &[&str], rows: &Markup) -> Markup {
     html! { div.scroll { table { thead { tr { @for head in heads { th scope="col" { (head) } } } } tbody { (rows) } } } }
 }

@@ -35,15 +35,20 @@ impl Selection {
         }
     }
 
+    /// For a kind of route whose source is not enabled, returns a message that says so.
     pub(super) fn disabled_route_source(&self, kind: WorkloadKind) -> Option<String> {
-        // Settings without any source are not those of the installation if no member can be read either.
+        // If no member can be read, the settings are probably not those of the installation, and prove nothing.
         let is_known = self.members.directory.is_some() || self.members.kubernetes.is_some();
-        self.disabled(route_source(kind).filter(|_| is_known)?)
+        if !is_known {
+            return None;
+        }
+        self.disabled(route_source(kind)?)
     }
 
-    /// Explains an object that exists. `has_record` is true if a record object has its name.
+    /// Explains why an existing object is not selected. `has_record` is true if a record object has the same name.
     pub(super) fn why_not(&self, workload: &WorkloadRef, metadata: &Value, has_record: bool) -> String {
-        let (labels, annotations) = (texts(&metadata["labels"]), texts(&metadata["annotations"]));
+        let labels = texts(&metadata["labels"]);
+        let annotations = texts(&metadata["annotations"]);
         let by_selector = |source| {
             let is_selected = self.discovery.selector.matches(&labels);
             self.disabled(source).unwrap_or_else(|| {
@@ -89,7 +94,8 @@ impl Selection {
             }
             None => format!("it has no label {PUBLISH_LABEL}"),
         };
-        let (kind, name) = (workload.kind.as_str().to_ascii_lowercase(), &workload.name);
+        let kind = workload.kind.as_str().to_ascii_lowercase();
+        let name = &workload.name;
         let command =
             format!("kubectl -n {} label --overwrite {kind} {} {PUBLISH_LABEL}=true", name.namespace, name.name);
         let source = self.disabled(SourceKind::Labels).map(|why| format!("; also, {why}")).unwrap_or_default();
@@ -115,7 +121,7 @@ fn route_source(kind: WorkloadKind) -> Option<SourceKind> {
     }
 }
 
-/// A file may have values that are not strings.
+/// Converts labels or annotations to strings. In a file, a value may be an unquoted number or boolean.
 fn texts(map: &Value) -> BTreeMap<String, String> {
     let entries = map.as_object().into_iter().flatten();
     entries.map(|(key, value)| (key.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))).collect()
