@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Deprecated items of the released interface, implemented on top of their replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

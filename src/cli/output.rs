@@ -174,7 +174,8 @@ impl Output {
         }
         if !findings.is_empty() {
             let count = |severity: Severity| findings.iter().filter(|one| one.severity == severity).count();
-            let (errors, warnings) = (count(Severity::Error), count(Severity::Warning));
+            let errors = count(Severity::Error);
+            let warnings = count(Severity::Warning);
             self.say(&format!("{}, {}", plural(errors, "error"), plural(warnings, "warning")));
         }
     }
@@ -194,7 +195,7 @@ impl Output {
         }
         let mut table = comfy_table::Table::new();
         table.load_style(presets::NOTHING);
-        // A terminal of width 0 does not know its width.
+        // A terminal reports a width of 0 if its width is unknown.
         if table.width().is_some_and(|width| width > 0) {
             table.set_content_arrangement(ContentArrangement::Dynamic);
         }
@@ -243,22 +244,23 @@ fn keep_words_whole(table: &mut comfy_table::Table) {
     }
 }
 
-/// Quotes a word for a POSIX shell, if it needs that.
-pub(crate) fn quote(word: &str) -> String {
+/// Quotes an argument for a POSIX shell, unless it has only safe characters.
+pub(crate) fn quote(argument: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@".contains(character);
-    if !word.is_empty() && word.chars().all(is_plain) { word.to_owned() } else { always_quote(word) }
+    if !argument.is_empty() && argument.chars().all(is_plain) { argument.to_owned() } else { always_quote(argument) }
 }
 
-/// Quotes a word for a POSIX shell.
-pub(crate) fn always_quote(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
+/// Quotes an argument for a POSIX shell.
+pub(crate) fn always_quote(argument: &str) -> String {
+    format!("'{}'", argument.replace('\'', r"'\''"))
 }
 
 /// An error with its causes on one line, followed by the help texts of all parts.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
     const HELP: &str = "\n  help: ";
     let parts: Vec<String> = error.chain().map(ToString::to_string).collect();
-    let (mut messages, mut help) = (Vec::new(), String::new());
+    let mut messages = Vec::new();
+    let mut help = String::new();
     for part in &parts {
         let (message, more) =
             part.split_once(HELP).map_or((part.as_str(), None), |(message, more)| (message, Some(more)));

@@ -126,7 +126,8 @@ impl AdminPort {
         self.metrics().map(drop)
     }
 
-    /// Returns the metrics. They need no token, and tell every release of mcdns from another program on its port.
+    /// Returns the metrics. They need no token, and their prefix distinguishes any release of mcdns from another
+    /// program.
     pub(super) fn metrics(&self) -> Result<String> {
         let (status, body) = self.runtime.block_on(self.route.exchange(Request::get("/metrics"), SHORT_TIMEOUT))?;
         let metrics = String::from_utf8_lossy(&body);

@@ -20,7 +20,8 @@ pub(super) fn run(settings: &Settings, output: Output) -> Result<Outcome> {
         host::add(&mut builder, settings, recovered).await?;
         builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
         output.say(&format!("reporting as the agent {}", settings.site_options().name));
-        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
         // An agent has nothing to reload.
         let _hangup = signal(SignalKind::hangup())?;
         let stop = async {

@@ -61,9 +61,11 @@ pub(super) async fn withdrawals(
     Ok(problems)
 }
 
+/// Converts the limits in an agent's Site to a link, against which the entries of a report can be checked.
 fn limits(spec: &SiteSpec) -> Link {
     let set = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect();
-    let (clusters, namespaces) = (set(&spec.clusters), spec.namespaces.as_deref().map(set));
+    let clusters = set(&spec.clusters);
+    let namespaces = spec.namespaces.as_deref().map(set);
     Link { role: SiteRole::Agent, clusters, namespaces, ..Link::default() }
 }
 

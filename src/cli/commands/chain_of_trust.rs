@@ -23,9 +23,9 @@ pub(super) struct ApexRecords(Vec<Record>);
 
 /// Why a server's records were not found to be valid.
 enum Problem {
-    /// The chain of trust breaks. Contains the place.
+    /// The chain of trust is broken. The text says where.
     Broken(String),
-    /// Resolvers may validate the records, but mcdns cannot. Contains what it does not support.
+    /// Resolvers may be able to validate the records, but mcdns cannot. The text names what it does not support.
     Unsupported(String),
 }
 

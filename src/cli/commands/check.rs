@@ -35,7 +35,9 @@ pub(super) fn check(
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let (host, view, arguments) = (arguments.host(), arguments.view.as_deref(), &arguments.command);
+    let host = arguments.host();
+    let view = arguments.view.as_deref();
+    let arguments = &arguments.command;
     let apex = arguments.delegation.as_ref();
     if view.is_some() && (apex.is_none() || arguments.paths.is_empty() && host.is_none()) {
         bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
@@ -139,12 +141,15 @@ fn check_directory(
     }
     let engine = select_view(&loaded.engine, view, None)?;
     let zone = apex.and_then(|apex| delegation::zone_from_snapshot(apex, engine.snapshot()));
-    if let Some(view) = engine.view().filter(|_| zone.is_some()) {
+    if zone.is_some()
+        && let Some(view) = engine.view()
+    {
         output.say(&format!("the delegation is compared with view {}; --view selects another", view.name));
     }
-    let (mut findings, has_host) = (loaded.diagnostics, settings.kubernetes.enabled.value == Some(true));
+    let mut findings = loaded.diagnostics;
+    let has_host = settings.kubernetes.enabled.value == Some(true);
     if has_host {
-        // The host may have the Domains and the clusters.
+        // The directory may be empty, because the Domains and the clusters can be in the host cluster.
         findings.retain(|finding| finding.code != FindingCode::EmptyFederation);
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
@@ -155,7 +160,8 @@ fn check_directory(
     let views = publisher_views(settings);
     for destination in destinations(settings).0 {
         let name = destination.publisher.name();
-        let (view, omitted) = (views.engine(&loaded.engine, name), views.omitted(name));
+        let view = views.engine(&loaded.engine, name);
+        let omitted = views.omitted(name);
         findings.extend(view.iter().flat_map(|view| mcdns_publish::conflicts(&destination, view, omitted)));
         let is_missing =
             |apex: &&OwnerName| !has_host && view.as_ref().is_some_and(|view| view.snapshot().zone(apex).is_none());

@@ -91,7 +91,8 @@ fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
             }
         }
     }
-    let (unused, drains) = ((0, BTreeSet::new()), DrainSummary::all(engine, None));
+    let unused = (0, BTreeSet::new());
+    let drains = DrainSummary::all(engine, None);
     let row = |(name, state): (&ClusterName, &ClusterState)| {
         let (records, targets) = usage.get(name).unwrap_or(&unused);
         let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
@@ -106,18 +107,23 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
     let condition = |kind: &str| conditions.into_iter().flatten().find(|condition| condition.kind == kind);
     let health_condition = condition("Ready").or_else(|| condition("Offline"));
     let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
-    let reason = fact.ready.as_ref().or(fact.offline.as_ref()).and_then(|condition| condition.reason.as_deref());
-    let (mut reason, mut message) = (reason, health_condition.and_then(|condition| non_empty(&condition.message)));
-    if let Some((condition, why)) = fact.unreadable_conditions().next().filter(|_| state.health == Health::Ready) {
-        (reason, message) = (Some(condition), Some(why.message.to_string()));
+    let mut reason = fact.ready.as_ref().or(fact.offline.as_ref()).and_then(|condition| condition.reason.as_deref());
+    let mut message = health_condition.and_then(|condition| non_empty(&condition.message));
+    if state.health == Health::Ready
+        && let Some((condition, why)) = fact.unreadable_conditions().next()
+    {
+        reason = Some(condition);
+        message = Some(why.message.to_string());
     }
     // Argo CD stores no cluster health, and the replicas do not store the results of their probes.
     let is_probed = fact.inventory == Some(Inventory::ArgoCd) && state.object.origin.is_none();
     if is_probed {
-        (reason, message) = (Some("ProbedByReplicas"), Some("see /findings on the admin port of a replica".to_owned()));
+        reason = Some("ProbedByReplicas");
+        message = Some("see /findings on the admin port of a replica".to_owned());
     }
     if fact.is_under_traffic_control {
-        (reason, message) = (Some("TrafficControl"), None);
+        reason = Some("TrafficControl");
+        message = None;
     }
     let annotation = live.and_then(|cluster| cluster.metadata.annotations.get(CORDON_ANNOTATION));
     Row {
@@ -200,7 +206,9 @@ fn one_line(text: &str) -> String {
 /// As kubectl shows it: `45s`, `12m`, `5h`, `3d`, `2y40d`.
 fn age(milliseconds: i64) -> String {
     let seconds = milliseconds.max(0) / 1000;
-    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
+    let days = seconds / 86_400;
     match (minutes, hours, days) {
         (0..2, _, _) => format!("{seconds}s"),
         (_, 0..2, _) => format!("{minutes}m"),

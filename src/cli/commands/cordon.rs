@@ -43,7 +43,7 @@ pub(super) fn cordon(all: &WithDryRun<Cordon>, settings: &Settings, output: Outp
         return at_replica(admin, &arguments.cluster, Method::POST, settings, output);
     }
     let reason = arguments.reason.as_deref().unwrap_or_default();
-    // First, because the cordon removes the cluster's targets from the statuses that this reads.
+    // This must precede the cordon, which removes the cluster's targets from the record statuses that are read here.
     let emptied = live::emptied_by_cordon(&arguments.host, &arguments.cluster, settings, output);
     let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings, output)?;
     output.say(&match before.as_deref() {
@@ -141,7 +141,8 @@ fn at_host(
 }
 
 fn at_replica(admin: &str, cluster: &str, method: Method, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (route, scope) = (format!("clusters/{}/cordon", escape(cluster)), [("scope", Some("replica".to_owned()))]);
+    let route = format!("clusters/{}/cordon", escape(cluster));
+    let scope = [("scope", Some("replica".to_owned()))];
     let response: CordonResponse =
         AdminPort::at(Some(admin), settings)?.request(method, &route, &scope, SHORT_TIMEOUT)?;
     output.say(&response.text(cluster));

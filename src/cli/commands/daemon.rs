@@ -77,7 +77,8 @@ impl Builder {
         let (authority, tasks) =
             Authority::add_to(settings, self.host.as_ref(), &self.servers, &self.runtime, &mut self.components)?;
         self.admin.authority = Arc::new(authority);
-        let (authority, store) = (self.admin.authority.clone(), self.runtime.store().clone());
+        let authority = self.admin.authority.clone();
+        let store = self.runtime.store().clone();
         self.admin.metrics.add(move |families| collect_authority(&authority, &store.load(), families));
         let sockets = self.sockets.map_or_else(|| Sockets::new(settings), Ok)?;
         let mut runtime = Runtime::launch(settings, sockets, self.components, self.inbox, telemetry::set_level)?;
@@ -93,7 +94,7 @@ impl Builder {
     }
 }
 
-/// The findings for the start-up summary. Those about the settings are printed earlier.
+/// Returns the findings for the start-up summary, without the warnings about the settings, which were printed earlier.
 pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
     // The initial review has just computed the findings of the engine.
     let of_sources =
@@ -106,9 +107,10 @@ pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Findin
     findings
 }
 
-/// Returns `None` if the default address is in use.
+/// Opens the admin port. If the default address is in use, returns `None`; for a configured address that is an error.
 async fn bind_admin(settings: &Settings, took_over: bool) -> Result<Option<TcpListener>> {
-    let (address, deadline) = (settings.admin.value, Instant::now() + HANDOVER_TIMEOUT);
+    let address = settings.admin.value;
+    let deadline = Instant::now() + HANDOVER_TIMEOUT;
     loop {
         match TcpListener::bind(address) {
             Ok(listener) => return Ok(Some(listener)),

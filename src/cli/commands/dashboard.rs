@@ -57,7 +57,8 @@ pub(super) fn dashboard(arguments: &Dashboard, settings: &Settings, output: Outp
         });
         forwarder.replica().await?;
         let listener = bind(arguments.listen).await?;
-        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
         open_console(&format!("http://{}/", listener.local_addr()?), arguments, output)?;
         loop {
             tokio::select! {

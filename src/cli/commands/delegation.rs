@@ -36,7 +36,8 @@ const RESOLVER_HELP: &str = "name a resolver with --resolver ADDR, or the server
 /// What a host cluster knows about a zone.
 #[derive(Default)]
 pub(super) struct Installed {
-    /// It lacks the records of master files, so it counts only if no server of the zone answers.
+    /// The zone as computed from the host. It lacks the records of master files, so it is used only if no server of the
+    /// zone answers.
     zone: Option<ZoneSays>,
     other_sites: BTreeSet<IpAddr>,
 }
@@ -115,11 +116,11 @@ pub(super) async fn check(
         Some(zone) => zone,
         None => zone_from_servers(apex, &addresses, &responses).await.or(installed.zone).unwrap_or_default(),
     };
-    // Each linked site counts its own serials.
+    // Each linked site numbers its SOA serials independently, so linked sites are left out of the comparison.
     let is_linked = |address| installed.other_sites.contains(&address) || is_joined_site(apex, &zone, address);
     let copies = addresses.iter().zip(&responses).filter(|(address, _)| !is_linked(address.ip()));
     let serials = delegation::serials(apex, &copies.map(|(_, response)| response.clone()).collect::<Vec<_>>());
-    // Servers that do not answer have their findings already.
+    // Servers that do not answer are already reported, so the chain of trust is checked only at the others.
     let parent_servers =
         filter_servers(parent_servers, &parents, |response| matches!(response, ParentSays::Delegates { .. }));
     let servers =
@@ -130,7 +131,9 @@ pub(super) async fn check(
     let mut findings = delegation::compare(apex, &parents, &zone, &responses, &unresolved);
     findings.retain(|finding| finding.code != FindingCode::DelegationSerial);
     findings.extend(serials);
-    findings.extend(zone.signed.then(|| chain_of_trust::verify(apex, &name, &anchors, &keys)).into_iter().flatten());
+    if zone.signed {
+        findings.extend(chain_of_trust::verify(apex, &name, &anchors, &keys));
+    }
     findings.sort();
     Ok(findings)
 }

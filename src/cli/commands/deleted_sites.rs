@@ -26,7 +26,9 @@ pub(super) async fn sites_in_force(host: &Host, settings: &Settings) -> Result<S
     }
     for (name, link) in &header.links {
         let site = link.manifest.as_deref().and_then(|text| serde_json::from_str::<Site>(text).ok());
-        if let Some(site) = site.filter(|_| !has_unlinked(&sites, name, link.epoch)) {
+        if let Some(site) = site
+            && !has_unlinked(&sites, name, link.epoch)
+        {
             sites.entry(name.to_string()).or_insert(Site { is_deleted: true, ..site });
         }
     }

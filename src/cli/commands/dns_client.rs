@@ -25,7 +25,7 @@ use tokio::{
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The TC bit in the third octet of a message (RFC 1035 section 4.1.1).
 const TRUNCATED: u8 = 0x02;
-/// How often a query is sent over UDP before it times out.
+/// How many times a query is sent over UDP before it times out.
 const UDP_ATTEMPTS: usize = 2;
 /// The advertised EDNS UDP payload size (RFC 9715 section 3.1).
 const UDP_PAYLOAD_SIZE: u16 = 1232;
@@ -78,8 +78,8 @@ pub(super) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_t
     Ok(answer_data(answer, record_type))
 }
 
-/// Like [`resolve_strictly`], for the NS records of the name itself. A resolver follows a CNAME and returns those of
-/// its target, but a name with a CNAME is no zone apex (RFC 2181 section 10.1).
+/// Like [`resolve_strictly`], for the NS records that the name itself owns. A resolver follows a CNAME and returns the
+/// NS records of its target. They are dropped, because a name with a CNAME is not a zone apex (RFC 2181 section 10.1).
 pub(super) async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
     let mut answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
     ensure_resolved(&answer)?;
@@ -142,7 +142,7 @@ pub(super) fn has_route(server: SocketAddr) -> bool {
 
 fn request(name: &Name, record_type: RecordType, recursion: bool) -> Message {
     let mut id = [0; 2];
-    // Without a random id, the port is still hard to guess.
+    // If no random ID is available, the source port is still hard to guess.
     let _ = getrandom::fill(&mut id);
     let mut message = Message::new(u16::from_be_bytes(id), MessageType::Query, OpCode::Query);
     message.metadata.recursion_desired = recursion;

@@ -118,7 +118,8 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
 
 /// Removes drains.
 pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (request, store) = (scope(target), Store::open(target, settings, output)?);
+    let request = scope(target);
+    let store = Store::open(target, settings, output)?;
     let response: UndrainResponse = match &store {
         Store::Server(port) => at_server(port, Method::DELETE, target, &request)?,
         Store::Host { runtime, client, namespace } => {
@@ -165,8 +166,10 @@ fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Res
 /// Polls a drain until it completes, is removed or times out. An outage of the server or the host does not end the
 /// wait.
 fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, output: Output) -> Outcome {
-    let (bar, started) = (output.progress_bar(), Instant::now());
-    let (mut line, mut shown) = (progress(drain), String::new());
+    let bar = output.progress_bar();
+    let started = Instant::now();
+    let mut line = progress(drain);
+    let mut shown = String::new();
     let mut last_progress = started;
     let failure = loop {
         if line != shown {

@@ -34,7 +34,8 @@ pub(super) fn explain(
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let (arguments, view) = (&all.command, all.view.as_deref());
+    let arguments = &all.command;
+    let view = all.view.as_deref();
     let admin = arguments.admin_url.server(arguments.admin);
     let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
     if let Some(workload) = explain_object::workload(all, settings)? {
@@ -51,7 +52,8 @@ pub(super) fn explain(
     let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&ServedView<'_>) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
         in_views(&loaded.engine, view, arguments.client, |engine| {
-            let (mut explanation, views) = (explain(engine), publisher_views(settings));
+            let mut explanation = explain(engine);
+            let views = publisher_views(settings);
             for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
                 let zones = settings.delegated_zones(&one.name).iter();
                 explanation
@@ -102,7 +104,7 @@ pub(super) fn explain(
 
 /// Locates clients as a server with these settings would. The database is read only if there is a client to locate.
 fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, output: Output) -> ClientMap {
-    let file = settings.clients.geoip_database.value.as_deref().filter(|_| client.is_some());
+    let file = if client.is_some() { settings.clients.geoip_database.value.as_deref() } else { None };
     let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[finding.finding])).ok());
     engine.facts().client_map(&settings.client_options(), geoip.map(Arc::new))
 }
@@ -171,7 +173,7 @@ fn clusters_table(record: &RecordExplanation, output: Output) -> String {
     output.table(&["CLUSTER", "LOCALITY", "USED", "TARGETS", "WHY"], &rows)
 }
 
-/// One row for each address; the first of a pool has its share.
+/// Renders one row for each address. Only the first row of a pool shows its name, tier, weight and share.
 fn pools_table(traffic: &TrafficExplanation, output: Output) -> String {
     let or_dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
     let rows = |pool: &PoolExplanation| {

@@ -21,7 +21,8 @@ use crate::{
 
 /// Returns the object that the arguments name; `None` for a DNS name.
 pub(super) fn workload(arguments: &ExplainArguments, settings: &Settings) -> Result<Option<WorkloadRef>> {
-    let (command, text) = (&arguments.command, arguments.command.name.to_string());
+    let command = &arguments.command;
+    let text = arguments.command.name.to_string();
     let (kind, name) = text.split_once('/').unwrap_or_default();
     if parse_kind(kind).is_none() && arguments.namespace.is_none() {
         return Ok(None);
@@ -58,7 +59,8 @@ pub(super) fn explain(arguments: &args::Explain, workload: &WorkloadRef, choice:
         }
         None => {
             let port = choice.local_first()?;
-            let (mut explained, flags): (ExplainedObject, _) = (ask(&port)?, choice.flags(Some(&port)));
+            let mut explained: ExplainedObject = ask(&port)?;
+            let flags = choice.flags(Some(&port));
             explained.findings.iter_mut().for_each(|text| *text = flags.complete(text));
             explained
         }

@@ -1,4 +1,6 @@
-//! `mcdns failback`. It reads and writes nothing but the TrafficPolicy, so that its team can run it.
+//! `mcdns failback`: ends the pins that keep workloads on the tier to which they have failed over.
+//!
+//! The command reads and writes only the TrafficPolicy, so that the team that owns the policy can run it.
 
 use std::time::Duration;
 

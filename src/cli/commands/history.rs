@@ -22,7 +22,7 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
         ("since", arguments.since.clone()),
         ("until", arguments.until.clone()),
         ("entry", arguments.entry.map(|id| id.to_string())),
-        // One page has room for a whole timeline.
+        // The largest page can hold the whole timeline.
         ("limit", Some(PAGE_SIZE.to_string())),
     ];
     let mut timeline: TimelinePage = port.request(Method::GET, "timeline", &query, SHORT_TIMEOUT)?;

@@ -39,7 +39,8 @@ pub(super) async fn add(
     builder.host = Some(client.clone());
     let karmada = kube_clients::karmada(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
-    let (saved, report_changes) = (saved_report(builder.components.setup.state.as_ref()), ReportChanges::default());
+    let saved = saved_report(builder.components.setup.state.as_ref());
+    let report_changes = ReportChanges::default();
     let changes = report_changes.clone();
     let (mut source, mut first) =
         KubernetesSource::launch(client.clone(), karmada, settings, recovered, Some(&saved), move |batch, report| {
@@ -81,8 +82,10 @@ pub(super) async fn add(
         tokio::spawn(token_expiry::watch(source.handle().clone(), builder.runtime.clone(), system));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
-        let (runtime, leadership) = (builder.runtime.clone(), controller.leadership());
-        let (system, changes) = (settings.system_namespace.value.clone(), report_changes.clone());
+        let runtime = builder.runtime.clone();
+        let leadership = controller.leadership();
+        let system = settings.system_namespace.value.clone();
+        let changes = report_changes.clone();
         tokio::spawn(keep_linked(client.clone(), system, runtime.clone(), leadership.clone(), changes, site_objects));
         self_check::start(client.clone(), settings, runtime.clone(), leadership.clone());
         let writer = ReportWriter::start(client.clone(), settings, runtime, leadership, report_changes);
@@ -97,14 +100,16 @@ pub(super) async fn add(
     Ok((leadership, storage))
 }
 
-/// Starts to read the other sites. Also returns the Sites, for the writer.
+/// Starts to read the reports of the other sites. Also returns a channel with the current Site objects.
 fn read_sites(
     builder: &mut Builder,
     client: kube::Client,
     settings: &Settings,
 ) -> (SiteReader, watch::Receiver<Arc<SiteObjects>>) {
-    let (servers, (objects, receiver)) = (watch::Sender::default(), watch::channel(Arc::default()));
-    (builder.servers, builder.components.setup.site) = (servers.subscribe(), settings.site_options());
+    let servers = watch::Sender::default();
+    let (objects, receiver) = watch::channel(Arc::default());
+    builder.servers = servers.subscribe();
+    builder.components.setup.site = settings.site_options();
     let saved = saved_sites(builder.components.setup.state.as_ref());
     let reader = SiteReader::start(
         client,

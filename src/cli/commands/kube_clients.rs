@@ -91,7 +91,7 @@ pub(super) fn context_namespace(host: &Host, settings: &Settings) -> Option<Stri
     host_context(host, settings)?.context?.namespace
 }
 
-/// The client of the Karmada API server, if the settings name one apart from the host.
+/// Creates a client for the Karmada API server, if the settings have a separate kubeconfig for it.
 pub(super) async fn karmada(settings: &Settings) -> Result<Option<Client>> {
     let file = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());
     let Some(file) = file else { return Ok(None) };

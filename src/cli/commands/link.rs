@@ -22,7 +22,8 @@ use crate::{
 
 /// The interval between two checks while a command waits for a site.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// `link` warns of tokens that an outage of this length would outlast.
+/// `link` warns about a token that expires within this time, because an outage of that length would prevent its
+/// renewal.
 const SHORT_TOKEN_LIFE: Duration = Duration::from_hours(7 * 24);
 
 /// The operator's access to the hosts of all sites.
@@ -56,7 +57,8 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
     let contexts = Contexts::read(&arguments.hosts, settings)?;
     let warn = |text: &str| output.say(&format!("{}: {text}", output.paint(Paint::Odd, "warning")));
     single_thread_runtime()?.block_on(async {
-        let (mut hosts, mut endpoints) = (Vec::new(), Vec::new());
+        let mut hosts = Vec::new();
+        let mut endpoints = Vec::new();
         for context in
             arguments.servers.iter().chain(arguments.context.iter().filter(|one| !arguments.servers.contains(one)))
         {
@@ -144,7 +146,8 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
 
 /// Returns the reports that are still missing after the timeout.
 async fn await_reports(hosts: &[Host], sites: &[Installation], timeout: Duration) -> Result<Vec<String>> {
-    let (deadline, mut missing) = (Instant::now() + timeout, Vec::new());
+    let deadline = Instant::now() + timeout;
+    let mut missing = Vec::new();
     while Instant::now() < deadline {
         missing = link::missing_reports(hosts, sites).await?;
         if missing.is_empty() {
@@ -165,7 +168,8 @@ fn role(site: &Site) -> String {
 
 /// Renders one line per step, or the objects grouped by the site that gets them.
 fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool) -> Result<String> {
-    let (mut text, mut steps) = (String::new(), plan.steps.clone());
+    let mut text = String::new();
+    let mut steps = plan.steps.clone();
     if as_yaml {
         steps.sort_by_key(|(index, _)| *index);
     }
@@ -173,7 +177,7 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
         let site = &sites[index].name;
         let (verb, what) = match step {
             Step::Apply(object) if as_yaml => {
-                // Tools that split the output by cluster drop comments.
+                // The site is also named in a label, because tools that split the output by cluster drop comments.
                 let mut value = object.value().clone();
                 value["metadata"]["labels"]["mcdns.io/apply-at"] = site.as_str().into();
                 for (key, mark) in mcdns_api::NO_PRUNE {
@@ -197,7 +201,8 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
 
 /// Makes a linked server the coordinator.
 pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (contexts, name) = (Contexts::read(&arguments.hosts, settings)?, &arguments.site);
+    let contexts = Contexts::read(&arguments.hosts, settings)?;
+    let name = &arguments.site;
     single_thread_runtime()?.block_on(async {
         let host = contexts.host(arguments.context.as_deref(), "--context")?;
         let objects = sites_in_force(&host, settings).await?;

@@ -74,7 +74,7 @@ pub(super) fn is_configured(settings: &Settings) -> bool {
 
 /// The directory to read instead of a host: the `named` one, or else that of the settings unless a host is preferred.
 pub(super) fn directory_to_read<'a>(named: Option<&'a Path>, host: &Host, settings: &'a Settings) -> Option<&'a Path> {
-    named.or_else(|| settings.directory.value.as_deref().filter(|_| !is_preferred(host, settings)))
+    if named.is_some() || is_preferred(host, settings) { named } else { settings.directory.value.as_deref() }
 }
 
 /// The objects that were read from a host cluster.
@@ -247,7 +247,10 @@ pub(super) fn emptied_by_cordon(
     Ok(mcdns_admin::cordon::emptied(&engine, &update))
 }
 
-/// Load balancers may not resolve on this machine. Without views, it only matters that each has some address.
+/// Returns addresses for the host names of load balancers, which may not resolve on this machine.
+///
+/// Without views, it only matters that each load balancer has some address, so a placeholder is used. Views filter by
+/// address, so they need the real ones.
 fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observation>> {
     let hosts: std::collections::BTreeSet<String> = engine.inspect().host_names().map(ToString::to_string).collect();
     if engine.views().is_empty() || hosts.is_empty() {
@@ -320,7 +323,9 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
     progress.finish_and_clear();
     if only.is_none() {
         load::report_unread_updates(settings, output);
-        if let Some(read) = read.as_ref().ok().filter(|_| !settings.has_file()) {
+        if !settings.has_file()
+            && let Ok(read) = &read
+        {
             output.say(if read.installed.is_some() {
                 "note: using the installed settings, without master files and dynamic records"
             } else {
@@ -388,8 +393,10 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
     // Clusters come first, so that an access error names them.
     resources.sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
     let mut objects = Vec::new();
-    let (mut observations, mut diagnostics) = (Vec::new(), Vec::new());
-    let (mut installed_kinds, mut stamps) = (0, BTreeMap::new());
+    let mut observations = Vec::new();
+    let mut diagnostics = Vec::new();
+    let mut installed_kinds = 0;
+    let mut stamps = BTreeMap::new();
     for resource in resources {
         let Some(path) = resource.listing_path(namespace) else { continue };
         let found = list(client, &path, resource, &mut diagnostics).await?;
@@ -479,7 +486,8 @@ async fn list(
     resource: &ResourceType,
     notes: &mut Vec<Diagnostic>,
 ) -> Result<Option<Vec<Value>>> {
-    let (api_version, kind) = (resource.api_versions[0], resource.kind_name());
+    let api_version = resource.api_versions[0];
+    let kind = resource.kind_name();
     let mut objects = Vec::new();
     let mut from = String::new();
     loop {
@@ -532,7 +540,7 @@ fn written_conditions(record: &Value) -> Option<Vec<String>> {
     Some(written.iter().map(shown).collect())
 }
 
-/// The objects in a member that give a record these load balancers.
+/// Builds the member objects that would give a record these load balancers.
 fn backends(
     is_ingress: bool,
     cluster: &ClusterName,

@@ -33,7 +33,7 @@ const SAMPLING_TIME: Duration = Duration::from_secs(5);
 struct Lookup {
     name: Name,
     types: Vec<RecordType>,
-    /// Servers to ask; those of the zone when empty.
+    /// The servers to query. If this is empty, the zone's name servers are looked up.
     servers: Vec<SocketAddr>,
     /// Print one line per address, like `dig +short`.
     short: bool,
@@ -50,7 +50,8 @@ pub(super) fn lookup(
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let (mut servers, mut zone) = (wanted.server.clone(), None);
+    let mut servers = wanted.server.clone();
+    let mut zone = None;
     if servers.is_empty() && arguments.settings_file().is_some() {
         let plain = settings.listen.value.iter().filter(|listener| listener.service == Service::Plain);
         servers.extend(plain.map(|listener| listener.address));
@@ -144,7 +145,9 @@ impl Lookup {
             {
                 outcome = Outcome::Findings;
             }
-            if let Some(zone) = self.zone.as_ref().filter(|_| self.servers.is_empty() && outcome == Outcome::Fine)
+            if let Some(zone) = &self.zone
+                && self.servers.is_empty()
+                && outcome == Outcome::Fine
                 && answers.iter().all(|(_, response, _)| response.status == "NXDOMAIN")
             {
                 outcome = Outcome::Findings;
@@ -173,7 +176,8 @@ impl Lookup {
         let mut counts: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         let started = Instant::now();
         for round in 0..MAX_SAMPLES {
-            // Servers may see different source addresses, so each round names one client, from the range of RFC 2544.
+            // Servers may see different source addresses, so each round sends all of them the same EDNS Client Subnet,
+            // from the benchmarking range of RFC 2544.
             let client = Some(Ipv4Addr::new(198, 18, round, 0));
             let answers = try_join_all(servers.iter().map(|server| query(client, *server, &self.name, record_type)));
             let Ok(answers) = answers.await else { return false };
@@ -221,7 +225,8 @@ fn rows_of(
         return vec![vec![server.to_string(), status, name.to_ascii(), String::new(), asked.to_string(), nothing]];
     }
     let row = |Received { owner, ttl, record_type, data }: &Received| {
-        let (ttl, record_type) = (ttl.to_string(), record_type.to_string());
+        let ttl = ttl.to_string();
+        let record_type = record_type.to_string();
         vec![server.to_string(), status.clone(), owner.fqdn(), ttl, record_type, data.clone()]
     };
     response.records.iter().map(row).collect()

@@ -137,7 +137,9 @@ fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
     access.events = events;
     let rights = Rights::of(&access.sources);
     // The host may be linked later, and linked sites recognise a cluster by its identity.
-    (access.resources, access.identity, access.revoke) = (rights.member, true, arguments.revoke_tokens);
+    access.resources = rights.member;
+    access.identity = true;
+    access.revoke = arguments.revoke_tokens;
     access.credential = match (arguments.eks_cluster.clone(), arguments.non_expiring_token) {
         (Some(cluster), _) => Some(Credential::Iam {
             cluster,
@@ -180,7 +182,7 @@ pub(super) fn unjoin(arguments: &Unjoin, settings: &Settings, output: Output) ->
     let member: MemberName = arguments.name.parse()?;
     let kubeconfig = kube_clients::kubeconfig(arguments.clusters.kubeconfig.as_deref(), "")?;
     let contexts = contexts(&kubeconfig, &arguments.name, &arguments.clusters);
-    // A cluster that is gone may be gone from the kubeconfig too.
+    // A cluster that no longer exists may also have been removed from the kubeconfig.
     let (member_context, host_context) = match contexts {
         Ok((member, host)) => (Some(member), host),
         Err(_) if arguments.force => {
@@ -256,7 +258,8 @@ fn step_reporter(progress: &ProgressBar, output: Output) -> impl FnMut(String) +
 /// Renders a dry run: one line per object, or the objects as YAML, each under a comment that names its cluster.
 fn render_dry_run(request: &JoinRequest, access: &Access, arguments: &Join) -> Result<String> {
     let objects = arguments.output.is_some();
-    let (in_member, mut token) = (access.member_objects(request), Token::placeholder());
+    let in_member = access.member_objects(request);
+    let mut token = Token::placeholder();
     if let Some(secret) = in_member.iter().find(|object| object.kind() == "Secret") {
         token = Token { secret: format!("<token from {secret} in the member>"), expires: NEVER_EXPIRES.to_owned() };
     } else if !access.has_account() {

@@ -155,7 +155,7 @@ fn with_telemetry(arguments: &CommandLine, settings: &Settings, output: Output) 
     let serves = matches!(arguments.command, Command::Demo(_) | Command::Try(_) | Command::Run(_) | Command::Serve(_));
     let level = &settings.log_level.value;
     let level = match arguments.command {
-        // It reports each cluster once, instead of each watch.
+        // `mcdns try` reports errors once per cluster, so the log lines of the individual watches are turned off.
         Command::Try(_) => format!("{level},kube_client=off,mcdns_sources::kubernetes=off"),
         _ if serves => level.clone(),
         _ => format!("{level},kube_client=off"),

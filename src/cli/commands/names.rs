@@ -1,4 +1,4 @@
-//! `mcdns names`: the list of the console, in a terminal.
+//! `mcdns names`: lists the names of a running server, like the console's page "Names".
 
 use anyhow::Result;
 use mcdns_admin::{

@@ -50,9 +50,12 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     if let Some(to) = arguments.to.as_deref().filter(|to| !names.contains(to)) {
         bail!("there is no publisher {to}\n  help: the publishers are {}", names.join(", "));
     }
-    let (engine, views) = (loaded.engine, publisher_views(settings));
+    let engine = loaded.engine;
+    let views = publisher_views(settings);
     let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
-    let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
+    let mut plans = Vec::new();
+    let mut failed = Vec::new();
+    let mut findings = loaded.diagnostics;
     findings.retain(|finding| finding.severity != Severity::Info);
     let mut limitations = BTreeSet::new();
     single_thread_runtime()?.block_on(async {
@@ -63,7 +66,9 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
                 .omitting(views.omitted(one.publisher.name()).clone());
             for apex in &written_zones(one) {
                 let (_, leadership) = watch::channel(false);
-                let (publisher, manager, guard) = (one.publisher.clone(), manager.clone(), GuardOptions::default());
+                let publisher = one.publisher.clone();
+                let manager = manager.clone();
+                let guard = GuardOptions::default();
                 let leadership = Arc::new(leadership);
                 let zone = PublishedZone::new(publisher, manager, apex.clone(), one.options, guard, leadership)
                     .beside(one.neighbours())
@@ -89,7 +94,8 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
 }
 
 fn from_server(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<PlanAnswer> {
-    let (admin, to) = (arguments.admin_url.server(arguments.admin), ("to", arguments.to.clone()));
+    let admin = arguments.admin_url.server(arguments.admin);
+    let to = ("to", arguments.to.clone());
     let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];

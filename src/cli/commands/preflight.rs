@@ -73,7 +73,7 @@ fn certificates(settings: &Settings) -> Vec<Finding> {
     findings
 }
 
-/// Findings for the credentials of clients.
+/// Reports the password, certificate and key files of the SkyDNS, Nacos and tracing clients that cannot be read.
 fn unreadable_files(settings: &Settings) -> Vec<Finding> {
     let skydns = &settings.skydns;
     let files = [
@@ -98,7 +98,8 @@ fn unreadable_files(settings: &Settings) -> Vec<Finding> {
 
 /// Findings for the user and the state directory. The server may run elsewhere, so a missing user is only a warning.
 fn user_and_state_dir(settings: &Settings) -> Vec<Finding> {
-    let (server, mut findings) = (&settings.server, Vec::new());
+    let server = &settings.server;
+    let mut findings = Vec::new();
     if let Some(Err(error)) = server.user.value.as_ref().map(|user| find_account(&user.user, user.group.as_deref())) {
         let severity = if matches!(error, PrivilegeError::Root(_)) { Severity::Error } else { Severity::Warning };
         findings.push(server.user.origin.place(Finding { severity, ..warning(error.to_string()) }.field("serve.user")));
@@ -110,14 +111,16 @@ fn user_and_state_dir(settings: &Settings) -> Vec<Finding> {
     findings
 }
 
-/// Findings for the kubeconfigs that the settings name. The default one depends on where the server runs.
+/// Checks the kubeconfigs that the settings name. The default kubeconfig is not checked, because it depends on where
+/// the server runs.
 fn kubeconfigs(settings: &Settings) -> Vec<Finding> {
     let unusable = |field: &str, file: Option<&Path>, context: Option<&str>| {
         let message = format!("the kubeconfig {} cannot be used", file?.display());
         let check = || anyhow::Ok(kubeconfig::config(&kubeconfig::read(file)?, context)?);
         Some(error_finding(&check().context(message).err()?).field(field))
     };
-    let (file, context) = (&settings.kubernetes.kubeconfig, settings.kubernetes.context.value.as_deref());
+    let file = &settings.kubernetes.kubeconfig;
+    let context = settings.kubernetes.context.value.as_deref();
     let host = unusable("sources.kubernetes.kubeconfig", file.value.as_deref(), context);
     let karmada = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());
     let karmada = unusable("sources.karmada.kubeconfig", karmada, None);

@@ -1,4 +1,4 @@
-//! `mcdns settings`.
+//! `mcdns settings`: prints the effective settings, either local or as installed in a host cluster.
 
 use anyhow::{Result, ensure};
 use kube::ResourceExt as _;
@@ -9,7 +9,8 @@ use crate::{args::command_line::SettingsArguments, output::Output, settings::Set
 
 /// Prints the local settings, or the installed ones if a flag selects a host cluster.
 pub(super) fn print(arguments: &SettingsArguments, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (host, server) = (&arguments.host, &arguments.command.server);
+    let host = &arguments.host;
+    let server = &arguments.command.server;
     if host.context.is_none() && host.kubeconfig.is_none() && host.kubefed_namespace.is_none() {
         output.print(&settings.describe())?;
         return Ok(Outcome::Fine);

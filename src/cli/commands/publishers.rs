@@ -28,8 +28,10 @@ pub(crate) fn destinations(settings: &Settings) -> (Vec<Destination>, Vec<Findin
 
 /// Like [`destinations`], with keys that may change later.
 pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (Vec<Destination>, Vec<Finding>) {
-    let (publish, empty_levels) = (&settings.publish.value, settings.empty_levels.value);
-    let (mut accepted, mut findings) = (Vec::new(), Vec::new());
+    let publish = &settings.publish.value;
+    let empty_levels = settings.empty_levels.value;
+    let mut accepted = Vec::new();
+    let mut findings = Vec::new();
     let Some(manager) = &publish.manager else { return (Vec::new(), findings) };
     for (index, one) in publish.to.iter().enumerate() {
         if let Some(why) = publish.to[..index]
@@ -111,16 +113,20 @@ fn publisher(
         "etcd" => mcdns_etcd::open(&settings.name, &settings.zones, manager, &settings.provider.value),
         "route53" => mcdns_route53::open(&settings.name, &settings.zones, manager, &settings.provider.value),
         "rfc2136" => {
-            let (section, view) = (&settings.provider.value, rfc2136_view(all, &settings.name));
+            let section = &settings.provider.value;
+            let view = rfc2136_view(all, &settings.name);
             mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, section, keys.lookup(), view.as_ref())
         }
         "webhook" => mcdns_webhook::open(&settings.name, &settings.zones, manager, &settings.provider.value),
-        word => Err(vec![SettingError::new("", format!("the provider {word} is not available in this version"))]),
+        provider => {
+            Err(vec![SettingError::new("", format!("the provider {provider} is not available in this version"))])
+        }
     }
 }
 
 fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc2136::View<'a>> {
-    let (name, mut others) = (settings.publisher_view(publisher)?, Vec::new());
+    let name = settings.publisher_view(publisher)?;
+    let mut others = Vec::new();
     for other in &settings.publish.value.to {
         if other.provider.word == "rfc2136" && settings.publisher_view(&other.name) != Some(name) {
             let parents = settings.delegated_zones(&other.name).iter().map(|zone| parent(zone, &other.zones));
@@ -141,13 +147,14 @@ fn neighbours(entries: &[(&DestinationSettings, Arc<dyn Publisher>)], one: &Dest
 
 /// How far the destinations of two entries overlap.
 fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
-    let (one, other) = (&one.provider, &other.provider);
+    let one = &one.provider;
+    let other = &other.provider;
     match (one.word, other.word) {
         ("etcd", "etcd") => mcdns_etcd::overlap(&one.value, &other.value),
         ("route53", "route53") => mcdns_route53::overlap(&one.value, &other.value),
         ("rfc2136", "rfc2136") => mcdns_rfc2136::overlap(&one.value, &other.value),
         ("webhook", "webhook") => mcdns_webhook::overlap(&one.value, &other.value),
-        // Each entry in memory has a store to itself.
+        // Different providers never overlap, and each `memory` entry has its own store.
         _ => Overlap::Nothing,
     }
 }

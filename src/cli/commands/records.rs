@@ -20,7 +20,7 @@ pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings
         Some(path) => load::load(path, settings, output)?,
         None => live::load(&arguments.host, settings, output)?,
     };
-    let view = view.or(settings.dns_endpoint_view().filter(|_| arguments.output != RecordsOutput::Zone));
+    let view = if arguments.output == RecordsOutput::Zone { view } else { view.or(settings.dns_endpoint_view()) };
     let engine = select_view(&loaded.engine, view, None)?;
     let objects = || host_objects_in(&loaded.engine, view, &settings.dns_endpoint_groups.value);
     let text = match arguments.output {

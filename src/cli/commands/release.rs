@@ -1,4 +1,4 @@
-//! `mcdns release`.
+//! `mcdns release`: lists held deletions, or releases one hold by its checksum.
 
 use anyhow::Result;
 use http::Method;
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{args::Release, output::Output, settings::Settings};
 
-/// Objects that are listed for each hold.
+/// The maximum number of objects that are listed for each hold.
 const MAX_LISTED_OBJECTS: usize = 20;
 
 /// Lists the holds of a replica, or releases one.

@@ -84,7 +84,9 @@ pub(super) fn run(
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
             let mut facts = vec![("serving", format!("{zones}: {}", plural(count_workloads(state), "workload")))];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
-            facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
+            if !to.is_empty() {
+                facts.push(("to", to.join(", ")));
+            }
             let scheme = if settings.admin_access.tls().is_some() { "https" } else { "http" };
             facts.extend(admin.map(|admin| ("console", format!("{scheme}://{admin}/"))));
             facts.extend(admin.map(|admin| ("admin", format!("http://{admin}/readyz"))));
@@ -134,7 +136,8 @@ async fn add_sources(
     if let Some(nacos) = NacosSource::launch(settings, from_nacos) {
         components.add_source(nacos);
     }
-    let (mut hosts, mut ignored) = (hosts_file(settings, directory), BTreeMap::new());
+    let mut hosts = hosts_file(settings, directory);
+    let mut ignored = BTreeMap::new();
     if let Some(path) = directory {
         components.setup.expects_objects = !kubernetes;
         components.setup.overlay = kubernetes.then(|| Overlay::between(DirectorySource::ID, &from_files, &from_host));
@@ -210,7 +213,8 @@ pub(super) fn deletion_guard(settings: &Settings) -> DeletionGuard {
 
 /// Whether Kubernetes is among the sources. Fails if there is no source at all.
 pub(super) fn uses_kubernetes(settings: &Settings, has_host: bool) -> Result<bool> {
-    let (has_directory, has_skydns) = (settings.directory.value.is_some(), !settings.skydns.endpoints.value.is_empty());
+    let has_directory = settings.directory.value.is_some();
+    let has_skydns = !settings.skydns.endpoints.value.is_empty();
     let is_standalone = has_skydns || settings.webhook.is_on() && !has_host;
     let by_default = !has_directory && (!is_standalone || settings.kubernetes.is_mentioned);
     let kubernetes = settings.kubernetes.enabled.value.unwrap_or(by_default);
@@ -245,7 +249,9 @@ fn has_host(builder: &Builder) -> bool {
 fn describe(destination: &Destination, settings: &Settings) -> String {
     let mut zones: Vec<String> = destination.zones.iter().map(ToString::to_string).collect();
     zones.extend(delegated_by(&*destination.publisher).iter().map(|zone| format!("delegation of {zone}")));
-    zones.extend(settings.is_dry_run(destination.publisher.name()).then(|| "dry run".to_owned()));
+    if settings.is_dry_run(destination.publisher.name()) {
+        zones.push("dry run".to_owned());
+    }
     format!("{} ({})", destination.publisher.name(), zones.join(", "))
 }
 

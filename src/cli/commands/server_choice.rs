@@ -1,7 +1,7 @@
 //! Finds the server that a command asks, and says which one it is.
 //!
-//! Flags decide. Without them, a command that changes nothing tries its default, and then the other of local server and
-//! current context. An action never falls back.
+//! Flags take precedence. Without them, a read-only command tries its preferred server (the local one, or a replica in
+//! the current context) and falls back to the other. A command that changes something never falls back.
 
 use std::cell::RefCell;
 
@@ -72,13 +72,14 @@ impl<'a> ServerChoice<'a> {
 
     /// Returns the local server if it answers, and no flag names another.
     pub(super) fn local(self) -> Option<AdminPort> {
-        (!self.has_flags()).then(|| self.checked_local().ok())?
+        if self.has_flags() { None } else { self.checked_local().ok() }
     }
 
     /// Says which server was found, unless a flag named it.
     pub(super) fn announce(self, port: &AdminPort) {
         if !self.is_named() {
-            let context = port.is_in_cluster().then(|| kube_clients::context_name(self.host, self.settings)).flatten();
+            let context =
+                if port.is_in_cluster() { kube_clients::context_name(self.host, self.settings) } else { None };
             let context = context.map(|name| format!(" in context {name}")).unwrap_or_default();
             self.output.say(&format!("asking {}{context}", port.describe()));
         }
@@ -98,7 +99,7 @@ impl<'a> ServerChoice<'a> {
         self.admin.is_some() || self.host.kubeconfig.is_some() || self.host.context.is_some()
     }
 
-    /// Says why the current context was passed over.
+    /// Prints why the current context could not be used.
     pub(super) fn note_skipped(self, error: &anyhow::Error) {
         self.output.say(&format!(
             "note: the current context cannot be asked: {}",
@@ -112,7 +113,7 @@ impl<'a> ServerChoice<'a> {
         port.check().map(|()| port)
     }
 
-    /// If neither server answers, the error is that of the preferred one.
+    /// Connects to the preferred server, or else to the other. If neither answers, returns the preferred one's error.
     fn find(self, prefers_cluster: bool) -> Result<AdminPort> {
         let in_cluster = || AdminPort::in_cluster(self.host, self.settings);
         if self.has_flags() {
@@ -131,7 +132,8 @@ impl<'a> ServerChoice<'a> {
         }
     }
 
-    /// The flags that lead any command to this server, or without one to the host cluster.
+    /// Returns the flags that make another command reach the same server. Without a `port`, they select the host
+    /// cluster.
     pub(super) fn flags(self, port: Option<&AdminPort>) -> Flags {
         if let Some(port) = port.filter(|port| !port.is_in_cluster()) {
             return Flags(vec![(
@@ -157,7 +159,8 @@ thread_local! {
 pub(super) struct Flags(Vec<(&'static str, String)>);
 
 impl Flags {
-    /// Adds the flags to each command in backticks that accepts them, so that it reaches the same server as printed.
+    /// Appends the flags to each `mcdns` command in backticks that accepts them, so that a user who copies the command
+    /// reaches the same server.
     pub(super) fn complete(&self, help: &str) -> String {
         let complete = |text: &str| {
             let accepts = |flag: &str, value: &str| {

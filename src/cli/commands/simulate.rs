@@ -152,7 +152,10 @@ fn summary(names: &[SimulatedName]) -> String {
     for (outcome, what) in
         [(SimulatedOutcome::Kept, "would not"), (SimulatedOutcome::NoHealthyTarget, "would have no healthy target")]
     {
-        parts.extend(Some(count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
+        let names_with_outcome = count(outcome);
+        if names_with_outcome > 0 {
+            parts.push(format!("{names_with_outcome} {what}"));
+        }
     }
     let view = names.first().and_then(|name| name.view.as_ref());
     parts.join(", ") + &view.map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default()

@@ -50,7 +50,8 @@ pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output
         args::Output::Text if sites.is_empty() => output.say("this site is not linked; see `mcdns link --help`"),
         args::Output::Text => {
             let row = |site: &SiteSummary| site.cells(now()).map(|cell| OneLine(&cell).to_string()).to_vec();
-            let (headings, rows) = (SiteSummary::COLUMNS.map(str::to_uppercase), sites.iter().map(row));
+            let headings = SiteSummary::COLUMNS.map(str::to_uppercase);
+            let rows = sites.iter().map(row);
             output.print(&output.table(&headings.each_ref().map(String::as_str), &rows.collect::<Vec<_>>()))?;
         }
     }
@@ -77,7 +78,8 @@ fn read(choice: ServerChoice<'_>) -> Result<Vec<SiteSummary>> {
         }
     };
     choice.announce_host();
-    // A replica also reads the hosts of the other servers, so it may hear a site that is silent in this host.
+    // A replica also reads the hosts of the other servers, so it may have current reports of a site that looks silent
+    // in this host.
     if stored.iter().any(|site| site.contact == SiteContact::Silent)
         && let Ok(heard) = AdminPort::in_cluster(host, settings).and_then(ask)
     {
@@ -89,7 +91,7 @@ fn read(choice: ServerChoice<'_>) -> Result<Vec<SiteSummary>> {
     Ok(stored)
 }
 
-/// Describes the sites that a server hears, although they no longer write to its host.
+/// Describes the sites whose reports still reach a replica, although they no longer write to its host cluster.
 pub(super) fn one_way_links(stored: &[SiteSummary], heard: &[SiteSummary]) -> Vec<String> {
     let is_heard = |name: &str| heard.iter().any(|site| site.name == name && site.contact != SiteContact::Silent);
     let silent = stored.iter().filter(|site| site.contact == SiteContact::Silent && is_heard(&site.name));

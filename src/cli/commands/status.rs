@@ -43,7 +43,8 @@ pub(super) fn status(
     output.print(&format(&report, filter, arguments.output, output)?)?;
     let Report { checks, server, .. } = report;
     match server {
-        // If the Pods are fine, the fault may be the caller's, so this is no verdict.
+        // The Pods are fine but no replica answered. The cause may be on the caller's side, so the command fails
+        // instead of returning a verdict.
         Err(error) if checks.iter().any(|check| check.name == "server") => return Err(error),
         Ok((port, overview)) if arguments.output == args::Output::Text => {
             if overview.more_impact > 0 || checks.iter().any(|check| check.more > 0) {
@@ -124,7 +125,8 @@ fn watch(choice: ServerChoice<'_>, filter: Filter<'_>, form: args::Output) -> Re
 
 /// Repeats the checks until none has an error, or the time is up. A server that does not answer yet is waited for.
 fn wait(choice: ServerChoice<'_>, filter: Filter<'_>, timeout: Option<Duration>) -> Result<Report> {
-    let (started, mut shown) = (Instant::now(), String::new());
+    let started = Instant::now();
+    let mut shown = String::new();
     loop {
         let report = gather(choice, filter);
         let cause = match &report {
@@ -135,9 +137,10 @@ fn wait(choice: ServerChoice<'_>, filter: Filter<'_>, timeout: Option<Duration>)
             Err(error) if is_unavailable(error) => error.to_string().lines().next().map(str::to_owned),
             Err(_) => None,
         };
-        let Some(cause) = cause.filter(|_| timeout.is_none_or(|limit| started.elapsed() < limit)) else {
+        let Some(cause) = cause else { return report };
+        if timeout.is_some_and(|limit| started.elapsed() >= limit) {
             return report;
-        };
+        }
         if cause != shown {
             choice.output.say(&format!("waiting: {}", OneLine(&cause)));
             shown = cause;

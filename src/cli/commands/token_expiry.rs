@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(15);
 /// The earliest warning, in seconds before the expiry. The alert `McdnsMemberTokenExpiring` has the same thresholds.
 const EARLIEST_WARNING: i64 = 7 * 86_400;
 
-/// Runs until the runtime stops. `namespace` has the KubeFedClusters.
+/// Reports expiring tokens until the runtime stops. `namespace` is the namespace of the KubeFedClusters.
 pub(super) async fn watch(members: Arc<Handle>, runtime: RuntimeHandle, namespace: String) {
     let mut reported = Vec::new();
     while runtime.is_running() {

@@ -1,4 +1,5 @@
-//! `mcdns unlink`.
+//! `mcdns unlink`: removes a site from its link. If the site is a server, its configuration and its coordinator role
+//! first move to another server.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -73,7 +74,8 @@ pub(super) fn unlink(arguments: &Unlink, settings: &Settings, output: Output) ->
 
 impl UnlinkCommand<'_> {
     async fn run(&self) -> Result<Outcome> {
-        let (name, system) = (&self.arguments.site, &self.contexts.namespace);
+        let name = &self.arguments.site;
+        let system = &self.contexts.namespace;
         let start = self.contexts.host(self.arguments.context.as_deref(), "--context")?;
         let known =
             sites_in_force(&start, self.settings).await.context("--context must name a site that is reachable")?;
@@ -84,8 +86,10 @@ impl UnlinkCommand<'_> {
             "{name} is the last server\n  help: it works alone while it stays linked; to remove it, uninstall it"
         );
         let (mut remaining, unreached) = self.connect_all(start, known).await?;
-        for site in remaining.iter().filter(|_| !self.arguments.dry_run) {
-            site.host.restore(&site.objects).await?;
+        if !self.arguments.dry_run {
+            for site in &remaining {
+                site.host.restore(&site.objects).await?;
+            }
         }
         let leaving = remaining.iter().position(|site| site.name == *name).map(|index| remaining.remove(index));
         let is_server = is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server));
@@ -140,9 +144,13 @@ impl UnlinkCommand<'_> {
     }
 
     /// Tells the leaving site that it is unlinked, and returns whether its own Site may be deleted. That Site must stay
-    /// while the site's report has links, because a new Pod would take them for deleted by mistake.
+    /// while the site's report has links, because a new Pod would otherwise assume that the Sites were deleted by
+    /// mistake, and keep the links.
     async fn end_own_link(&self, ConnectedSite { name, host, objects }: &ConnectedSite) -> Result<bool> {
-        let Some(own) = objects.get(name).filter(|_| !self.arguments.dry_run) else { return Ok(true) };
+        if self.arguments.dry_run {
+            return Ok(true);
+        }
+        let Some(own) = objects.get(name) else { return Ok(true) };
         host.note_unlink(own, name, own.spec.epoch).await?;
         let deadline = Instant::now() + self.arguments.timeout;
         while !own_header(host, self.settings).await.is_ok_and(|header| header.is_none_or(|one| one.links.is_empty())) {
@@ -158,7 +166,7 @@ impl UnlinkCommand<'_> {
         Ok(true)
     }
 
-    /// Fails for a name without a Site, unless a server remembers that its link has ended.
+    /// Checks a name that has no Site. Fails unless a server has recorded that this site was unlinked.
     async fn ensure_was_unlinked(&self, reached: &[ConnectedSite]) -> Result<()> {
         let name = self.arguments.site.as_str();
         let servers: Vec<_> = reached.iter().filter(|site| site.as_server().is_some()).collect();
@@ -181,13 +189,16 @@ impl UnlinkCommand<'_> {
         Ok(())
     }
 
-    /// Records the unlinked epoch at the remaining sites. A missing Site alone ends no link.
+    /// Records the leaving site's epoch as unlinked at the remaining sites. Deleting a Site alone does not end a link.
     async fn record_unlink(&self, remaining: &[ConnectedSite], leaving: Option<&ConnectedSite>) -> Result<()> {
+        if self.arguments.dry_run {
+            return Ok(());
+        }
         let copies = remaining.iter().chain(leaving).filter_map(|site| site.objects.get(&self.arguments.site));
         // An epoch is the Unix time at which the site was linked.
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let epoch = copies.map(|site| site.spec.epoch).max().or(self.arguments.force.then_some(now));
-        let Some(epoch) = epoch.filter(|_| !self.arguments.dry_run) else { return Ok(()) };
+        let Some(epoch) = epoch else { return Ok(()) };
         for (site, own) in remaining.iter().filter_map(|site| Some((site, site.objects.get(&site.name)?))) {
             site.host.note_unlink(own, &self.arguments.site, epoch).await?;
         }
@@ -209,8 +220,8 @@ impl UnlinkCommand<'_> {
             // The host is not linked, or was restored into another cluster.
             None => start.site_name().await?,
         };
-        let (mut reached, mut unreached) =
-            (vec![ConnectedSite { name: own, host: start, objects: known }], BTreeMap::new());
+        let mut reached = vec![ConnectedSite { name: own, host: start, objects: known }];
+        let mut unreached = BTreeMap::new();
         // An agent knows no other agent, so the second round asks the servers.
         for _ in 0..2 {
             let listed = reached.iter().flat_map(|site| site.objects.clone());
@@ -299,7 +310,8 @@ impl UnlinkCommand<'_> {
     /// Copies the configuration that only the leaving site has to the first of `servers`. `states` has each server's
     /// data about the linked sites.
     async fn copy_configuration(&self, servers: &[&ConnectedSite], states: &[Sites]) -> Result<()> {
-        let (name, successor) = (self.arguments.site.as_str(), servers[0]);
+        let name = self.arguments.site.as_str();
+        let successor = servers[0];
         let target = &successor.name;
         let is_known = match newest_reports(states).get(name) {
             Some(report) => report.site.as_ref().is_some_and(|header| header.is_complete),
@@ -337,7 +349,9 @@ impl UnlinkCommand<'_> {
             let pending = configuration_only_at(name, &states);
             copied.retain(|key| pending.iter().any(|copy| copy.content.key == *key));
             tombstones = sole_tombstones(name, &newest_reports(&states));
-            if let Some(key) = copied.first().or(tombstones.first()).filter(|_| Instant::now() >= deadline) {
+            if let Some(key) = copied.first().or(tombstones.first())
+                && Instant::now() >= deadline
+            {
                 return self.fail_unless_forced(&format!("{target} has not reported {key}; check that its Pods run"));
             }
         }

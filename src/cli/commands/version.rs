@@ -1,4 +1,4 @@
-//! `mcdns version`.
+//! `mcdns version`: prints the versions of this program and of a running server.
 
 use anyhow::Result;
 use mcdns_model::check::OneLine;

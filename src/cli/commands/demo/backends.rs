@@ -11,9 +11,9 @@ use std::{
 
 /// The clusters that have a backend: the preferred one, then the standby.
 pub(super) const CLUSTERS: [&str; 2] = ["ohio-1", "tokyo-1"];
-/// A check has one port, so each backend needs its own address.
+/// A health check uses the same port for all targets, so each backend needs its own address.
 const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(127, 0, 0, 11), Ipv4Addr::new(127, 0, 0, 31)];
-/// Ports to try; one that is free at the first address may be in use at the second.
+/// The number of ports to try, because a port that is free at the first address may be in use at the second.
 const ATTEMPTS: usize = 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +35,8 @@ pub(super) fn start(directory: &Path) -> io::Result<[Backend; 2]> {
     let port = first.local_addr()?.port();
     fs::create_dir_all(directory)?;
     let spawn = |index: usize, listener: TcpListener| {
-        let (cluster, address) = (CLUSTERS[index], listener.local_addr()?);
+        let cluster = CLUSTERS[index];
+        let address = listener.local_addr()?;
         let backend = Backend { published: (ADDRESSES[index], port).into(), address, marker: directory.join(cluster) };
         fs::write(&backend.marker, format!("The backend at {address} runs while this file exists.\n"))?;
         let server = backend.clone();

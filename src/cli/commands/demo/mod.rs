@@ -95,7 +95,8 @@ fn next_steps(
     let program = quote(&std::env::current_exe().unwrap_or_else(|_| "mcdns".into()));
     let source = admin.map_or_else(|| quote(directory), |admin| format!("--admin '{admin}'"));
     let endpoints = quote(&directory.join("members/tokyo-1/web.yaml"));
-    let ([ohio, tokyo], marker) = (backends, quote(&backends[0].marker));
+    let [ohio, tokyo] = backends;
+    let marker = quote(&backends[0].marker);
     let server = dns.map_or_else(String::new, |dns| format!("@{} -p {} ", dns.ip(), dns.port()));
     let note = if ohio.address == ohio.published {
         String::new()

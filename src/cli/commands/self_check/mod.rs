@@ -1,5 +1,7 @@
-//! The leader's periodic look at the installation from outside: delegations, the DNS Service, and the tiers that linked
-//! sites serve. The results are findings and two fields of the site's report. They change no answer and no readiness.
+//! Periodic checks that the leader runs on its own installation: the delegations, the DNS Service, and whether linked
+//! sites serve the same failover tiers.
+//!
+//! The results are findings and two fields of the site's report. They affect neither answers nor readiness.
 
 mod own_addresses;
 mod service;
@@ -31,7 +33,7 @@ use crate::settings::Settings;
 const NAME_SERVERS: SourceId = SourceId("self-check");
 const TIERS: SourceId = SourceId("tiers");
 
-// A shorter `selfCheck.interval` replaces each of these times.
+// If `selfCheck.interval` is shorter than one of these durations, it is used instead.
 /// How often the zones and tiers are read from the engine.
 const POLL: Duration = Duration::from_secs(10);
 /// The pause after a run that has found an error or a change.
@@ -73,10 +75,13 @@ pub(super) fn start(host: kube::Client, settings: &Settings, runtime: RuntimeHan
 impl SelfCheck {
     /// Checks the zones after each interval, and when their name servers or keys change. Ends with the runtime.
     async fn watch_name_servers(&self) -> Option<()> {
-        let (mut checked, mut due) = (Vec::new(), Instant::now());
-        let (mut previous, mut reported) = (Results::default(), Results::default());
+        let mut checked = Vec::new();
+        let mut due = Instant::now();
+        let mut previous = Results::default();
+        let mut reported = Results::default();
         loop {
-            let (settings, store) = (Arc::clone(&self.settings), Arc::clone(self.runtime.store()));
+            let settings = Arc::clone(&self.settings);
+            let store = Arc::clone(self.runtime.store());
             let read =
                 move |state: &State| is_serving(state).then(|| Zone::all(state, store.load().signers(), &settings));
             if let Some(zones) =
@@ -90,18 +95,22 @@ impl SelfCheck {
                     let findings = confirmed.findings.values().cloned().collect();
                     self.report(NAME_SERVERS, findings, SiteEvent::NameServerBroken(confirmed.is_broken));
                 }
-                (checked, due, previous, reported) = (zones, Instant::now() + pause, latest, confirmed);
+                checked = zones;
+                due = Instant::now() + pause;
+                previous = latest;
+                reported = confirmed;
             }
             sleep(self.interval.min(POLL)).await;
         }
     }
 
     async fn check_name_servers(&self, zones: &[Zone]) -> Results {
-        let (settings, mut results) = (&self.settings.self_check, Results::default());
+        let settings = &self.settings.self_check;
+        let mut results = Results::default();
         let resolver = settings.resolver.value.or_else(dns_client::system_resolver);
-        let service = match settings.service.value.as_ref().filter(|_| !zones.is_empty()) {
-            Some(name) => Some(DnsService::read(&self.host, name, resolver).await),
-            None => None,
+        let service = match &settings.service.value {
+            Some(name) if !zones.is_empty() => Some(DnsService::read(&self.host, name, resolver).await),
+            _ => None,
         };
         for zones in zones.chunks(CONCURRENCY) {
             for (findings, is_broken) in join_all(zones.iter().map(|zone| zone.check(resolver, service.as_ref()))).await
@@ -115,11 +124,14 @@ impl SelfCheck {
 
     /// Reports this site's tiers, and compares them with those of the other servers. Ends with the runtime.
     async fn watch_tiers(&self) -> Option<()> {
-        let (started, delay) = (Instant::now(), self.interval.min(TIER_DELAY));
-        let (mut differences, mut reported) = (tiers::Differences::default(), (None, Vec::new()));
+        let started = Instant::now();
+        let delay = self.interval.min(TIER_DELAY);
+        let mut differences = tiers::Differences::default();
+        let mut reported = (None, Vec::new());
         loop {
             let compare = move |state: &State| {
-                let (roster, engine) = (&state.sites().roster, state.engine());
+                let roster = &state.sites().roster;
+                let engine = state.engine();
                 let own = (roster.is_server() && is_serving(state)).then(|| tiers::served(engine));
                 let findings =
                     own.as_ref().map(|own| differences.update(roster, engine, own, started.elapsed(), delay));
@@ -141,7 +153,8 @@ impl SelfCheck {
     }
 }
 
-/// Until then, the zones may lack name servers, and the load balancer has no ready Pod.
+/// Whether this replica is ready and may publish. Checks wait for that, because until then the zones may lack name
+/// servers, and the load balancer has no ready Pod.
 fn is_serving(state: &State) -> bool {
     state.role().may_publish && state.unready_reason().is_none()
 }
@@ -178,7 +191,8 @@ impl Results {
 
 /// Returns the addresses of a host name; none if it does not exist.
 async fn resolve(resolver: Option<SocketAddr>, host: &str) -> Result<BTreeSet<IpAddr>> {
-    let (resolver, mut name) = (resolver.context("no resolver is configured")?, Name::from_ascii(host)?);
+    let resolver = resolver.context("no resolver is configured")?;
+    let mut name = Name::from_ascii(host)?;
     name.set_fqdn(true);
     let mut addresses = BTreeSet::new();
     for record_type in [RecordType::A, RecordType::AAAA] {

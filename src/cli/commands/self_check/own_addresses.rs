@@ -1,7 +1,7 @@
 //! Finds this site's addresses among those of a zone's name servers.
 //!
-//! Sites usually share one list of name servers, which does not say whose each entry is. The answer of another site or
-//! of a secondary must not be taken for this site's.
+//! Linked sites usually share one list of name servers, which does not say which site runs each server. An answer from
+//! another site or from a secondary must not be mistaken for an answer from this site.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,8 @@ pub(super) type Answers = BTreeMap<IpAddr, bool>;
 pub(super) struct SiteAddresses {
     advertised: BTreeSet<IpAddr>,
     other_sites: BTreeSet<IpAddr>,
-    /// The number of silent servers that advertise no address. Each explains one name server that does not answer.
+    /// The number of silent server sites that advertise no address. Each may account for one name server that does not
+    /// answer.
     silent_sites: usize,
 }
 
@@ -43,7 +44,8 @@ impl SiteAddresses {
     /// Returns the `listed` addresses that this site advertises, or else those that its DNS `service` has.
     ///
     /// If the Service has none of them, it has either lost its address or is behind a proxy. The name servers that do
-    /// not answer then count as this site's. Without any evidence, so do all that no other site advertises.
+    /// not answer then count as this site's, unless silent sites can account for all of them. In all other cases, the
+    /// result is every listed address that no other site advertises.
     pub(super) fn own(
         &self,
         listed: &NameServers,

@@ -45,7 +45,7 @@ pub(super) struct Zone {
     /// The name servers in each view.
     views: Vec<NameServers>,
     keys: Vec<DNSKEY>,
-    /// A provider has the zone too, so mcdns need not be its name server.
+    /// Whether the zone is also published to a provider, in which case mcdns need not be its name server.
     is_published: bool,
     parent_servers: Vec<SocketAddr>,
     sites: SiteAddresses,
@@ -61,9 +61,11 @@ struct Parent {
 }
 
 impl Zone {
-    /// Returns the zones to check. Those that lack their keys or any name server address have other findings.
+    /// Returns the zones to check. A zone without its keys or without any name server address is skipped, because other
+    /// findings report that.
     pub(super) fn all(state: &State, signers: &Signers, settings: &Settings) -> Vec<Self> {
-        let (engine, published) = (state.engine(), settings.provider_zones());
+        let engine = state.engine();
+        let published = settings.provider_zones();
         let zone = |apex: &OwnerName| {
             let views = engine.served().filter_map(|view| delegation::zone_from_snapshot(apex, view.snapshot()));
             let views: Vec<_> = views.map(|zone| zone.name_servers).collect();
@@ -114,14 +116,16 @@ impl Zone {
         let own = OwnServer { apex: &self.apex, addresses, answers, is_delegated };
         let unresolved = listed.iter().filter(|(name, found)| found.is_empty() && !name.is_at_or_below(&self.apex));
         let unresolved: Vec<_> = unresolved.map(|(name, _)| name.clone()).collect();
-        // A site that only publishes is no name server.
+        // A site that only publishes to a provider is not a name server, so its Service is not compared.
         let is_listed = !own.addresses.is_empty() || !unresolved.is_empty();
-        findings.extend(service.filter(|_| is_listed).and_then(|service| service.compare(&own)));
+        if is_listed && let Some(service) = service {
+            findings.extend(service.compare(&own));
+        }
         let has_error = |findings: &[Diagnostic]| findings.iter().any(|one| one.severity == Severity::Error);
         let is_service_broken = has_error(&findings);
         let Some(parent) = parent else { return (findings, is_service_broken) };
         if is_service_broken {
-            // That finding says why these addresses do not answer.
+            // The finding about the Service already explains why this site's addresses do not answer.
             let own = servers.iter().filter(|(_, server)| own.addresses.contains(&server.ip()));
             responses.retain(|(name, _)| own.clone().all(|(own, _)| own != name));
         }
@@ -214,7 +218,8 @@ impl Zone {
         self.views.iter().rev().map(in_view).min_by_key(Vec::len).unwrap_or_default()
     }
 
-    /// Compares the DS with this replica's keys, which needs no reachable name server, and validates those that answer.
+    /// Compares the parent's DS with this replica's keys, which works even if no name server is reachable. If they
+    /// match, validates the signatures of the name servers that answer.
     async fn check_chain(&self, parents: Servers, servers: Servers) -> Vec<Finding> {
         let mut anchors = query_all(parents, |address| chain_of_trust::query_parent(address, self.name.clone())).await;
         // Validators ignore a DS with an unknown digest (RFC 6840 section 5.2).
@@ -249,7 +254,8 @@ impl Zone {
 
     /// Makes the zone the subject of a finding, so that the subject stays the same whichever servers are affected.
     fn about_zone(&self, finding: impl Into<Diagnostic>) -> Diagnostic {
-        let (mut diagnostic, apex) = (finding.into(), &self.apex);
+        let mut diagnostic = finding.into();
+        let apex = &self.apex;
         let finding = &mut diagnostic.finding;
         if let Some(servers) = &finding.object {
             finding.message = format!("{servers}: {}", finding.message);
@@ -270,8 +276,8 @@ impl Zone {
     }
 }
 
-/// Gives a note about signatures that could not be checked the reason that `mcdns status` shows. The note applies to
-/// the zone and not to one server.
+/// Converts a finding about the chain of trust. A note about unchecked signatures gets the reason
+/// `DelegationNotChecked`, which `mcdns status` shows, and loses its server, because it applies to the whole zone.
 fn chain_diagnostic(finding: Finding) -> Diagnostic {
     if finding.severity != Severity::Info {
         return finding.into();

@@ -13,7 +13,7 @@ use crate::commands::{
     single_thread_runtime, sites,
 };
 
-/// The check for the problems of namespaces that the leader knows, if another replica was asked.
+/// The name of the check that shows the leader's verdict on the namespaces, when the queried replica is not the leader.
 const LEADER_NAMESPACES: &str = "namespaces at the leader";
 
 /// What the report is limited to.
@@ -31,9 +31,9 @@ pub(super) struct Report {
     pub(super) checks: Vec<Check>,
     /// An error if no server could be asked.
     pub(super) server: Result<(AdminPort, Overview)>,
-    /// Whether the host cluster has a workload of mcdns. A local server then never takes its place.
+    /// Whether mcdns is installed in the host cluster. If so, the command never falls back to a local server.
     is_installed: bool,
-    /// Why the current context was passed over.
+    /// Why the current context could not be used.
     pub(super) skipped: Option<anyhow::Error>,
 }
 
@@ -56,7 +56,7 @@ pub(super) fn gather(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Rep
     Ok(report)
 }
 
-/// Finds and asks a server, whose own checks stay in its overview.
+/// Finds a server and queries it. The server's own checks stay in its overview, and are not yet in `checks`.
 fn find(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     let local = |port| {
         let (port, overview) = ask(port, choice, filter)?;
@@ -98,8 +98,8 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     })?;
     let is_installed = pods.is_some();
     let pods = pods.unwrap_or_else(|| {
-        let (mut check, help) =
-            (Check::new("Pods", ""), "install the chart, or choose the host cluster with --context");
+        let mut check = Check::new("Pods", "");
+        let help = "install the chart, or choose the host cluster with --context";
         check.add(Verdict::Error, "mcdns has no Pod or workload in the namespaces that you can list", help);
         check
     });

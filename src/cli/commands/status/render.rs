@@ -70,7 +70,9 @@ pub(super) fn checklist(
             lines.push(format!("{:12}help: {}", "", OneLine(&problem.help)));
             lines.extend(problem.consequences.iter().map(|line| format!("{:12}- {}", "", OneLine(line))));
         }
-        lines.extend((check.more > 0).then(|| format!("{:10}and {} more", "", check.more)));
+        if check.more > 0 {
+            lines.push(format!("{:10}and {} more", "", check.more));
+        }
     }
     let detail = verdicts.map_or_else(String::new, |verdicts| {
         let [installation, namespaces] = [verdicts.installation, verdicts.namespaces].map(|one| paint(one, 0));
@@ -112,7 +114,8 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
             ClusterStatus::Down => Paint::Bad,
             _ => Paint::Odd,
         };
-        let (region, state) = (cluster.region.as_deref().unwrap_or("-"), output.paint(paint, cluster.status.label()));
+        let region = cluster.region.as_deref().unwrap_or("-");
+        let state = output.paint(paint, cluster.status.label());
         let counts = [cluster.records, cluster.records_down].map(|count| count.to_string());
         [[region.to_owned(), cluster.name.clone(), state].as_slice(), &counts, &[share(cluster.share)]].concat()
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::ClusterName;
 
-/// The longest name: a DNS label, with room for a number.
+/// The maximum length of a name. It leaves room in a DNS label for a suffix such as `-2`.
 const MAX_LENGTH: usize = 58;
 
 /// Gives each context a distinct cluster name. Contexts with the same short name get their locations appended.
@@ -55,8 +55,8 @@ fn name_and_location(context: &str) -> (&str, Option<&str>) {
 
 /// Returns the lower-case letters and digits of a text, with a hyphen for each run of other characters.
 fn label(text: &str) -> String {
-    let words = text.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let mut label = words.collect::<Vec<_>>().join("-").to_ascii_lowercase();
+    let parts = text.split(|character: char| !character.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
+    let mut label = parts.collect::<Vec<_>>().join("-").to_ascii_lowercase();
     label.truncate(MAX_LENGTH);
     if label.is_empty() { "cluster".to_owned() } else { label.trim_end_matches('-').to_owned() }
 }

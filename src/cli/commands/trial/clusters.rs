@@ -82,14 +82,16 @@ impl Clusters {
             } else if note.reason == Reason::ResourceNotServed {
                 let absent = ROUTES.iter().filter(|(resource, ..)| resources.split(", ").any(|one| one == *resource));
                 let names: Vec<_> = absent.map(|(_, name, _)| *name).collect();
-                lines.extend((!names.is_empty()).then(|| format!("  not installed: {}", names.join(", "))));
+                if !names.is_empty() {
+                    lines.push(format!("  not installed: {}", names.join(", ")));
+                }
             }
         }
         lines
     }
 }
 
-/// Whether a watch reads a resource, which is named as kubectl does.
+/// Whether a watch reads `resource`, which has kubectl's form `PLURAL.GROUP`.
 fn is_watch_of(kind: &KindReport, resource: &str) -> bool {
     let (plural, group) = resource.split_once('.').unwrap_or((resource, ""));
     kind.path.contains(group) && kind.path.rsplit('/').next() == Some(plural)

@@ -19,9 +19,9 @@ use crate::{
     settings::Settings,
 };
 
-/// The most names that are printed.
+/// The maximum number of names that are printed.
 const MAX_NAMES: usize = 10;
-/// The most other zones that are printed.
+/// The maximum number of other zones that are printed.
 const MAX_ZONES: usize = 3;
 
 /// A server that has just started.
@@ -35,7 +35,8 @@ pub(super) struct Started<'a> {
 
 impl Started<'_> {
     pub(super) fn print(&self, settings: &Settings, output: Output) {
-        // Large clusters have many findings, which the console shows. The user has just written the policy files.
+        // Large clusters have many findings, which are left to the console. Only errors and warnings in files are
+        // printed, because the user has just written those policy files.
         let mut findings = initial_findings(self.state, settings);
         findings.retain(|finding| finding.place.is_some() && finding.severity != Severity::Info);
         output.findings(&findings);
