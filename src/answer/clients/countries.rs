@@ -16,8 +16,9 @@ use super::{
     rules::{CountryRules, NO_RULES, rules_by_country},
 };
 
-/// The most merged tables. Each takes up to a few megabytes, and teams may write any number of different rules. Rules
-/// without one use the table of all countries, which gives the same answers with narrower scopes.
+/// The maximum number of merged tables. Each takes up to a few megabytes, and teams may write any number of different
+/// rules. Rules without a merged table use the table of all countries, which gives the same answers with narrower
+/// scopes.
 const MAX_MERGED: usize = 16;
 
 /// The merged table for each [`ClientRules::matches_digest`] that has one.
@@ -28,7 +29,7 @@ pub(super) type MergedTables = HashMap<u64, Arc<Ranges<u8>>, foldhash::fast::Ran
 pub(super) struct CountryTable {
     /// The values are indices of countries.
     pub(super) ranges: Ranges<u8>,
-    /// The merged tables of the current client map, for the next one. Queries never lock this.
+    /// The merged tables of the current client map, cached for building the next map. Queries never take this lock.
     merged: Mutex<BTreeMap<Grouping, Weak<Ranges<u8>>>>,
 }
 

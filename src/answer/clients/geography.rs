@@ -32,7 +32,8 @@ pub struct GeoTableBuilder {
 impl Point {
     #[expect(clippy::cast_possible_truncation, reason = "single precision resolves about a metre")]
     pub(super) fn at(coordinates: Coordinates) -> Self {
-        let (latitude, longitude) = (coordinates.latitude.to_radians(), coordinates.longitude.to_radians());
+        let latitude = coordinates.latitude.to_radians();
+        let longitude = coordinates.longitude.to_radians();
         let vector = [latitude.cos() * longitude.cos(), latitude.cos() * longitude.sin(), latitude.sin()];
         Self(vector.map(|part| part as f32))
     }

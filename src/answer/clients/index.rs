@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Position, Proximity, Site};
 
-/// A value for each group of pools that can be the nearest ones, by the hash of what they share.
+/// Groups of pools that share a cluster, an availability zone or a region, with one value for each group. The key is
+/// the hash of what the pools share.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SiteIndex<T> {
     clusters: Box<[(u64, Box<T>)]>,
@@ -17,12 +18,12 @@ pub(crate) struct SiteIndex<T> {
 pub(crate) enum Nearest<'a, T> {
     All,
     Group(&'a T),
-    /// They may be in several groups, so each pool must be ranked.
+    /// The nearest pools may be in several groups, so the caller must rank each pool.
     Undecided,
 }
 
 impl<T> SiteIndex<T> {
-    /// Groups pools by their sites. `group` makes the value for the pools with these indices.
+    /// Groups pools by their locations. `group` builds the value for the pools with the given indices.
     pub(crate) fn new(pools: &[&[Site]], group: impl Fn(&BTreeSet<usize>) -> T) -> Self {
         let by = |keys: fn(&Site) -> Vec<u64>| {
             let mut groups: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
@@ -61,7 +62,8 @@ impl<T> SiteIndex<T> {
             }
         }
         let Some(point) = position.point else { return Nearest::All };
-        let (mut best, mut nearest) = (Proximity::UNKNOWN, Nearest::All);
+        let mut best = Proximity::UNKNOWN;
+        let mut nearest = Nearest::All;
         for (region, group) in &self.regions {
             let Some(other) = position.map.point_of(*region) else { continue };
             let proximity = Proximity::between(point, other);

@@ -25,7 +25,7 @@ pub struct ClientMap {
     networks: Vec<IpNet>,
     geoip: Option<Arc<GeoTable>>,
     merged_countries: MergedTables,
-    /// By the hash of the name.
+    /// The position of each region, by the hash of the region's name.
     regions: HashMap<u64, Point, foldhash::fast::RandomState>,
 }
 
@@ -58,7 +58,8 @@ pub struct Position<'a> {
 }
 
 impl ClientMap {
-    /// Builds the map. Networks that overlap between members are left out, and the settings override equal ones.
+    /// Builds the map. Networks that overlap between members are left out. A network in the settings overrides the same
+    /// network of a member.
     pub fn new(options: &ClientOptions, members: &BTreeMap<ClusterName, Member>, geoip: Option<Arc<GeoTable>>) -> Self {
         let regions = built_in().chain(options.regions.iter().map(|(name, at)| (&**name, *at)));
         let regions = regions.map(|(name, at)| (stable_hash(name), Point::at(at))).collect();
@@ -157,7 +158,7 @@ impl ClientMap {
 }
 
 impl Position<'_> {
-    /// Returns how near the nearest of a pool's sites is.
+    /// Returns the proximity of the nearest of a pool's locations.
     #[inline]
     pub fn proximity(&self, sites: &[Site]) -> Proximity {
         let of = |site: &Site| {
@@ -173,7 +174,7 @@ pub(super) fn order(network: IpNet) -> (IpAddr, u8) {
     (network.network(), network.prefix_len())
 }
 
-/// Completes a network's location from that of its cluster.
+/// Returns the location of a network. Fields that the network does not set are taken from its cluster.
 fn location_of(network: &ClientNetwork, members: &BTreeMap<ClusterName, Member>) -> Location {
     let member = network.cluster.as_ref().and_then(|cluster| members.get(cluster));
     let mut location = member.map(|member| member.location.clone()).unwrap_or_default();
@@ -188,7 +189,7 @@ fn location_of(network: &ClientNetwork, members: &BTreeMap<ClusterName, Member>)
     location
 }
 
-/// Returns the networks of members that overlap none of another member.
+/// Returns the networks of members, except those that overlap a network of another member.
 fn unambiguous_networks(members: &BTreeMap<ClusterName, Member>) -> impl Iterator<Item = ClientNetwork> {
     let all = members.iter().flat_map(|(name, member)| member.networks.iter().map(move |(cidr, at)| (*cidr, name, at)));
     let mut all: Vec<_> = all.collect();
@@ -199,7 +200,8 @@ fn unambiguous_networks(members: &BTreeMap<ClusterName, Member>) -> impl Iterato
     for (index, (cidr, name, _)) in all.iter().enumerate() {
         enclosing.retain(|outer| all[*outer].0.contains(cidr));
         for outer in enclosing.iter().filter(|outer| all[**outer].1 != *name) {
-            (is_ambiguous[*outer], is_ambiguous[index]) = (true, true);
+            is_ambiguous[*outer] = true;
+            is_ambiguous[index] = true;
         }
         enclosing.push(index);
     }

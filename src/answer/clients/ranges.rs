@@ -107,7 +107,7 @@ impl<V: Value> Ranges<V> {
         ((value != V::NONE).then_some(value.to_index()), u8::try_from(prefix).unwrap_or(u8::MAX))
     }
 
-    /// Makes the networks findable. Call it after the last one.
+    /// Builds the index that lookups need. Call it after the last network has been added.
     pub(super) fn finish(&mut self) {
         self.v4.finish();
         self.v6.finish();
@@ -118,14 +118,14 @@ impl<V: Value> Ranges<V> {
         self.v4.starts.is_empty() && self.v6.starts.is_empty()
     }
 
-    /// Converts the values, and merges the neighbours that then have the same.
+    /// Converts the values, and merges neighbouring ranges that then have the same value.
     pub(super) fn merged(&self, convert: impl Fn(V) -> V) -> Self {
         let mut merged = Self { v4: self.v4.merged(&convert), v6: self.v6.merged(&convert) };
         merged.finish();
         merged
     }
 
-    /// Not inlined, so that IPv4 does not pay for its registers.
+    /// Looks up an IPv6 address. It is not inlined, so that IPv4 lookups need not save the registers that it uses.
     #[inline(never)]
     fn find_v6(&self, address: u128) -> (V, u32) {
         self.v6.find(address)
@@ -158,7 +158,8 @@ impl<T: Bits, V: Value> Family<T, V> {
         let from = self.starts.iter().rposition(|start| *start < first).map_or(0, |index| index + 1);
         let next = last.next();
         let to = from + self.starts[from..].iter().take_while(|start| next.is_none_or(|next| **start <= next)).count();
-        let (before, after) = (self.value_before(from), self.value_before(to));
+        let before = self.value_before(from);
+        let after = self.value_before(to);
         let start = (before != value).then_some((first, value));
         let bounds = start.into_iter().chain(next.filter(|_| after != value).map(|next| (next, after)));
         self.starts.splice(from..to, bounds.clone().map(|(start, _)| start));

@@ -11,16 +11,16 @@ use super::geography::Point;
 pub struct Site {
     pub(super) cluster: Option<u64>,
     pub(super) region: Option<u64>,
-    /// They count only within one region: some clouds number them alike in all regions.
+    /// Availability zones are compared only within one region, because some clouds use the same names in all regions.
     pub(super) availability_zones: Box<[u64]>,
 }
 
-/// How near a pool is to a client. The nearer one is less.
+/// How near a pool is to a client. A smaller value is nearer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Proximity(u32);
 
 impl Site {
-    /// The site of a pool.
+    /// Hashes the names in a location.
     pub fn of(location: &Location) -> Self {
         Self {
             cluster: (!location.cluster.is_empty()).then(|| stable_hash(&location.cluster)),
@@ -29,7 +29,7 @@ impl Site {
         }
     }
 
-    /// Returns the proximity of two sites in one cluster or region.
+    /// Returns the proximity of two locations in the same cluster or region; `None` if they share neither.
     #[inline]
     pub(super) fn shared_with(&self, other: &Self) -> Option<Proximity> {
         if self.cluster.is_some() && self.cluster == other.cluster {

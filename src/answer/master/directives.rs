@@ -66,7 +66,8 @@ impl Budget {
 
 impl Reader<'_, '_> {
     pub(super) fn directive<'a>(&mut self, words: &[Word<'a>], scope: &mut Scope<'a>) -> Result<(), Box<Finding>> {
-        let (name, arguments) = (words[0], &words[1..]);
+        let name = words[0];
+        let arguments = &words[1..];
         let form = |form: &str| {
             let finding =
                 scope.finding(FindingCode::ZoneSyntax, name.place(), format!("{} is not complete", name.text));
@@ -171,7 +172,8 @@ impl Reader<'_, '_> {
         for value in (range.start..=range.stop).step_by(step) {
             let mut line = String::new();
             for (index, word) in template.iter().enumerate() {
-                // Data of several words may be written as one in quotes, as BIND wants it.
+                // BIND requires data with several fields to be quoted as a whole, as in `"10 mail"`. Those quotes are
+                // dropped.
                 let keep_quotes = word.quoted && !(index == data_at && template.len() == data_at + 1);
                 line.push_str(if keep_quotes { "\"" } else { "" });
                 expand(word.text, value, &mut line).map_err(|message| finding(word.place(), message))?;
@@ -196,12 +198,13 @@ impl Reader<'_, '_> {
             if words.is_empty() {
                 return Err(finding(name.place(), "$GENERATE has no owner name".to_owned()));
             }
-            // Only the first wrong record of a directive is reported.
+            // The directive stops at its first invalid record, so that it causes only one finding.
             self.record(&words, false, &mut made).map_err(|finding| Box::new(finding.help(FORM)))?;
         }
         Ok(())
     }
-    /// Refuses the whole text if a limit is exceeded; true if reading ends.
+
+    /// Refuses the whole text if a limit is exceeded. Returns true if reading must stop.
     fn enforce_limits(&mut self, place: Place<'_>, scope: &Scope<'_>) -> bool {
         if let Some(excess) = self.budget.excess() {
             let finding = scope.finding(FindingCode::Unreadable, place, format!("{excess}; the zone is not loaded"));

@@ -81,8 +81,11 @@ fn form(inside: &str) -> Option<Form> {
     let offset = sign * i64::try_from(number(digits).filter(|&offset| offset < 1 << 31)?).ok()?;
     let width = parts.next().map_or(Some(0), number).filter(|&width| width <= 255)?;
     let base = parts.next().unwrap_or("d");
-    let known = matches!(base, "d" | "o" | "x" | "X" | "n" | "N") && parts.next().is_none();
-    Some(Form { offset, width: usize::try_from(width).ok()?, base: base.chars().next().filter(|_| known)? })
+    let is_known = matches!(base, "d" | "o" | "x" | "X" | "n" | "N");
+    if !is_known || parts.next().is_some() {
+        return None;
+    }
+    Some(Form { offset, width: usize::try_from(width).ok()?, base: base.chars().next()? })
 }
 
 fn write_number(out: &mut String, value: u64, form: &Form) {

@@ -11,8 +11,8 @@ const COLOUR_CODE: &str = "\u{1b}[";
 const COLOUR_HELP: &str = "remove the terminal's colour codes from this line, or save the file again without colours";
 
 impl Reader<'_, '_> {
-    /// True, after a warning, if `word` is the name of the zone without its final dot. Before the SOA that can only
-    /// mean the apex; Cloudflare exports its SOA in this form.
+    /// Returns true, and warns, if `word` is the name of the zone without its final dot. Before the SOA, such a name
+    /// can only mean the apex. Cloudflare exports its SOA in this form.
     pub(super) fn means_apex(&mut self, word: &Word<'_>, scope: &Scope<'_>) -> bool {
         let means_apex = !self.has_soa
             && !scope.origin.is_root()
@@ -97,7 +97,7 @@ pub(super) fn unknown_type(text: &str, first: &str) -> (String, &'static str) {
     (format!("`{text}` is not an RR type{note}"), help)
 }
 
-/// Replaces the help of an error if the line has a cause that cannot be seen.
+/// Replaces the help of an error if the line contains invisible characters: colour codes or no-break spaces.
 pub(super) fn with_invisible_cause(finding: Finding, words: &[Word<'_>]) -> Finding {
     let has = |part: &str| words.iter().any(|word| !word.quoted && word.text.contains(part));
     if has(COLOUR_CODE) {

@@ -1,4 +1,4 @@
-//! Master files (RFC 1035 section 5): reading what people write, writing what people compare.
+//! Reads and writes master files (RFC 1035 section 5).
 //!
 //! ```text
 //!   text ──lexer──► words of one record, with line and column
@@ -46,7 +46,8 @@ pub fn origin_of_file(path: &str) -> Option<OwnerName> {
     let file = file.strip_prefix("db.").unwrap_or(file);
     let mut stem = file;
     while let Some((rest, ending)) = stem.rsplit_once('.') {
-        let (is_ending, leaves_name) = (ENDINGS.contains(&ending), rest.contains('.'));
+        let is_ending = ENDINGS.contains(&ending);
+        let leaves_name = rest.contains('.');
         if !(is_ending && stem == file || leaves_name && (is_ending || DOUBTFUL.contains(&ending))) {
             break;
         }
@@ -55,7 +56,7 @@ pub fn origin_of_file(path: &str) -> Option<OwnerName> {
             break;
         }
     }
-    // No top-level domain is a number, and a stem without a dot is more often a word ("zone", "internal") than one.
+    // No top-level domain is a number. A stem without a dot, such as "zone" or "internal", is rarely a domain name.
     let (_, last) = stem.trim_end_matches('.').rsplit_once('.')?;
     if last.bytes().all(|octet| octet.is_ascii_digit()) {
         return None;

@@ -23,10 +23,10 @@ const MAX_MESSAGE: usize = 600;
 /// Largest TTL (RFC 2181 section 8).
 const MAX_TTL: u64 = 2_147_483_647;
 
-/// A text that `$INCLUDE` asked for.
+/// The contents of a file that `$INCLUDE` names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Included {
-    /// Its file as a person would name it; used in findings, and to notice a file that includes itself.
+    /// The file name as shown to users. It appears in findings, and detects a file that includes itself.
     pub file: Arc<str>,
     /// The text.
     pub text: String,
@@ -54,7 +54,10 @@ pub fn stated_apex(text: &str, file: &Arc<str>, include: &mut Loader<'_>) -> Opt
     let unknown = OwnerName::root().child(b"\0").ok()?;
     let mut reader = Reader { stops_at_soa: true, ..Reader::new(file, &unknown, include) };
     reader.read_file(text, unknown.clone(), Owner::None);
-    let soa = reader.records.iter().next_back().filter(|_| reader.has_soa)?;
+    if !reader.has_soa {
+        return None;
+    }
+    let soa = reader.records.iter().next_back()?;
     Some(OwnerName::from(soa.owner)).filter(|apex| !apex.is_at_or_below(&unknown))
 }
 
@@ -162,7 +165,8 @@ impl<'r, 'i> Reader<'r, 'i> {
                     }
                 }
                 Err(error) => {
-                    // Its owner name may have been among what was skipped.
+                    // The skipped text may have contained an owner name, so later lines cannot inherit the previous
+                    // one.
                     scope.owner = Owner::Wrong;
                     self.findings.push(unlexed(&error, &scope));
                 }
@@ -170,7 +174,9 @@ impl<'r, 'i> Reader<'r, 'i> {
         }
     }
 
-    /// Findings are boxed to keep the path of a good record fast.
+    /// Reads one record. `blank` says that the line starts with a blank, and so inherits the previous owner name.
+    ///
+    /// The error is boxed to keep the result small, which makes valid records faster to read.
     pub(super) fn record<'a>(
         &mut self,
         words: &[Word<'a>],
@@ -212,7 +218,8 @@ impl<'r, 'i> Reader<'r, 'i> {
         }
         self.check_data(head.record_type, &words[head.data_at..], scope);
         if is_soa && self.default_ttl.or(self.last_ttl).is_none() {
-            // As in BIND, this acts like `$TTL`. RFC 2181 section 8: a set sign bit makes it 0; no TTL comes from that.
+            // As in BIND, the SOA minimum acts like `$TTL`. A value with the sign bit set is not a valid TTL (RFC 2181
+            // section 8), and gives no default.
             let minimum = self.rdata.last_chunk().map(|octets| u32::from_be_bytes(*octets));
             self.default_ttl = minimum.filter(|&minimum| u64::from(minimum) <= MAX_TTL);
         }
@@ -226,11 +233,13 @@ impl<'r, 'i> Reader<'r, 'i> {
                 .help("write `$TTL 3600` at the top of the file")
         })?;
         let (line, column) = scope.position(first.place());
-        // Seen to above.
+        // The owner is always known here: the other cases have returned an error above.
         let Owner::Known(owner) = &scope.owner else { return Ok(()) };
-        let (owner, rdata) = (NameRef::from_normal_wire(owner.as_wire()), self.rdata.as_slice());
+        let owner = NameRef::from_normal_wire(owner.as_wire());
+        let rdata = self.rdata.as_slice();
         if is_soa && !self.has_soa {
-            (self.has_soa, self.zone) = (true, owner.to_string());
+            self.has_soa = true;
+            self.zone = owner.to_string();
         }
         let record = Record { owner, ttl, record_type: head.record_type, rdata, line, column, file: &scope.file };
         self.records.push(record).map_err(|TooMany| {
@@ -241,7 +250,8 @@ impl<'r, 'i> Reader<'r, 'i> {
 
     /// `[TTL] [class] type` in either order of the first two (RFC 1035 section 5.1).
     fn head(&mut self, words: &[Word<'_>], start: usize, scope: &Scope<'_>) -> Result<Head, Box<Finding>> {
-        let (mut ttl, mut class) = (None, false);
+        let mut ttl = None;
+        let mut class = false;
         for (at, word) in words.iter().enumerate().skip(start) {
             if ttl.is_none()
                 && word.text.starts_with(|first: char| first.is_ascii_digit())
@@ -310,12 +320,14 @@ impl Scope<'_> {
     }
 
     pub(super) fn ttl(&self, word: &Word<'_>, seconds: u64) -> Result<Ttl, Box<Finding>> {
-        let ttl = u32::try_from(seconds).ok().filter(|_| seconds <= MAX_TTL);
-        ttl.ok_or_else(|| {
-            let message = format!("the TTL `{}` is above {MAX_TTL}", word.text);
-            let finding = self.finding(FindingCode::TtlOutOfRange, word.place(), message);
-            Box::new(finding.help("write 0 to 2147483647 seconds (RFC 2181 section 8)"))
-        })
+        match u32::try_from(seconds) {
+            Ok(ttl) if seconds <= MAX_TTL => Ok(ttl),
+            _ => {
+                let message = format!("the TTL `{}` is above {MAX_TTL}", word.text);
+                let finding = self.finding(FindingCode::TtlOutOfRange, word.place(), message);
+                Err(Box::new(finding.help("write 0 to 2147483647 seconds (RFC 2181 section 8)")))
+            }
+        }
     }
 
     pub(super) fn nothing_more(&self, words: &[Word<'_>]) -> Result<(), Box<Finding>> {

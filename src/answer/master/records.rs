@@ -1,5 +1,6 @@
-//! Records of a master file in packed form: a zone of a million names has too many records for an allocation each, and
-//! all of them are dropped once the zone is made.
+//! The records of a master file in packed form.
+//!
+//! A zone with a million names has too many records to allocate each one. All are dropped once the zone is built.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use mcdns_dns::{NameRef, RecordType, Ttl};
 /// Records in the order in which they were read. At most 4 GiB of names and data.
 #[derive(Debug, Clone, Default)]
 pub struct Records {
-    /// Owner names (one for records in a row that share it) and data.
+    /// Owner names and RDATA. Consecutive records with the same owner share one copy of the name.
     octets: Vec<u8>,
     heads: Vec<Head>,
     /// The file of each run of records; at most two runs for each `$INCLUDE`.
@@ -34,7 +35,7 @@ pub struct Record<'a> {
     pub file: &'a Arc<str>,
 }
 
-/// The records do not fit.
+/// The records exceed the limits of the packed form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TooMany;
 
@@ -67,7 +68,7 @@ impl Records {
     ///
     /// # Panics
     ///
-    /// There must be one.
+    /// Panics if `number` is not below [`Records::len`].
     pub fn at(&self, number: usize) -> Record<'_> {
         let head = &self.heads[number];
         Record {
@@ -91,12 +92,12 @@ impl Records {
         self.heads[number].record_type
     }
 
-    /// Position of the owner name of a record in the octets. Records of one name in a row have the same place.
+    /// The offset of a record's owner name in the buffer. Consecutive records with the same owner have the same offset.
     pub(crate) fn owner_place(&self, number: usize) -> u32 {
         self.heads[number].owner
     }
 
-    /// Octets from a place on, as [`Records::owner_place`] gives it.
+    /// Returns `length` octets of the buffer from the offset `place`; see [`Records::owner_place`].
     pub(crate) fn octets(&self, place: u32, length: u8) -> &[u8] {
         &self.octets[place as usize..][..usize::from(length)]
     }

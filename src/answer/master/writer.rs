@@ -48,7 +48,8 @@ pub fn write_record(
     record_type: RecordType,
     rdata: &[u8],
 ) -> fmt::Result {
-    let (dot, ttl) = (if owner.is_root() { "" } else { "." }, mcdns_dns::record_ttl(record_type, ttl, rdata));
+    let dot = if owner.is_root() { "" } else { "." };
+    let ttl = mcdns_dns::record_ttl(record_type, ttl, rdata);
     write!(out, "{owner}{dot} {ttl} IN {record_type} ")?;
     write_rdata(out, record_type, rdata)?;
     out.write_char('\n')

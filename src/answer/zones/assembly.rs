@@ -82,12 +82,12 @@ impl ZoneContents {
         signed::first_expiry(&self.tree, &self.records)
     }
 
-    /// The names, for a zone that is made of them at once.
+    /// The tree of names, from which the whole zone is loaded at once.
     pub(crate) fn tree(&self) -> &Tree {
         &self.tree
     }
 
-    /// The records that names have by number.
+    /// The records, which the nodes of the tree refer to by number.
     pub(crate) fn records(&self) -> &Records {
         &self.records
     }
@@ -164,7 +164,9 @@ pub fn assemble_with(
     let mut findings: Vec<Finding> = findings.finish();
     findings.extend(signed);
     findings.sort();
-    let soa = soa.filter(|_| !refused);
+    if refused {
+        return (None, findings);
+    }
     (soa.map(|soa| ZoneContents { apex: apex.clone(), soa, records, tree }), findings)
 }
 
@@ -252,7 +254,7 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Checks an RRset of several records: none twice, one TTL, and one record only where the type says so.
+    /// Checks an RRset of several records for duplicates, differing TTLs, and a second SOA, CNAME or DNAME.
     fn check_set(&mut self, set: &[u32]) {
         const HELP: &str = "remove one of them";
         /// Up to this many records are compared with each other; more are looked up.
@@ -303,7 +305,7 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Leaves out an RRset that does not fit into a message. A part of it would pass for the whole.
+    /// Leaves out a whole RRset that does not fit into a message. Resolvers would mistake a part of it for the whole.
     fn check_size(&mut self, set: &[u32]) {
         let records = self.records;
         let kept = set.iter().filter(|&&number| !self.left_out[number as usize]);

@@ -1,9 +1,9 @@
 //! What changed from one generation of a zone to another, record by record, as incremental transfers send it (RFC
 //! 1995).
 //!
-//! A name that a patch touches may have other records afterwards, and so may its levels if it begins or ceases to
-//! climb: only these are compared, so that the cost follows the change. Only where the levels of the whole zone change,
-//! or where a delegation or a DNAME hides level names or shows them again, both generations are compared in full.
+//! Only the names that a patch touches are compared, and their level names if they start or stop climbing. So the cost
+//! is proportional to the change. Both generations are compared in full only if the levels of the whole zone change, or
+//! if a delegation or a DNAME hides or reveals level names.
 
 use std::collections::BTreeSet;
 
@@ -56,8 +56,8 @@ impl ZoneDifference {
         difference
     }
 
-    /// The difference between two generations of which `patch` alone leads from `old` to `new`. As a rule, the cost
-    /// grows with the change only.
+    /// The difference between `old` and `new`, where `new` is `old` with only `patch` applied. The cost is usually
+    /// proportional to the size of the patch.
     pub fn of_patch(old: &AuthoritativeZone, new: &AuthoritativeZone, patch: &ZonePatch) -> Self {
         if old.levels() != new.levels() && (old.has_empty_levels() || new.has_empty_levels()) {
             return Self::between(old, new);
@@ -67,7 +67,8 @@ impl ZoneDifference {
         for name in patch.names.keys() {
             let Some(key) = name.strip_suffix(old.apex()) else { continue };
             touched.insert(key.into());
-            let (before, after) = (old.node(key), new.node(key));
+            let before = old.node(key);
+            let after = new.node(key);
             let hiding = |node: Option<Node<'_>>| node.map_or(0, |node| node.flags() & (CUT | DNAME));
             if with_levels && hiding(before) != hiding(after) {
                 return Self::between(old, new);
@@ -81,7 +82,8 @@ impl ZoneDifference {
         }
         let mut difference = Self::none(old, new);
         for key in &touched {
-            let (before, after) = (old.shown_at(key), new.shown_at(key));
+            let before = old.shown_at(key);
+            let after = new.shown_at(key);
             if !before.is_same(&after) {
                 difference.compare(old, new, key, before, after);
             }
@@ -90,7 +92,7 @@ impl ZoneDifference {
         difference
     }
 
-    /// The same without its records: enough where the serial has not moved forward, since nobody is given it then.
+    /// Drops the records. They are not needed if the serial has not increased, because such a difference is never sent.
     #[must_use]
     pub fn without_records(self) -> Self {
         Self { removed: Vec::new(), added: Vec::new(), ..self }
@@ -113,7 +115,8 @@ impl ZoneDifference {
     }
 
     fn none(old: &AuthoritativeZone, new: &AuthoritativeZone) -> Self {
-        let (from, to) = (old.soa().clone(), new.soa().clone());
+        let from = old.soa().clone();
+        let to = new.soa().clone();
         Self { apex: new.apex().clone(), from, to, removed: Vec::new(), added: Vec::new() }
     }
 
@@ -126,7 +129,8 @@ impl ZoneDifference {
         after: Shown<'_>,
     ) {
         let Some(owner) = new.owner(key) else { return };
-        let (before, after) = (before.to_rrsets(old), after.to_rrsets(new));
+        let before = before.to_rrsets(old);
+        let after = after.to_rrsets(new);
         let lacks = |these: &[Rrset], those: &[Rrset], out: &mut Vec<(OwnerName, Rrset)>| {
             for rrset in these {
                 let same = |other: &&Rrset| other.record_type == rrset.record_type && other.ttl == rrset.ttl;

@@ -6,9 +6,9 @@
 //!                                                     lies below a delegation or a DNAME, or is too long
 //! ```
 //!
-//! Three ways to the same content (a test checks that): [`AuthoritativeZone::expanded`] sorts it, for files;
-//! [`AuthoritativeZone::walk`] passes it record by record and can stop anywhere, for transfers; `shown_at` tells it for
-//! one name, for differences.
+//! There are three ways to read this content, and a test checks that they agree. [`AuthoritativeZone::expanded`] sorts
+//! it, for files. [`AuthoritativeZone::walk`] passes it record by record and can pause, for transfers. `shown_at`
+//! returns it for one name, for differences.
 
 use mcdns_dns::{MAX_NAME, OwnerName, RecordType, Rrset, Ttl};
 
@@ -45,13 +45,13 @@ pub struct ZoneCursor {
     level_at: usize,
 }
 
-/// What one name holds as others see it.
+/// The contents of one name as transfers and files show them.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Shown<'a> {
     Nothing,
     /// The RRsets of this node.
     Records(Node<'a>),
-    /// A CNAME to the level above, with that one's key.
+    /// A CNAME to the level above. The key of the target is the first slice, followed by the second if there is one.
     Climb(Ttl, &'a [u8], Option<&'a [u8]>),
 }
 
@@ -85,8 +85,8 @@ impl AuthoritativeZone {
         names
     }
 
-    /// What one name holds as others get it: its RRsets, or the CNAME of an empty level; nothing if
-    /// [`AuthoritativeZone::expanded`] does not have the name. The SOA is not included.
+    /// Returns the RRsets of one name as transfers show them, which for an empty level is its CNAME. The result is
+    /// empty if [`AuthoritativeZone::expanded`] does not have the name. The SOA is not included.
     pub fn rrsets_at(&self, owner: &OwnerName) -> Vec<Rrset> {
         let Some(key) = owner.strip_suffix(self.apex()) else { return Vec::new() };
         self.shown_at(key).to_rrsets(self)
@@ -257,12 +257,13 @@ impl AuthoritativeZone {
         true
     }
 
-    /// As [`ZoneCursor::levels`] has them.
+    /// Encodes the CNAMEs of the level names of `global` in the format of [`ZoneCursor::levels`].
     #[expect(clippy::cast_possible_truncation, reason = "names have at most 255 octets")]
     fn encode_levels(&self, global: &[u8], ttl: Ttl) -> Vec<u8> {
         let mut out = Vec::new();
         let apex = self.apex().as_wire();
-        let (mut target, mut record) = (Vec::new(), Vec::new());
+        let mut target = Vec::new();
+        let mut record = Vec::new();
         self.for_each_level(global, |key, above| {
             target.clear();
             target.extend_from_slice(above);
@@ -325,7 +326,8 @@ fn key_of(above: &[u8], region: Option<&[u8]>) -> Vec<u8> {
 
 /// Splits off the last wire label; both parts are empty if there is none.
 fn split_last(key: &[u8]) -> (&[u8], &[u8]) {
-    let (mut at, mut last) = (0, 0);
+    let mut at = 0;
+    let mut last = 0;
     while let Some(&length) = key.get(at) {
         last = at;
         at += 1 + usize::from(length);

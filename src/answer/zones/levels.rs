@@ -1,4 +1,6 @@
-//! The level names of a zone, by hash: is `us-east-2.apex` a region, `us-east-2a.us-east-2.apex` an availability zone?
+//! A hash index of the regions and availability zones of a zone.
+//!
+//! It tells a lookup whether `us-east-2.apex` is a region, or `us-east-2a.us-east-2.apex` an availability zone.
 
 use hashbrown::HashTable;
 
@@ -27,7 +29,7 @@ struct LevelName {
 }
 
 impl LevelIndex {
-    /// Labels were checked to have 1 to 63 octets.
+    /// Builds the index. The caller has checked that each label has 1 to 63 octets.
     pub(super) fn new(levels: &Levels, apex_hash: u64) -> Self {
         let mut index = HashTable::new();
         let mut insert = |labels: Vec<u8>| {
@@ -74,7 +76,7 @@ impl LevelIndex {
     }
 }
 
-/// Hash of wire labels in front of the apex, with the label `*` in front of these if `star`.
+/// Returns the hash of the name `labels.apex`, or of `*.labels.apex` if `star` is set. `labels` is in wire format.
 pub(super) fn global_hash(apex_hash: u64, star: bool, labels: &[u8]) -> u64 {
     let hash = descendant_hash(apex_hash, labels);
     if star { child_hash(hash, b"*") } else { hash }

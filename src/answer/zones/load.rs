@@ -19,7 +19,8 @@ use crate::{
 
 /// The table of the zone, and where in it there are cuts.
 pub(super) fn load(contents: &ZoneContents) -> Result<(Table, CutDepths), PatchError> {
-    let (tree, records) = (contents.tree(), contents.records());
+    let tree = contents.tree();
+    let records = contents.records();
     let mut nodes: Vec<(u64, u32)> =
         tree.all().filter(|&node| tree.exists(node)).map(|node| (tree.hash(node), node)).collect();
     let groups = if nodes.len() < SMALL_ZONE { 1 } else { MANY_GROUPS };

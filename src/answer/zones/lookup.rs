@@ -10,9 +10,10 @@
 //!   else                        ──► the name does not exist
 //! ```
 //!
-//! Level names are not stored (see [`Levels`](super::Levels)): whether `P.region.apex` climbs is seen at `P.apex`, and
-//! a count of climbing names at and below each node says which of them are empty non-terminals. That count includes
-//! withheld levels, so a name with nothing but withheld levels below it is an empty non-terminal too.
+//! Level names are not stored (see [`Levels`](super::Levels)). The node of `P.apex` says whether `P.region.apex`
+//! climbs, that is, answers with a CNAME to the level above. Each node also counts the climbing names at and below it,
+//! which shows whether its level names are empty non-terminals. That includes withheld levels, so a name
+//! with only withheld levels below it is an empty non-terminal too.
 
 use std::ops::Range;
 
@@ -66,11 +67,11 @@ pub enum Negative {
 pub struct Climb {
     /// TTL of the CNAME.
     pub ttl: Ttl,
-    /// The target starts with the label `*`: the climbing name is a wildcard, and this its synthesis.
+    /// Whether the target starts with the label `*`, because the CNAME is synthesised from a wildcard.
     star: bool,
-    /// Octets of the name asked that follow.
+    /// The octets of the query name that come next in the target: the labels before the one that is left out.
     front: Range<usize>,
-    /// Octet of the name asked from which the rest is taken.
+    /// The offset in the query name from which the rest of the target is copied.
     back: usize,
 }
 
@@ -96,12 +97,12 @@ impl Miss<'_> {
     }
 }
 
-/// What stands at one name.
+/// What the zone has at one name.
 enum Source<'a> {
     /// A node with RRsets.
     Data(Node<'a>),
     Climb(Climb),
-    /// Something lies below.
+    /// An empty non-terminal, or an apex without RRsets.
     Empty,
     Absent,
 }
@@ -116,8 +117,8 @@ impl AuthoritativeZone {
         }
     }
 
-    /// The first half of [`AuthoritativeZone::lookup`], which finds what most questions ask for: an RRset that stands
-    /// at the name itself. [`AuthoritativeZone::lookup_behind`] is for all others.
+    /// The fast path of [`AuthoritativeZone::lookup`]: finds an RRset that is stored at the name itself, which answers
+    /// most queries. After a miss, call [`AuthoritativeZone::lookup_behind`].
     #[inline]
     pub fn find_answer(
         &self,
@@ -169,8 +170,8 @@ impl AuthoritativeZone {
         node.and_then(|node| answer_of(node, record_type)).ok_or(Miss(Seen::Node(node)))
     }
 
-    /// The second half of [`AuthoritativeZone::lookup`], for what [`AuthoritativeZone::find_answer`] missed with the
-    /// same question.
+    /// The slow path of [`AuthoritativeZone::lookup`]. `miss` must be the result of [`AuthoritativeZone::find_answer`]
+    /// for the same question.
     pub fn lookup_behind<'a>(
         &'a self,
         name: &QueryName,
@@ -187,7 +188,7 @@ impl AuthoritativeZone {
         }
     }
 
-    /// What the zone says where `node`, if there is one, has no RRsets.
+    /// Answers for a name that has no RRsets. `node` is its node, if it has one.
     fn without_data(
         &self,
         name: &QueryName,
@@ -247,8 +248,8 @@ impl AuthoritativeZone {
         None
     }
 
-    /// The label of `name` below which a wildcard answers for it; none where the name exists itself or no wildcard does.
-    /// `apex` as in [`AuthoritativeZone::lookup`].
+    /// Returns the label at which the closest encloser of `name` starts, if its wildcard answers for `name`. `None` if
+    /// the name exists itself or no wildcard covers it. `apex` is as in [`AuthoritativeZone::lookup`].
     pub fn wildcard_above(&self, name: &QueryName, apex: usize) -> Option<usize> {
         let encloser = self.closest_encloser(name, apex, 0);
         let is_covered = encloser > 0
@@ -272,7 +273,7 @@ impl AuthoritativeZone {
         node.into_iter().flat_map(Node::rrsets)
     }
 
-    /// The first label, not before `from`, at which a name starts that exists.
+    /// Returns the label at which the longest existing suffix of `name` starts. The search begins at label `from`.
     pub(super) fn closest_encloser(&self, name: &QueryName, apex: usize, from: usize) -> usize {
         let exists =
             |&label: &usize| !matches!(self.source::<false>(name, apex, label, name.hash(label)), Source::Absent);
@@ -280,7 +281,7 @@ impl AuthoritativeZone {
         (from..apex).find(exists).unwrap_or(apex)
     }
 
-    /// What the wildcard below the closest encloser says (RFC 4592 section 3.3.1).
+    /// Answers from the wildcard below the closest encloser (RFC 4592 section 3.3.1).
     fn wildcard(&self, name: &QueryName, apex: usize, record_type: RecordType) -> Outcome<'_> {
         let encloser = self.closest_encloser(name, apex, 1);
         match self.source::<true>(name, apex, encloser, child_hash(name.hash(encloser), b"*")) {
@@ -291,7 +292,7 @@ impl AuthoritativeZone {
         }
     }
 
-    /// What stands at the name that starts with label `from`, or at `*` in front of it if `STAR`.
+    /// Returns what the zone has at the name that starts with label `from`, or at the wildcard below it if `STAR`.
     #[inline]
     fn source<const STAR: bool>(&self, name: &QueryName, apex: usize, from: usize, hash: u64) -> Source<'_> {
         match self.table.find::<STAR>(hash, name.part(from..apex)) {
@@ -300,7 +301,7 @@ impl AuthoritativeZone {
         }
     }
 
-    /// What stands at such a name, whose `node`, if there is one, has no RRsets.
+    /// Like `source`, for a name without RRsets. `node` is its node, if it has one.
     #[inline]
     fn virtual_source<const STAR: bool>(
         &self,
@@ -320,7 +321,7 @@ impl AuthoritativeZone {
         if is_apex || has_children { Source::Empty } else { Source::Absent }
     }
 
-    /// What stands at a name without RRsets if its last labels are those of a level.
+    /// Returns what a name without RRsets is as a level name; `Absent` if it does not end in a region.
     fn level<const STAR: bool>(
         &self,
         name: &QueryName,
@@ -377,7 +378,7 @@ fn answer_of(node: Node<'_>, record_type: RecordType) -> Option<EncodedRrset<'_>
     node.rrsets().find(|rrset| rrset.record_type() == record_type || record_type == RecordType::ANY)
 }
 
-/// What a node with RRsets says (RFC 1034 section 4.3.2, step 3a).
+/// Answers from a node that has RRsets (RFC 1034 section 4.3.2, step 3a).
 fn select(node: Node<'_>, record_type: RecordType) -> Outcome<'_> {
     match (answer_of(node, record_type), node.rrset(RecordType::CNAME)) {
         (Some(rrset), _) => Outcome::Answer(rrset),

@@ -1,4 +1,4 @@
-//! What a shard holds for one owner name, as octets, and RRsets encoded for the wire.
+//! The byte layout of one owner name in a shard, and RRsets encoded for the wire.
 //!
 //! ```text
 //!   key length (1) | flags (1) | key: labels below the apex, lower case
@@ -196,7 +196,7 @@ impl<'a> Node<'a> {
             .then(|| Entry { rrsets: self.rrsets().map(|rrset| rrset.to_rrset()).collect(), climb: self.climb() })
     }
 
-    /// Its RRsets with their number; equal if and only if the RRsets are.
+    /// The encoded RRsets, preceded by their count. Two nodes have equal octets here exactly if their RRsets are equal.
     pub(super) fn records(self) -> &'a [u8] {
         if !self.has(RRSETS) {
             return &[];
@@ -267,7 +267,7 @@ impl<'a> Iterator for Rrsets<'a> {
     }
 }
 
-/// What goes between key and RRsets of a node.
+/// The fields of a node that precede its body.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Head<'a> {
     pub(super) key: &'a [u8],

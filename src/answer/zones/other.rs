@@ -1,4 +1,4 @@
-//! Zones of other kinds, with answer functions of their own.
+//! Zones that compute their answers for each query, instead of storing RRsets.
 //!
 //! ```text
 //!   question ──► OtherZone::answer ──► Records ──► the message
@@ -24,7 +24,7 @@ use super::{
 /// about, so more steps are needed only for an answer that no message could carry, or if almost nothing is found.
 /// Examining everything then would take about 10 ms, too much for a single query over UDP.
 const STEPS: usize = 65_536;
-/// A message has no more (RFC 1035 section 4.2.2).
+/// The maximum size of a message in octets (RFC 1035 section 4.2.2).
 const MAX_MESSAGE: usize = 65_535;
 /// Owner (a compression pointer, or the root), type, class, TTL and RDLENGTH.
 const LEAST_RECORD: usize = 11;
@@ -45,8 +45,8 @@ pub trait OtherZone: fmt::Debug + Send + Sync {
     /// for the SOA of negative answers.
     fn answer(&self, question: &OtherQuestion<'_>, elsewhere: &mut dyn Elsewhere, records: &mut Records) -> Verdict;
 
-    /// True if the addresses of a name are not known yet. If the zone stands behind an authoritative one that has none
-    /// either, the question for them fails, because resolvers would keep the answer that there are none.
+    /// True if the addresses of a name are not known yet. If an authoritative zone with the same apex has no addresses
+    /// for the name either, the query fails, because resolvers would cache an empty answer.
     fn awaits_addresses(&self, name: &QueryName) -> bool {
         let _ = name;
         false
@@ -106,7 +106,7 @@ pub struct Records {
     additional: Vec<u8>,
     /// Octets that the message has for the answer section.
     room: usize,
-    /// What the answer section takes at the least, of that.
+    /// A lower bound of the octets that the answer section takes so far.
     least: usize,
     /// Records of the answer section.
     count: usize,
@@ -157,8 +157,12 @@ impl Records {
     pub fn start(&mut self, room: usize) {
         self.answer.clear();
         self.additional.clear();
-        (self.room, self.least, self.count) = (room.min(MAX_MESSAGE), 0, 0);
-        (self.steps, self.too_long, self.exhausted) = (STEPS, false, false);
+        self.room = room.min(MAX_MESSAGE);
+        self.least = 0;
+        self.count = 0;
+        self.steps = STEPS;
+        self.too_long = false;
+        self.exhausted = false;
     }
 
     /// Counts one step of work. False if there have been too many, or if the answer is already longer than the message:
@@ -234,7 +238,7 @@ impl Records {
         out[data_at - 2..data_at].copy_from_slice(&length.to_be_bytes());
         if part == Part::Answer {
             self.count += 1;
-            // The first may be left out of the message as a duplicate.
+            // The first records are not counted, because they may be left out of the message as duplicates.
             if self.count > REPEATED + 1 {
                 self.least += LEAST_RECORD + usize::from(length);
             }
@@ -255,7 +259,8 @@ impl Records {
         match mark.part {
             Part::Answer => {
                 self.answer.truncate(mark.at);
-                (self.least, self.count) = (mark.least, mark.count);
+                self.least = mark.least;
+                self.count = mark.count;
             }
             Part::Additional => self.additional.truncate(mark.at),
         }

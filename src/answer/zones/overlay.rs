@@ -1,8 +1,8 @@
-//! Changes of names on top of a [`Table`], and how they get into it.
+//! Applies the changed names of a patch to a [`Table`].
 //!
-//! First every change is noted in *drafts*, one per node that becomes different: the names themselves and the names
-//! above whose counts move. Then each shard with drafts is written once. Nothing is stored for a node that neither
-//! holds an entry nor has something below it, so empty non-terminals come and go by themselves.
+//! First, the changes are collected in *drafts*, one for each node that changes: the names themselves, and their
+//! ancestors whose counts change. Then each shard with drafts is written once. A node without an entry and without
+//! descendants is not stored, so empty non-terminals appear and disappear automatically.
 
 use std::{mem, sync::Arc};
 
@@ -70,15 +70,16 @@ impl CutDepths {
         self.mask
     }
 
-    /// Sets the bit of a depth that no name below a top-level domain has. Lookups then leave their fast path, as
-    /// they must in a zone with views, and other zones need no second test.
+    /// Sets or clears the bit of a depth that no name below a top-level domain can have. Any set bit makes lookups
+    /// leave their fast path, as they must in a zone with views. So zones without views need no extra test for views.
     pub(super) fn divert(&mut self, is_diverted: bool) {
         self.mask = self.mask & !(1 << MAX_LABELS) | u128::from(is_diverted) << MAX_LABELS;
     }
 
     /// Notes that the flags of a node `depth` labels below the apex change from `before` to `after`.
     pub(super) fn change(&mut self, depth: usize, before: u8, after: u8) {
-        let (was, is) = (before & (CUT | DNAME) != 0, after & (CUT | DNAME) != 0);
+        let was = before & (CUT | DNAME) != 0;
+        let is = after & (CUT | DNAME) != 0;
         if was == is {
             return;
         }
@@ -96,7 +97,7 @@ impl CutDepths {
 }
 
 impl<'t, 'p> Overlay<'t, 'p> {
-    /// Room for `names` changes.
+    /// Creates an overlay with capacity for `names` changes.
     pub(super) fn new(table: &'t Table, apex_hash: u64, names: usize) -> Self {
         let mut overlay = Self {
             table,
@@ -160,7 +161,7 @@ impl<'t, 'p> Overlay<'t, 'p> {
         self.drafts
     }
 
-    /// The draft of a node, begun from the table where there is none.
+    /// Returns the draft of a node. A new draft starts from the node in the table, if there is one.
     fn draft(&mut self, hash: u64, key: &'p [u8]) -> &mut Draft<'p> {
         let Self { table, drafts, index, .. } = self;
         let found = index.find(hash, |&at| {
@@ -220,7 +221,8 @@ pub(super) fn commit(mut drafts: Vec<Draft<'_>>, table: &mut Table, apex_hash: u
         let group = &before[group_of(before.len(), draft.hash)];
         group[shard_of(before.len(), group.len(), draft.hash)].node(draft.old)
     };
-    let (mut olds, mut drafts) = (olds.as_slice(), drafts.as_slice());
+    let mut olds = olds.as_slice();
+    let mut drafts = drafts.as_slice();
     for group in 0..groups {
         let olds = split_run(&mut olds, |old| group_of(groups, old.hash) == group);
         let drafts = split_run(&mut drafts, |draft| group_of(groups, draft.hash) == group);
@@ -237,7 +239,7 @@ fn wanted_groups(table: &Table) -> usize {
     }
 }
 
-/// Writes the shards of one group that have drafts, or all of them anew if one would get too full.
+/// Rewrites the shards of one group that have drafts. If a shard would get too full, the whole group is rebuilt.
 fn update_group(group: &mut Group, groups: usize, drafts: &[Draft<'_>], apex_hash: u64, builder: &mut ShardBuilder) {
     let shards = group.len();
     let shard = |draft: &Draft<'_>| shard_of(groups, shards, draft.hash);

@@ -1,7 +1,7 @@
-//! The one way from a [`Snapshot`](super::Snapshot) to the next.
+//! The changes that turn one [`Snapshot`](super::Snapshot) into the next.
 //!
-//! A patch says what names hold from now on, and nothing about how a snapshot stores them; the journal, IXFR
-//! and feeds to other servers are made of it, so it is plain data that serialises.
+//! A patch states the new contents of names, independent of how a snapshot stores them. It is plain serialisable data,
+//! because the journal, IXFR and the feeds to other servers are derived from it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use std::{
 use mcdns_dns::{OwnerName, Rrset, Soa, Ttl};
 use serde::{Deserialize, Serialize};
 
-/// Our counter of model states; grows by one with every patch that changes something.
+/// The version of a snapshot. It increases by one with every patch that changes something.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Generation(pub u64);
 
@@ -40,11 +40,12 @@ pub struct ZonePatch {
 pub struct Entry {
     /// Its RRsets, sorted by type, one each. The apex carries NS but never SOA, which is in [`ZonePatch::soa`].
     ///
-    /// An entry without RRsets and without `climb` *withholds* the name: it does not exist (unless something
-    /// lies below it) even where [`Levels`] would have made it climb.
+    /// An entry without RRsets and without `climb` *withholds* the name: no CNAME is synthesised for it, even if
+    /// [`Levels`] would imply one. The name then exists only if there are names below it.
     pub rrsets: Vec<Rrset>,
-    /// Set on a global name (`P.apex`): its empty levels `P.region.apex` and `P.availability-zone.region.apex`
-    /// climb by a CNAME with this TTL. They are not stored; see [`Levels`].
+    /// Set on a global name (`P.apex`). Its level names `P.region.apex` and `P.availability-zone.region.apex` then
+    /// *climb* if they have no entry: they answer with a CNAME to the level above, with this TTL. These CNAMEs are not
+    /// stored; see [`Levels`].
     pub climb: Option<Ttl>,
 }
 
@@ -52,7 +53,7 @@ pub struct Entry {
 ///
 /// For every global name `P.apex` whose entry has `climb`, and every region R and availability zone Z in it,
 /// the names `P.Z.R.apex` and `P.R.apex` exist. Where they have no entry of their own, `P.Z.R.apex` is a CNAME
-/// to `P.R.apex` and that one a CNAME to `P.apex`: an empty level is held as "as the level above".
+/// to `P.R.apex`, and `P.R.apex` is a CNAME to `P.apex`. So an empty level falls back to the level above.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Levels {
     /// Availability-zone labels by region label.

@@ -17,7 +17,8 @@ impl Snapshot {
     /// Prefetches the answers at the names with which `questions` start. `name` is only a buffer.
     #[doc(hidden)]
     pub fn prefetch(&self, questions: &mut dyn Iterator<Item = &[u8]>, name: &mut QueryName) {
-        let (mut steered, mut plain) = (PerName::new(), PerName::new());
+        let mut steered = PerName::new();
+        let mut plain = PerName::new();
         for question in questions.take(NAMES) {
             if name.read(question).is_none() {
                 continue;

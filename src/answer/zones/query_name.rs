@@ -67,13 +67,13 @@ impl QueryName {
     #[inline]
     #[expect(clippy::cast_possible_truncation, reason = "a label starts at the 255th octet at most")]
     pub fn read(&mut self, octets: &[u8]) -> Option<usize> {
-        // Copied into the buffer first: an octet as an index into it needs no check, and the 255 after a short input is
-        // not a valid length, so that the walk ends there.
+        // The input is copied into the buffer first, because indexing that with a `u8` needs no bounds check. The 255
+        // after the input is not a valid label length, so it ends the loop if the input is truncated.
         let taken = octets.len().min(MAX_NAME);
         self.wire[..taken].copy_from_slice(&octets[..taken]);
         self.wire[taken] = u8::MAX;
         let mut at = 0;
-        // As an octet, which as an index into `starts` needs no check.
+        // A `u8`, so that indexing `starts` needs no bounds check.
         let mut labels = 0_u8;
         // The last octet of a name is at most the 255th.
         while at < MAX_NAME {
@@ -100,8 +100,9 @@ impl QueryName {
         // A copy, which stays in registers.
         let seed = *self.seed;
         let mut hash = ROOT;
-        let (wire, hashes) = (&self.wire, &mut self.hashes[..=labels % MAX_LABELS]);
-        // Both lists from behind, so that no index is checked in the loop.
+        let wire = &self.wire;
+        let hashes = &mut self.hashes[..=labels % MAX_LABELS];
+        // Iterating over both lists from the end avoids bounds checks in the loop.
         let mut pairs = hashes.iter_mut().zip(&self.starts).rev();
         if let Some((root, _)) = pairs.next() {
             *root = ROOT;
@@ -156,8 +157,8 @@ impl Default for QueryName {
     }
 }
 
-/// [`Seed::child_hash`] of the label at `start`, read from the buffer word by word. That an octet is at most 255 spares
-/// every check of a bound.
+/// [`Seed::child_hash`] of the label at `start`, read from the buffer 8 octets at a time. `start` and the label's
+/// length are at most 255, so the compiler can omit bounds checks.
 #[inline]
 fn label_hash(wire: &[u8; BUFFER], seed: Seed, parent: u64, start: u8) -> u64 {
     let word = |at: usize| {
@@ -174,7 +175,9 @@ fn label_hash(wire: &[u8; BUFFER], seed: Seed, parent: u64, start: u8) -> u64 {
     if length <= 8 {
         return last(parent, first, length);
     }
-    let (mut hash, mut at, mut left) = (fold(parent ^ first, seed.inner), start + 9, length - 8);
+    let mut hash = fold(parent ^ first, seed.inner);
+    let mut at = start + 9;
+    let mut left = length - 8;
     while left > 8 {
         hash = fold(hash ^ word(at), seed.inner);
         at += 8;
@@ -193,7 +196,8 @@ pub(crate) fn child_hash(parent: u64, label: &[u8]) -> u64 {
 #[expect(clippy::cast_possible_truncation, reason = "labels are shorter than a name")]
 pub(super) fn descendant_hash(parent: u64, labels: &[u8]) -> u64 {
     let mut starts = [0_u8; MAX_LABELS];
-    let (mut at, mut count) = (0, 0);
+    let mut at = 0;
+    let mut count = 0;
     while let Some(&length) = labels.get(at) {
         starts[count] = at as u8;
         count += 1;
@@ -235,7 +239,7 @@ impl Seed {
     }
 }
 
-/// Both halves of the product, so that every bit of the input counts.
+/// Multiplies, and combines both halves of the product, so that every bit of the input affects the result.
 #[inline]
 #[expect(clippy::cast_possible_truncation, reason = "the halves are wanted")]
 fn fold(value: u64, multiplier: u64) -> u64 {

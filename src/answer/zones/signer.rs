@@ -11,7 +11,7 @@ pub type Signers = BTreeMap<OwnerName, Arc<dyn ZoneSigner>>;
 
 /// The keys of one zone at one moment.
 pub trait ZoneSigner: fmt::Debug + Send + Sync {
-    /// Differs between signers whose signatures cannot stand in for each other.
+    /// Identifies the signer. Two signers have different values if their signatures are not interchangeable.
     fn identity(&self) -> u64;
 
     /// The upper limit of TTLs in signed answers.
@@ -69,7 +69,7 @@ impl Snapshot {
                 set(parent.apex(), apex, delegation);
             }
         }
-        // Only a DNSKEY RRset that fills a whole message can be refused. Validation then fails without the keys.
+        // The patch is refused only if a DNSKEY RRset exceeds a whole message. Validation then fails for lack of keys.
         let _ = self.update(&patch);
         for (apex, signer) in signers.iter() {
             if let Some(zone) = self.zone_mut(apex) {

@@ -1,4 +1,4 @@
-//! All zones at one generation, and the way to the next.
+//! The snapshot of all zones at one generation, and how patches are applied to it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -115,7 +115,7 @@ pub enum PatchError {
 #[derive(Debug, Clone, Default)]
 struct ZoneSet {
     by_apex: HashTable<Slot>,
-    /// Zones of other kinds; those that share their apex with an authoritative zone stand here alone.
+    /// All [`OtherZone`]s. One that shares its apex with an authoritative zone is only here, and not in `by_apex`.
     others: BTreeMap<OwnerName, OtherSlot>,
     /// Bit n is set if some apex has n labels; bit 63 stands for all above as well.
     depths: u64,
@@ -134,13 +134,13 @@ impl Snapshot {
         self.generation
     }
 
-    /// The names whose answers are chosen for each query. They are no part of any zone's content.
+    /// The names whose answers are chosen for each query. They are not part of any zone's content.
     #[inline]
     pub fn steering(&self) -> &SteeringTable {
         &self.steering
     }
 
-    /// The steered names, for a change. The generation stays, which counts patches.
+    /// Gives mutable access to the steered names. The generation counts only patches, so it does not change.
     pub fn steering_mut(&mut self) -> &mut SteeringTable {
         &mut self.steering
     }
@@ -179,7 +179,7 @@ impl Snapshot {
         }
     }
 
-    /// Sets or removes the views of a zone. They are no part of its content, so the generation stays.
+    /// Sets or removes the views of a zone. They are not part of its content, so the generation does not change.
     pub fn set_views(&mut self, apex: &OwnerName, views: Option<Arc<Views>>) {
         let address = |views: &Option<Arc<Views>>| views.as_ref().map(Arc::as_ptr);
         if self.authoritative(apex).is_some_and(|zone| address(&zone.views) != address(&views))
@@ -252,9 +252,9 @@ impl Snapshot {
         self.generation.0 += 1;
     }
 
-    /// The next snapshot, in which this zone replaces any other [`OtherZone`] with its apex. If there is an
-    /// authoritative zone with the same apex, it answers for the names that this does not have
-    /// ([`Snapshot::other_zone`]). The generation stays, which counts patches.
+    /// Returns the snapshot in which this zone replaces any other [`OtherZone`] with its apex. If an authoritative zone
+    /// has the same apex, `zone` answers only for the names that the authoritative zone lacks
+    /// ([`Snapshot::other_zone`]). The generation counts only patches, so it does not change.
     #[must_use]
     pub fn with_other(mut self, zone: Arc<dyn OtherZone>) -> Self {
         let zones = Arc::make_mut(&mut self.zones);
@@ -423,7 +423,7 @@ impl ZoneSet {
     /// The zone whose apex, in wire format and lower case, is `apex`.
     #[inline]
     fn find(&self, hash: u64, apex: &[u8]) -> Option<&Zone> {
-        // Apexes are compared outside the search, whose registers would be saved around the comparison.
+        // The apex is compared after the search, because a comparison inside the loop would make it save registers.
         let slot = self.by_apex.find(hash, |slot| slot.hash == hash)?;
         match &slot.zone {
             Zone::Authoritative(zone) if zone.apex().as_wire() == apex => Some(&slot.zone),
@@ -445,7 +445,7 @@ impl ZoneSet {
         }
     }
 
-    /// Puts the zone in the place of what is there.
+    /// Adds the zone, or replaces the one with the same apex.
     fn insert(&mut self, zone: Arc<AuthoritativeZone>) {
         let hash = zone.apex_hash();
         self.put(Slot { hash, zone: Zone::Authoritative(zone) });
@@ -493,7 +493,7 @@ impl ZoneSet {
         }
     }
 
-    /// After a zone has gone: no other may be as deep.
+    /// Recomputes `depths` after a removal, because the removed zone may have been the last one at its depth.
     fn note_depths(&mut self) {
         self.depths = self.by_apex.iter().fold(0, |depths, slot| depths | slot.depth());
     }

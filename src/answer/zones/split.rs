@@ -1,7 +1,7 @@
 //! Split-horizon DNS: one snapshot for each entry of `serve.views`.
 //!
-//! A query is answered from the snapshot of its view alone, which has no reference to the others. So no alias,
-//! additional record or denial can show another view. None of this is an interface.
+//! A query is answered only from the snapshot of its view, which has no reference to the others. So no alias,
+//! additional record or denial can reveal another view. This module is not part of the stable API.
 
 use std::{net::IpAddr, sync::Arc};
 

@@ -5,12 +5,12 @@
 //!      highest bits            next bits                  lowest 32 bits of the hash
 //! ```
 //!
-//! A change copies the list of groups, one list of shards and one shard, so that its cost does not grow with the
-//! zone, and readers of the version before are not touched. Groups grow on their own when a shard gets too full.
-//! A shard is one allocation: slots of 8 octets (low half of the hash, offset; open addressing), nodes (see
-//! [`super::node`]). How many slots there are stands in the list: a look-up waits for each line of memory on its way,
-//! and that of the shard's head would be one more (a third of what the search takes where the table is larger than the
-//! caches).
+//! A change copies the list of groups, one list of shards and one shard. So its cost does not grow with the zone, and
+//! readers of the previous version are unaffected. A group gets more shards when one of them is too full.
+//!
+//! A shard is one allocation: slots of 8 octets (low half of the hash, offset; open addressing), followed by nodes (see
+//! [`super::node`]). The number of slots is stored in the list of shards and not in that allocation, which saves a
+//! lookup one cache miss. That is a third of the search time if the table is larger than the CPU caches.
 //!
 //! Locks would make readers write to shared memory, and copying the zone would make every change as slow as the zone is
 //! large. In return, names are unordered, and a snapshot keeps old shards alive until its last reader drops it.
@@ -104,14 +104,14 @@ pub(super) fn prefetch(names: &[(&Shard, u64)]) {
     }
 }
 
-/// Which of `groups` has the hash: the highest bits say.
+/// Returns the index of the group for a hash, from its highest bits.
 #[inline]
 #[expect(clippy::cast_possible_truncation, reason = "the result is below `groups`")]
 pub(super) fn group_of(groups: usize, hash: u64) -> usize {
     ((u128::from(hash) * groups as u128) >> 64) as usize
 }
 
-/// Which of `shards` in its group has the hash: the bits below those of the group say.
+/// Returns the index of the shard within its group, from the bits below those that select the group.
 #[inline]
 pub(super) fn shard_of(groups: usize, shards: usize, hash: u64) -> usize {
     group_of(shards, hash.wrapping_mul(groups as u64))
@@ -184,8 +184,8 @@ pub(super) struct ShardBuilder {
 }
 
 impl ShardBuilder {
-    /// Makes room for a shard of about this many octets, so that the buffer does not grow in steps up to twice of it:
-    /// allocations of such a size are given back to the system and cost its pages each time.
+    /// Reserves room for a shard of about this many octets. Otherwise the buffer could grow to twice that size, and the
+    /// allocator returns such large blocks to the system, which causes page faults for each new shard.
     pub(super) fn reserve(&mut self, octets: usize) {
         self.octets.clear();
         self.octets.reserve(octets + SPARE);
@@ -243,8 +243,8 @@ impl ShardBuilder {
     }
 }
 
-/// Offset of the node with this key. Apart from [`Table::find`], where the first node with this half of the hash is the
-/// right one nearly always: a loop around the comparison of keys would have its registers saved for every look-up.
+/// Returns the offset of the node with this key. This is the slow path of [`Table::find`], where the first node with a
+/// matching half of the hash is nearly always the right one. An inlined loop would make every lookup save registers.
 #[cold]
 #[inline(never)]
 fn find_offset<const STAR: bool>(shard: &Shard, hash: u64, key: &[u8]) -> Option<u32> {
@@ -263,9 +263,9 @@ fn find_offset<const STAR: bool>(shard: &Shard, hash: u64, key: &[u8]) -> Option
 #[inline(always)]
 #[expect(clippy::inline_always, reason = "as for its caller")]
 fn next_tagged(shard: &Shard, mut slot: usize, hash: u64) -> Option<(usize, u32)> {
-    // Nodes too, as if they were slots, so that there is one bound to check; a slot's number is never theirs.
+    // The whole shard is treated as slots, so that there is only one bounds check. `slot` never reaches the nodes.
     let (slots, _) = shard.octets.as_chunks();
-    // A third of the slots is free, so that this comes to an end.
+    // A third of the slots is free, so the loop terminates.
     while let Some(&octets) = slots.get(slot) {
         let (tag, offset) = halves(octets);
         if offset == 0 {

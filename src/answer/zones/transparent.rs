@@ -17,7 +17,7 @@ pub(super) type Transparent = BTreeSet<Box<[u8]>>;
 
 impl Snapshot {
     /// Keeps wildcards answering for the names that exist only because `leaves` are below them. Call it after every
-    /// change of the zone. It is no part of the zone's content, so the generation stays.
+    /// change of the zone. This is not part of the zone's content, so the generation does not change.
     pub fn see_through(&mut self, apex: &OwnerName, leaves: &BTreeSet<OwnerName>) {
         let Some(zone) = self.authoritative(apex) else { return };
         let transparent = Some(zone.transparent_above(leaves)).filter(|keys| !keys.is_empty()).map(Arc::new);
@@ -51,8 +51,9 @@ impl AuthoritativeZone {
         if empty.is_empty() {
             return Transparent::new();
         }
-        // Without a wildcard they must exist, or resolvers would not look below them (RFC 8020).
-        let (mut without, mut asked) = (self.clone(), QueryName::new());
+        // A name that no wildcard covers must keep existing, or resolvers would not look below it (RFC 8020).
+        let mut without = self.clone();
+        let mut asked = QueryName::new();
         without.transparent = Some(Arc::new(empty.iter().map(|(_, key)| Box::clone(key)).collect()));
         empty.retain(|(name, _)| {
             let apex = name.label_count() - self.apex().label_count();

@@ -35,7 +35,8 @@ struct ClusterView {
 pub enum ViewState {
     /// The default view.
     Default,
-    /// A failure: the addresses of another cluster may be unreachable from theirs, or belong to something else there.
+    /// Queries fail, because the cluster has not been read. The addresses of another cluster may be unreachable from
+    /// this one, or belong to something else there.
     Unread,
     /// The cluster's own names.
     Own,

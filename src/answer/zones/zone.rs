@@ -37,7 +37,7 @@ pub struct AuthoritativeZone {
     pub(super) transparent: Option<Arc<Transparent>>,
 }
 
-/// What there is once per zone.
+/// The name and the SOA of a zone.
 #[derive(Debug)]
 struct Apex {
     name: OwnerName,
@@ -83,7 +83,7 @@ impl AuthoritativeZone {
         EncodedRrset::new(&self.apex.negative, 1)
     }
 
-    /// The entry that `name` was given; none where it has none, which includes level names that just climb.
+    /// The stored entry of `name`. `None` if it has none, as for a level name whose CNAME is synthesised.
     pub fn entry(&self, name: &OwnerName) -> Option<Entry> {
         let key = name.strip_suffix(&self.apex.name)?;
         self.node(key).and_then(Node::entry)
@@ -120,7 +120,7 @@ impl AuthoritativeZone {
         self.apex.hash
     }
 
-    /// A zone without names. (Checked by the caller: the lengths in the SOA.)
+    /// Creates a zone without names. The caller has checked the lengths in the SOA.
     pub(super) fn new(name: &OwnerName, soa: &Soa) -> Self {
         let hash = name_hash(name.as_wire());
         Self {
@@ -136,7 +136,7 @@ impl AuthoritativeZone {
         }
     }
 
-    /// A zone without levels, made at once.
+    /// Builds a zone without levels from the contents of a master file.
     pub fn load(contents: &ZoneContents) -> Result<Self, PatchError> {
         let (table, cuts) = load(contents)?;
         let zone = Self { table, cuts, ..Self::new(&contents.apex, &contents.soa) };
@@ -169,7 +169,7 @@ impl AuthoritativeZone {
         self.table.find::<false>(descendant_hash(self.apex.hash, key), key)
     }
 
-    /// The owner name of a key; always a name, since it was made from one.
+    /// The owner name of a key. It is never `None` for a stored key, which was derived from a valid name.
     pub(super) fn owner(&self, key: &[u8]) -> Option<OwnerName> {
         self.apex.name.prepend_wire(key).ok()
     }
@@ -183,7 +183,8 @@ impl Apex {
             encode_record(&mut octets, RecordType::SOA, ttl, &data);
             octets.into_boxed_slice()
         };
-        let (positive, negative) = (record(soa.ttl), record(soa.ttl.min(soa.negative_ttl)));
+        let positive = record(soa.ttl);
+        let negative = record(soa.ttl.min(soa.negative_ttl));
         Self { name: name.clone(), hash, soa: soa.clone(), positive, negative }
     }
 }

@@ -41,7 +41,7 @@ struct Zone<'r> {
     tree: &'r Tree,
 }
 
-/// What a name leads to.
+/// The result of looking up a name in the zone.
 enum Found {
     /// It exists and has data, or a wildcard stands in for it.
     Name(u32),
@@ -66,7 +66,7 @@ impl<'r> Zone<'r> {
         std::iter::successors(Some(owner), |name| name.parent()).find_map(|name| self.tree.find(self.records, name))
     }
 
-    /// Look-up as RFC 1034 section 4.3.2 and RFC 4592 have it.
+    /// Looks a name up as in RFC 1034 section 4.3.2 and RFC 4592.
     fn find(&self, owner: NameRef<'_>) -> Found {
         let Some(encloser) = self.encloser(owner) else { return Found::Nothing };
         let name = self.tree.name(self.records, encloser);
@@ -106,16 +106,17 @@ impl<'r> Zone<'r> {
                 found(code, record, format!("{} {record_type} points to {target}, {what}", record.owner))
             };
             let is_unknown = self.exact(target.view()).is_none() && self.cut_of(target.view()).is_none();
-            let mistake = is_unknown.then(|| mistakes::in_target(record_type, &target, self.apex)).flatten();
+            let mistake = if is_unknown { mistakes::in_target(record_type, &target, self.apex) } else { None };
             let delegated = match self.tree.cut_of(node) {
                 None => None,
                 Some(cut) if cut == node && record_type == RecordType::NS => Some(cut),
-                // Below a cut only the delegation itself is ours.
+                // At and below a zone cut, only the NS records of the delegation are checked.
                 Some(_) => continue,
             };
             // MX and SRV with the root say that there is no service (RFC 7505, RFC 2782).
             let is_ours = needs_address && !target.is_root() && target.is_at_or_below(self.apex);
-            match (is_ours.then(|| self.judge(target.view(), delegated)).flatten(), mistake) {
+            let verdict = if is_ours { self.judge(target.view(), delegated) } else { None };
+            match (verdict, mistake) {
                 (None, None) => {}
                 (Some((code, what, help)), None) => findings.push(report(code, what).help(help)),
                 (verdict, Some(mistake)) => {
@@ -130,12 +131,14 @@ impl<'r> Zone<'r> {
         self.has(node, RecordType::A) || self.has(node, RecordType::AAAA)
     }
 
-    /// True if resolvers can find the addresses of a name server of the delegation `cut`: here, outside of the zone, or by
-    /// way of another delegation. What leads back to where it began is a cycle, which needs glue (RFC 9471 section 3.2).
+    /// True if resolvers can find the addresses of a name server of the delegation `cut`: in this zone, outside it, or
+    /// through another delegation. Delegations that depend on each other form a cycle, which needs glue (RFC 9471
+    /// section 3.2).
     fn is_found(&self, server: NameRef<'_>, cut: u32) -> bool {
-        /// Longer chains of delegations without glue are not judged, which would take quadratic time.
+        /// Longer chains of delegations without glue are accepted unchecked, because the check takes quadratic time.
         const MAX_DELEGATIONS: usize = 64;
-        let (mut open, mut known) = (vec![OwnerName::from(server)], BTreeSet::from([cut]));
+        let mut open = vec![OwnerName::from(server)];
+        let mut known = BTreeSet::from([cut]);
         while let Some(server) = open.pop() {
             let is_here = match self.cut_of(server.view()) {
                 _ if !server.is_at_or_below(self.apex) => true,
@@ -160,11 +163,12 @@ impl<'r> Zone<'r> {
         false
     }
 
-    /// What is wrong with a target in the zone; `delegated` is the delegation that it is a name server of.
+    /// Returns the code, message and help for a faulty target in the zone. If the target is a name server of a
+    /// delegation, `delegated` is that delegation.
     fn judge(&self, target: NameRef<'_>, delegated: Option<u32>) -> Option<(FindingCode, &'static str, &'static str)> {
         let glue = (FindingCode::ZoneGlue, "which has no address in the zone", "add an A or AAAA record for it");
         if self.cut_of(target).is_some() {
-            // What lies below a delegation is for the zone there to say, but its own name servers need glue here.
+            // Names below a delegation belong to the child zone. Only name servers of delegations need glue here.
             return delegated.filter(|&cut| !self.is_found(target, cut)).map(|_| glue);
         }
         let name = match self.find(target) {
@@ -203,7 +207,9 @@ impl<'r> Zone<'r> {
                 _ => false,
             };
             if !kept {
-                let (owner, record_type, cut) = (record.owner, record.record_type, self.tree.name(self.records, cut));
+                let owner = record.owner;
+                let record_type = record.record_type;
+                let cut = self.tree.name(self.records, cut);
                 let message =
                     format!("{owner} {record_type} lies at or below the delegation of {cut} and is never answered");
                 let help = "put it into the delegated zone; only addresses of its name servers stay here";

@@ -41,7 +41,8 @@ pub(super) fn check(tree: &Tree, records: &Records) -> Result<(), Fault> {
         if hashing.iterations > MAX_ITERATIONS {
             return Err((APEX, format!("its NSEC3PARAM has more than {MAX_ITERATIONS} iterations")));
         }
-        (zone.kind, zone.hashing) = (RecordType::NSEC3, Some(hashing));
+        zone.kind = RecordType::NSEC3;
+        zone.hashing = Some(hashing);
     }
     let mut chain = Chain::new();
     for node in zone.nodes() {
@@ -119,14 +120,18 @@ impl<'z> Zone<'z> {
         hashed.unwrap_or_else(|| name.into())
     }
 
-    /// The nodes that need a link, with false if opt-out can exempt them. With NSEC3, empty non-terminals need one too.
+    /// The nodes that need a link. The value is false if opt-out can exempt the node. With NSEC3, empty non-terminals
+    /// need a link too.
     fn linked_nodes(&self) -> BTreeMap<u32, bool> {
         let mut nodes = BTreeMap::<u32, bool>::new();
         for (node, types) in self.nodes().map(|node| (node, self.types(node))).filter(|(_, types)| !types.is_empty()) {
             let is_secure = self.tree.cut_of(node).is_none() || types.contains(&RecordType::DS);
-            for one in self.tree.above(node).filter(|_| self.hashing.is_some()).chain([node]) {
-                *nodes.entry(one).or_default() |= is_secure;
+            if self.hashing.is_some() {
+                for ancestor in self.tree.above(node) {
+                    *nodes.entry(ancestor).or_default() |= is_secure;
+                }
             }
+            *nodes.entry(node).or_default() |= is_secure;
         }
         nodes
     }
@@ -140,7 +145,8 @@ impl<'z> Zone<'z> {
     }
 
     fn check_names(&self, chain: &Chain) -> Result<(), Fault> {
-        let (kind, mut used) = (self.kind, BTreeSet::new());
+        let kind = self.kind;
+        let mut used = BTreeSet::new();
         let compared = |link: &Link, node| -> BTreeSet<_> {
             link.types.iter().copied().filter(|&one| self.is_compared(node, one)).collect()
         };
@@ -152,7 +158,8 @@ impl<'z> Zone<'z> {
                 None => return Err((node, format!("{name} has no {kind} record"))),
             };
             used.insert(link.node);
-            let (listed, present) = (compared(link, node), self.types(node));
+            let listed = compared(link, node);
+            let present = self.types(node);
             if let Some(missing) = listed.difference(&present).next() {
                 return Err((link.node, format!("{name} {missing} is missing, although its {kind} record lists it")));
             } else if let Some(unlisted) = present.difference(&listed).next() {

@@ -1,4 +1,4 @@
-//! The names of a zone that is being made, with what lies above each.
+//! The tree of names of a zone that is being built from a master file.
 //!
 //! ```text
 //!   Records ──hash of every name above──► Tree: nodes (empty non-terminals too), each with its records
@@ -26,7 +26,7 @@ pub(crate) struct Tree {
     /// Numbers of records, those of one node together.
     records: Vec<u32>,
     index: HashTable<u32>,
-    /// Some node has this flag.
+    /// The union of the flags of all nodes.
     flags: u8,
     apex: OwnerName,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Tree {
 struct Node {
     /// Hash of the whole name.
     hash: u64,
-    /// Position of its octets among those of the records.
+    /// The offset of the name in the buffer of the records.
     place: u32,
     above: u32,
     /// Its records in [`Tree::records`]: the first, and how many.
@@ -49,7 +49,7 @@ struct Node {
 }
 
 impl Tree {
-    /// Puts every record that `belongs` in its place. All of those must be at or below the apex.
+    /// Builds the tree from the records for whose number `belongs` is true. They must all be at or below the apex.
     pub(super) fn new(apex: &OwnerName, records: &Records, belongs: impl Fn(usize) -> bool) -> Self {
         let mut tree = Self {
             nodes: Vec::with_capacity(records.len() / 4 + 1),
@@ -98,7 +98,7 @@ impl Tree {
         if node == APEX { self.apex.view() } else { NameRef::from_normal_wire(records.octets(place, length)) }
     }
 
-    /// Its hash, as the zone's table wants it.
+    /// The hash of a node's name, as used by the zone's table.
     pub(crate) fn hash(&self, node: u32) -> u64 {
         self.nodes[node as usize].hash
     }
@@ -149,7 +149,7 @@ impl Tree {
         }
         for node in self.all() {
             let mut kept = 0;
-            let existed = self.exists(node);
+            let mut existed = self.exists(node);
             let records = self.records_mut(node);
             for at in 0..records.len() {
                 if !marks[records[at] as usize] {
@@ -158,8 +158,8 @@ impl Tree {
                 }
             }
             self.nodes[node as usize].count = u32::try_from(kept).unwrap_or(u32::MAX);
-            // What is above may go as well.
-            let (mut node, mut existed) = (node, existed);
+            // Ancestors that existed only because of this name disappear too.
+            let mut node = node;
             while existed && !self.exists(node) {
                 node = self.nodes[node as usize].above;
                 existed = self.exists(node);
@@ -193,13 +193,19 @@ impl Tree {
     /// The highest delegation at or above the node.
     pub(super) fn cut_of(&self, node: u32) -> Option<u32> {
         let is_cut = |&node: &u32| self.nodes[node as usize].flags & CUT != 0;
-        self.has_cuts().then(|| std::iter::once(node).chain(self.above(node)).filter(is_cut).last()).flatten()
+        if !self.has_cuts() {
+            return None;
+        }
+        std::iter::once(node).chain(self.above(node)).filter(is_cut).last()
     }
 
     /// The nearest DNAME above the node.
     pub(super) fn dname_above(&self, node: u32) -> Option<u32> {
         let has_dname = |&node: &u32| self.nodes[node as usize].flags & DNAME != 0;
-        (self.flags & DNAME != 0).then(|| self.above(node).find(has_dname)).flatten()
+        if self.flags & DNAME == 0 {
+            return None;
+        }
+        self.above(node).find(has_dname)
     }
 
     /// True if the node has a DNAME.
@@ -207,7 +213,8 @@ impl Tree {
         self.nodes[node as usize].flags & DNAME != 0
     }
 
-    /// The node of an owner name that stands at `place`, made with all that is above it where it is new.
+    /// Returns the node of an owner name, creating it and its ancestors if necessary. `place` is the offset of the name
+    /// in `records`.
     fn insert(&mut self, records: &Records, place: u32, owner: NameRef<'_>) -> u32 {
         let Some(key) = owner.strip_suffix(self.apex.view()).filter(|key| !key.is_empty()) else { return APEX };
         let (hashes, depth) = self.hashes(key);
@@ -245,16 +252,18 @@ impl Tree {
         node
     }
 
-    /// For each label of a key where it starts and the hash of the name from there on, and how many there are.
+    /// Returns the start of each label of a key with the hash of the name from there on, and the number of labels.
     fn hashes(&self, key: &[u8]) -> ([(u8, u64); 128], usize) {
         let mut hashes = [(0, 0); 128];
-        let (mut at, mut count) = (0_u8, 0);
+        let mut at = 0_u8;
+        let mut count = 0;
         while let Some(&length) = key.get(usize::from(at)) {
             hashes[count].0 = at;
             count += 1;
             at += 1 + length;
         }
-        let (mut hash, mut end) = (self.nodes[APEX as usize].hash, key.len());
+        let mut hash = self.nodes[APEX as usize].hash;
+        let mut end = key.len();
         for entry in hashes[..count].iter_mut().rev() {
             let start = usize::from(entry.0);
             hash = child_hash(hash, &key[start + 1..end]);

@@ -43,7 +43,7 @@ pub enum Chosen<'a> {
     NoData,
 }
 
-/// Consecutive records of an address RRset, which continue at its start.
+/// Consecutive records of an address RRset, wrapping around at its end.
 #[derive(Debug, Clone, Copy)]
 pub struct Window<'a> {
     /// Encoded records, as in [`EncodedRrset::octets`]. The second part may be empty.
@@ -55,9 +55,10 @@ pub struct Window<'a> {
 /// The state and the buffers for choosing answers; create one per thread.
 #[derive(Debug)]
 pub struct Chooser {
-    /// Draws are hashed, so that the choices in one answer, or for alternating names, are independent.
+    /// The counter behind random choices. It is hashed, so that the choices in one answer, or for alternating names,
+    /// are independent.
     draws: u64,
-    /// Gives the first record of the next RRset.
+    /// The rotation counter, which selects the first record of the next RRset.
     turn: u64,
     scope: u8,
     /// See [`Chooser::lacks_unread_pools`].
@@ -113,7 +114,8 @@ impl Chooser {
     /// Returns an address RRset in its next order.
     #[inline]
     pub fn rotate<'a>(&mut self, rrset: EncodedRrset<'a>) -> Window<'a> {
-        let (octets, records) = (rrset.octets(), rrset.records());
+        let octets = rrset.octets();
+        let records = rrset.records();
         let (last, first) = octets.split_at(next_turn(&mut self.turn, records) * record_length(octets));
         Window { parts: [first, last], records }
     }
@@ -144,16 +146,17 @@ impl Chooser {
             stage
         };
         let Some(mut candidates) = stage.candidates(record_type) else {
-            // The subnet has picked the stage, and another stage may have an answer.
+            // With several stages, the empty answer depends on the subnet, because another stage may have records.
             self.scope = self.scope.max(subnet.filter(|_| name.stages.len() > 1).map_or(0, |(_, prefix)| prefix));
             return Chosen::NoData;
         };
-        // A fallback that all clients get leaves the scope to the rest of the chain.
+        // A single alias is the same for all clients, so only the rest of the alias chain sets the scope.
         if let Some((_, prefix)) = subnet.filter(|_| !stage.is_alias || name.stages.len() + candidates.pools.len() > 2)
         {
             self.scope = self.scope.max(prefix);
         }
-        let (subnet, one_pool) = (subnet.map(|(hash, _)| hash), selection.one_pool || stage.is_alias);
+        let subnet = subnet.map(|(hash, _)| hash);
+        let one_pool = selection.one_pool || stage.is_alias;
         let mut is_ranked = false;
         if let Some(by_site) = &candidates.by_site {
             let position = snapshot.clients().locate(requester.address());
@@ -184,7 +187,8 @@ impl Chooser {
         if stage.is_alias {
             return Chosen::Alias(EncodedRrset::new(octets, 1));
         }
-        let (length, records) = (record_length(octets), count_records(octets));
+        let length = record_length(octets);
+        let records = count_records(octets);
         let kept = selection.max_addresses.map_or(records, |most| records.min(most.get()));
         let moves = kept < records || snapshot.rotates_addresses();
         let (last, first) = octets.split_at(if moves { next_turn(turn, records) * length } else { 0 });
@@ -227,7 +231,8 @@ impl Chooser {
 }
 
 impl EncodedName {
-    /// Returns the stage for a uniform number. A client with a fixed number moves once during a drain.
+    /// Returns the stage for a uniformly distributed number. A client whose number is fixed, as with affinity, changes
+    /// its stage only once during a drain.
     #[inline]
     pub(super) fn stage_at(&self, uniform: u64) -> Option<&EncodedStage> {
         let position = below(uniform, 100);

@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct EncodedName {
     pub(super) source: Arc<SteeredName>,
     pub(super) selection: Selection,
-    /// Empty with `by_client`, so that other names need no test for that.
+    /// Empty if `by_client` is set, so that queries for other names need not test `by_client`.
     pub(super) stages: SmallVec<[EncodedStage; 1]>,
     pub(super) by_client: Option<Box<ByClient>>,
 }
@@ -173,7 +173,8 @@ impl Candidates {
         let merged = pools.iter().filter(|pool| !selection.one_pool && !is_alias(&pool.octets));
         let records = merged.flat_map(|pool| pool.octets.chunks(record_length(&pool.octets)));
         let all: BTreeSet<&[u8]> = records.clone().collect();
-        let (overlap, all) = (all.len() < records.count(), all.into_iter().flatten().copied().collect());
+        let overlap = all.len() < records.count();
+        let all = all.into_iter().flatten().copied().collect();
         Self { pools, all, overlap, by_site: None }
     }
 }

@@ -1,4 +1,4 @@
-//! The share of each pool, by the rules that answer queries.
+//! Explains steering: computes the share of answers that each pool gets, by the same rules as queries.
 
 use std::{net::IpAddr, ptr, sync::Arc};
 
@@ -33,7 +33,8 @@ pub struct PoolShare {
 /// Returns the shares for a client, sorted by type and pool. Without a client, all pools count as equally near, and
 /// the shares are those among many subnets. The caller chooses among [`SteeredName::by_cluster`].
 pub fn explain_steering(steered: &SteeredName, clients: &ClientMap, client: Option<IpAddr>) -> Vec<PoolShare> {
-    let (name, selection) = (EncodedName::general(Arc::new(steered.clone())), steered.selection);
+    let name = EncodedName::general(Arc::new(steered.clone()));
+    let selection = steered.selection;
     let client = client.map(|address| address.to_canonical());
     let subnet = client.filter(|_| selection.affinity == Affinity::ClientSubnet).map(|client| subnet_hash(client).0);
     let position = client.filter(|_| selection.proximity).map(|client| clients.locate(client));

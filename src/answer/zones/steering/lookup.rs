@@ -70,7 +70,8 @@ impl SteeringTable {
         self.find(name.hash(0), &[], name.as_wire()).is_some() || zone.closest_encloser(name, apex, 0) == 0
     }
 
-    /// Returns the wildcard below the closest encloser among the names of both (RFC 4592 section 3.3.1).
+    /// Returns the steered wildcard below the closest encloser, which may be a name of this table or of the zone
+    /// (RFC 4592 section 3.3.1).
     #[inline(never)]
     fn wildcard(&self, zone: &AuthoritativeZone, name: &QueryName, apex: usize) -> Option<&Node> {
         let in_zone = Some(zone.closest_encloser(name, apex, 0)).filter(|label| *label > 0)?;
@@ -80,7 +81,8 @@ impl SteeringTable {
     }
 }
 
-/// The zone keeps its other types, but does not decide whether the name exists or is an alias.
+/// Whether a steered node replaces the zone's outcome. The zone still answers for its other types, but does not decide
+/// whether the name exists or is an alias.
 fn overrides(node: &Node, outcome: &Outcome<'_>) -> bool {
     match outcome {
         Outcome::Negative(Negative::NxDomain) => true,

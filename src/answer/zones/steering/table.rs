@@ -11,7 +11,7 @@ use crate::{QueryName, name_hash, zones::prefetch::PerName};
 
 /// Groups in the table, and buckets in a group.
 const WIDTH: usize = 64;
-/// Answers with fewer references belong to one or two names, and are not worth remembering.
+/// Answers with fewer references belong to one or two names, so caching their encoded form is not worthwhile.
 const MIN_SHARING: usize = 8;
 
 /// Identifies a [`NameAnswers`] and its clones.
@@ -36,7 +36,7 @@ struct Bucket {
     nodes: Arc<[(u64, Arc<Node>)]>,
 }
 
-/// A steered name, or a name above one: that exists even if the zone does not have it.
+/// A steered name, or an ancestor of one. An ancestor exists even if the zone does not have it.
 #[derive(Debug)]
 pub(super) struct Node {
     name: OwnerName,
@@ -106,7 +106,8 @@ impl SteeringTable {
     }
 
     fn set_encoded(&mut self, name: OwnerName, answers: Option<EncodedName>) {
-        let (was, is) = (usize::from(self.get(&name).is_some()), usize::from(answers.is_some()));
+        let was = usize::from(self.get(&name).is_some());
+        let is = usize::from(answers.is_some());
         self.names = self.names + is - was;
         if name.is_wildcard() {
             self.wildcards = self.wildcards + is - was;
@@ -159,7 +160,8 @@ impl SteeringTable {
 
     /// Stores a node, or removes it if it is empty, and updates the nodes above it.
     fn put(&mut self, node: Node) {
-        let (hash, parent) = (name_hash(node.name.as_wire()), node.name.parent());
+        let hash = name_hash(node.name.as_wire());
+        let parent = node.name.parent();
         let groups = self.groups.get_or_insert_with(|| {
             let empty: Group = Arc::new(array::from_fn(|_| Bucket::default()));
             Arc::new(array::from_fn(|_| empty.clone()))
@@ -167,7 +169,8 @@ impl SteeringTable {
         let (group, bucket) = position(hash);
         let bucket = &mut Arc::make_mut(&mut Arc::make_mut(groups)[group])[bucket];
         let mut nodes: Vec<_> = bucket.nodes.iter().filter(|(_, other)| other.name != node.name).cloned().collect();
-        let (existed, exists) = (nodes.len() < bucket.nodes.len(), node.children > 0 || node.answers.is_some());
+        let existed = nodes.len() < bucket.nodes.len();
+        let exists = node.children > 0 || node.answers.is_some();
         if exists {
             nodes.insert(nodes.partition_point(|(other, _)| *other < hash), (hash, Arc::new(node)));
         }
