@@ -1,8 +1,8 @@
 //! Group `multiclusterdns.kubefed.io/v1alpha1`: Domain, ServiceDNSRecord, IngressDNSRecord, DNSEndpoint.
 //!
-//! Kinds are spelled as in Kubernetes when printed (`ServiceDNSRecord`) and as Rust words in code
-//! ([`ServiceDnsRecord`]). `loadBalancer` of a cluster's entry is always written, as `{}` when it is empty: so a reader
-//! can tell "no usable load balancer there" from "no entry".
+//! Kinds are spelled as in Kubernetes when printed (`ServiceDNSRecord`), and in Rust's naming style in code
+//! ([`ServiceDnsRecord`]). `loadBalancer` of a cluster's entry is always written, as `{}` when it is empty, so that a
+//! reader can tell "no usable load balancer there" from "no entry".
 
 use std::{borrow::Cow, collections::BTreeMap};
 

@@ -45,8 +45,9 @@ pub struct ClusterSpec {
     pub secret_ref: SecretReference,
 }
 
-/// False if the port in the authority of a URL (`host[:port]`, RFC 3986 section 3.2) is none. Parsers of URLs let such an
-/// address pass, and clients then take the usual port: that of somebody else, perhaps.
+/// Returns false if the authority of a URL (`host[:port]`, RFC 3986 section 3.2) has an invalid port, as in
+/// `host:99999`. URL parsers accept such an address, and clients then use the default port, where another server may
+/// listen.
 pub fn has_valid_port(authority: &str) -> bool {
     let host_and_port = authority.rsplit('@').next().unwrap_or_default();
     // The colons in an IPv6 address stand in brackets.

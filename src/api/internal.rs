@@ -1,4 +1,4 @@
-//! The successors of released types, and the fields that were added beside them. They are no interface.
+//! The successors of released types, and the fields that were added beside them. They are not part of the stable API.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -288,7 +288,8 @@ pub struct LastValid {
 impl LastValid {
     /// The field of the status.
     pub const FIELD: &str = "lastValid";
-    /// The type of the condition whose message stands in for the field where a CRD before version 5 prunes that.
+    /// The type of the condition whose message holds the same value. It is used if a CRD before version 5 prunes the
+    /// field.
     pub const CONDITION: &str = "LastValid";
 
     /// Reads the version from a status.

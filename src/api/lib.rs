@@ -5,9 +5,8 @@
 //! is left out when empty follow KubeFed v0.6.1, so that its controllers, external-dns and `kubectl` read what
 //! is printed here. Group `mcdns.io` holds the kinds of traffic management ([`traffic`]).
 //!
-//! Fields stand in the alphabetical order of their JSON names, because that is how `kubectl get -o yaml` prints them:
-//! what mcdns prints can be compared with it line by line. Only types are checked here; whether a value makes sense is
-//! decided in the core.
+//! Fields are in the alphabetical order of their JSON names, as `kubectl get -o yaml` prints them, so that the output
+//! of mcdns can be compared with it line by line. This crate checks only types; the core validates values.
 //!
 //! The types are plain structs, from which `crd` generates the CRDs. kube's derive macro expects `spec` and `status`,
 //! but a KubeFed Domain has its fields at the top level.

@@ -27,7 +27,7 @@ pub struct SiteReportSpec {
 }
 
 impl SiteReportSpec {
-    /// Reads the `spec` of an object. One of another shape gives an empty spec, which counts as damaged.
+    /// Reads the `spec` of an object. A malformed one gives an empty spec, which counts as damaged.
     pub fn parse(spec: Value) -> Self {
         serde_json::from_value(spec).unwrap_or_default()
     }

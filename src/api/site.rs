@@ -1,4 +1,4 @@
-//! The kind `Site` of the group `mcdns.io/v1alpha1`. The CRD is an interface; these types are not.
+//! The kind `Site` of the group `mcdns.io/v1alpha1`. The CRD is a stable interface; these Rust types are not.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,10 +32,10 @@ pub fn unlinked(annotation: &str) -> impl Iterator<Item = (&str, u64)> {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Everything.
+    /// The site runs all of mcdns.
     #[default]
     Server,
-    /// Only watches and the report.
+    /// The site only watches its clusters and sends its report.
     Agent,
 }
 

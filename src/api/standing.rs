@@ -1,12 +1,12 @@
-//! What the host holds now of the things that mcdns writes there.
+//! The current state, in the host, of the objects and fields that mcdns writes there.
 //!
 //! ```text
 //!   sources ── watch ──► Standing ──► control ── equal to what is wanted? ── no ──► write
 //! ```
 //!
-//! This never influences decisions about names; it only tells a writer that something was edited, deleted or left
-//! behind. So only a digest of each object is kept, and short texts without an allocation of their own: 10,000 records with
-//! their DNSEndpoints cost some 20 MB.
+//! This state never influences decisions about names. It only tells a writer that something was edited, deleted or left
+//! behind. So only a digest of each object is kept, with short strings that need no allocation. 10,000 records with
+//! their DNSEndpoints take about 20 MB.
 
 use std::hash::{DefaultHasher, Hasher};
 
@@ -24,7 +24,7 @@ pub const FIELD_MANAGER: &str = "mcdns";
 /// Prefix of all our annotations.
 const OUR_PREFIX: &str = "mcdns.io/";
 
-/// Which part of which kind of object is meant.
+/// A kind of object, and the part of it that mcdns writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StandingKind {
     /// `status` of a ServiceDNSRecord.
@@ -54,7 +54,7 @@ pub struct StandingKey {
     pub name: String,
 }
 
-/// What the host holds now.
+/// The current state of one object in the host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Standing {
     /// `metadata.uid`.
@@ -63,7 +63,7 @@ pub struct Standing {
     pub resource_version: SmolStr,
     /// `metadata.ownerReferences`.
     pub owners: Vec<OwnerReference>,
-    /// True if it was deleted and only waits for a finalizer.
+    /// True if the object is terminating: it was deleted and waits for a finalizer.
     pub is_going: bool,
     /// [`digest`] of the part that [`StandingKind`] means; that of `null` if it is missing.
     pub digest: u64,
@@ -109,8 +109,8 @@ pub struct StandingChange {
 }
 
 impl Standing {
-    /// Extracts the part from a whole object as an API server returns it. Reader and writer both use this, since their
-    /// digests must be of the same thing. The manager is unknown when `managedFields` were trimmed.
+    /// Extracts the part from a whole object as an API server returns it. The reader and the writer both use this, so
+    /// that their digests are comparable. The manager is unknown if `managedFields` was trimmed.
     pub fn of(kind: StandingKind, object: &Value) -> Self {
         let metadata = &object["metadata"];
         let part = part(kind, object);
@@ -126,8 +126,8 @@ impl Standing {
         }
     }
 
-    /// True if mcdns wrote it without an owner, as it does with a DNSEndpoint whose record is gone and held: Kubernetes
-    /// would delete it otherwise.
+    /// True if mcdns wrote the object without an owner. It does that for a DNSEndpoint while the deletion of its record
+    /// is held, because Kubernetes would otherwise garbage-collect the DNSEndpoint.
     pub fn is_ours_without_owner(&self) -> bool {
         self.owners.is_empty() && self.manager.as_deref() == Some(FIELD_MANAGER)
     }

@@ -1,7 +1,7 @@
-//! The token in the Secret of a member: whose it is, and when the next one is due.
+//! The token in the Secret of a member: its service account, and when it must be renewed.
 //!
-//! `mcdns join` leaves a Secret in the host with a token from the member's `TokenRequest` API, and annotations for its
-//! service account and expiry. Secrets without them belong to somebody else.
+//! `mcdns join` creates a Secret in the host with a token from the member's `TokenRequest` API, and annotations for its
+//! service account and expiry. mcdns does not renew Secrets without these annotations.
 
 use data_encoding::{BASE64, BASE64URL_NOPAD};
 use jiff::Timestamp;
@@ -28,11 +28,11 @@ pub struct MemberToken {
     pub account_namespace: String,
     /// Name of the service account.
     pub account_name: String,
-    /// When it was issued, if it says so.
+    /// When the token was issued, if it has an `iat` claim.
     issued: Option<Timestamp>,
-    /// When it expires: by its own account or by the annotation, whichever is earlier.
+    /// When the token expires, according to its `exp` claim or the annotation, whichever is earlier.
     pub expires: Timestamp,
-    /// When it expires by its own account.
+    /// When the token expires according to its `exp` claim.
     says_expires: Option<Timestamp>,
 }
 
@@ -66,11 +66,13 @@ impl MemberToken {
     ///
     /// # Errors
     ///
-    /// The annotation that is not what `mcdns join` writes.
+    /// Returns the name of the annotation that is invalid.
     pub fn of_secret(secret: &Value) -> Result<Option<Self>, &'static str> {
         let annotations = &secret["metadata"]["annotations"];
-        let account = annotations[SERVICE_ACCOUNT_ANNOTATION].as_str().filter(|_| secret["data"].is_object());
-        let Some(account) = account else { return Ok(None) };
+        let Some(account) = annotations[SERVICE_ACCOUNT_ANNOTATION].as_str() else { return Ok(None) };
+        if !secret["data"].is_object() {
+            return Ok(None);
+        }
         let parts = account.split_once('/').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
         let (account_namespace, account_name) = parts.ok_or(SERVICE_ACCOUNT_ANNOTATION)?;
         let (issued, says_expires) = times_of(secret);
@@ -109,7 +111,8 @@ impl MemberToken {
         Timestamp::from_second(self.expires.as_second().saturating_sub(seconds)).unwrap_or(Timestamp::MIN)
     }
 
-    /// The `TokenRequest` for one that lives as long, to be created as `token` of the service account.
+    /// The `TokenRequest` for a new token with the same lifetime. It is sent to the `token` subresource of the service
+    /// account.
     pub fn request(&self) -> Value {
         json!({
             "apiVersion": "authentication.k8s.io/v1",
@@ -122,7 +125,7 @@ impl MemberToken {
     ///
     /// # Errors
     ///
-    /// Why the answer is of no use.
+    /// Returns the reason if the answer has no usable token.
     pub fn next(&self, answer: &Value) -> Result<IssuedToken, &'static str> {
         let token = answer["status"]["token"].as_str().unwrap_or_default();
         if token.is_empty() || token.len() > TOKEN_LIMIT || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -140,7 +143,7 @@ impl MemberToken {
 impl IssuedToken {
     /// Puts it into a Secret, or into a patch of one.
     pub fn put_into(&self, secret: &mut Value) {
-        // In whole seconds: rounding would give times that have not come yet.
+        // Truncated to whole seconds, because rounding up would state a later expiry than the real one.
         let expires = Timestamp::from_second(self.expires.as_second()).unwrap_or(self.expires);
         secret["metadata"]["annotations"][EXPIRES_ANNOTATION] = format!("{expires:.0}").into();
         secret["data"]["token"] = BASE64.encode(self.token.as_bytes()).into();
@@ -158,7 +161,7 @@ fn times_of(secret: &Value) -> (Option<Timestamp>, Option<Timestamp>) {
 /// The earlier of the token's own expiry and that in the annotation.
 fn expiry(secret: &Value, issued: Option<Timestamp>, says_expires: Option<Timestamp>) -> Option<Timestamp> {
     let written = secret["metadata"]["annotations"][EXPIRES_ANNOTATION].as_str().and_then(|text| text.parse().ok());
-    // An annotation from before the token was issued is about another one, which a person has replaced.
+    // If the annotated expiry precedes the issue time, it describes an earlier token that was replaced manually.
     let written = written.filter(|written| says_expires.is_none() || issued.is_none_or(|issued| *written > issued));
     says_expires.into_iter().chain(written).min()
 }

@@ -25,8 +25,8 @@ const LARGEST_TTL: u32 = 2_147_483_647;
 /// Hosts in one record: as many as the API server's cost limit for the rule of each host allows.
 const MOST_HOSTS: u32 = 4_000;
 
-/// A label of letters, digits and hyphens, in RE2. Underscores pass, as KubeFed let them through: the status of an object
-/// that breaks a rule could not be written before Kubernetes 1.30. mcdns leaves such a name out alone.
+/// A label of letters, digits and hyphens, in RE2. Underscores are accepted because KubeFed accepted them, and before
+/// Kubernetes 1.30 the status of an object that breaks a rule could not be written. mcdns skips only the affected name.
 const LABEL: &str = r"\w([-\w]{0,61}\w)?";
 /// Names of most Kubernetes objects (RFC 1123 subdomains).
 const OBJECT_NAME: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";

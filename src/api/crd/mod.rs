@@ -302,9 +302,10 @@ pub fn crds() -> Vec<Value> {
     KINDS.iter().map(definition).collect()
 }
 
-/// Whether this program's definition may replace `standing`, the one in the host. That of a newer mcdns stays: an older
-/// program, or one that was rolled back, works with it. One without the annotation is KubeFed's, which every version
-/// here extends.
+/// Whether this program's CRD may replace `standing`, which is the CRD installed in the host.
+///
+/// The CRD of a newer mcdns is kept, because older programs work with it, for example after a rollback. A CRD without
+/// the version annotation is KubeFed's, which every version of mcdns extends.
 pub fn may_replace(standing: &Value) -> bool {
     let version = &standing["metadata"]["annotations"][VERSION_ANNOTATION];
     match version.as_str().map(str::parse::<u32>) {

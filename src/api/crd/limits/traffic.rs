@@ -267,7 +267,8 @@ fn unique(field: &str, is_same: &str) -> Requirement {
     requirement(field, &holds, "must not repeat an entry")
 }
 
-/// It has no schema, so that no limit of a later version refuses a status.
+/// The limit for `status.lastValid.spec`. That field has no schema, so that a stricter limit in a later version cannot
+/// make the API server refuse a status.
 fn last_valid_spec() -> (&'static str, Value) {
     ("status.lastValid.spec", json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}))
 }
