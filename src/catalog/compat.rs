@@ -14,11 +14,14 @@ use crate::Catalog;
 impl Catalog {
     /// Like [`Catalog::recover_from`].
     pub fn recover(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
-        let (notes, differences) = (take(&mut recovered.notes), take(&mut recovered.differences));
-        let (serials, history) = (recovered.serials.clone(), recovered.history.clone());
+        let notes = take(&mut recovered.notes);
+        let differences = take(&mut recovered.differences);
+        let serials = recovered.serials.clone();
+        let history = recovered.history.clone();
         let mut successor = internal::Recovered { objects: Vec::new(), notes, serials, history, differences };
         self.recover_from(state, &mut successor);
-        (recovered.notes, recovered.differences) = (successor.notes, successor.differences);
+        recovered.notes = successor.notes;
+        recovered.differences = successor.differences;
     }
 
     /// Like [`Catalog::commit_update`].

@@ -8,12 +8,13 @@
 //!                                              its serial is shown, it is transferred, secondaries are notified
 //! ```
 //!
-//! The leader takes this way too. Were a serial given out before it is written, a crash in between could make it stand
-//! for two contents, and a secondary that has the first would never fetch the second. While the host cannot be
-//! written, answers go on changing and secondaries keep the last generation.
+//! The leader follows the same steps. If a serial were served before it is written, a crash in between could make it
+//! stand for two contents, and a secondary with the first would never fetch the second. While the host cannot be
+//! written, answers keep changing and secondaries keep the last generation.
 //!
-//! A replica that never had the published content (it started later, or saw changes in another order) skips that
-//! generation; it gives secondaries the one before, if it has one, and the whole zone where a difference is missing.
+//! A replica that never had the published content, because it started later or saw changes in another order, skips that
+//! generation. It offers secondaries the previous generation, if it has one, and sends the whole zone if it lacks a
+//! difference.
 
 use std::{
     cmp::Ordering,
@@ -28,19 +29,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::serials::follow;
 
-/// A zone is published this often at most, in milliseconds: secondaries are notified of serials once a second anyway.
+/// The minimum time between two publications of a zone, in milliseconds. Secondaries are notified at most once a second
+/// anyway.
 const MIN_INTERVAL: i64 = 1000;
-/// A publication that nobody has seen after this long, in milliseconds, is tried again.
+/// A publication is retried if it has not appeared on the Domain after this many milliseconds.
 const RETRY_AFTER: i64 = 5000;
-/// So many states of a zone may be younger than the published one.
+/// The maximum number of states of a zone that are kept after the adopted one.
 const MAX_STATES: usize = 1024;
-/// A replica that has not had the published content for this long, in milliseconds, says so.
+/// A replica reports a divergence when it has lacked the published content for this many milliseconds.
 const DIVERGED_AFTER: i64 = 30_000;
 
 /// A zone in each view, or once without views. Never empty.
 pub(crate) type ZoneViews = Arc<[Arc<AuthoritativeZone>]>;
 
-/// What the leader writes with a Domain: the serial, and of what content.
+/// The annotation that the leader writes on a Domain: a serial, and the digest of the content that it stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Published {
     /// SOA serial.
@@ -70,7 +72,7 @@ pub(crate) struct Generations {
 pub(crate) struct Adoption {
     /// The zone with its serial.
     pub views: ZoneViews,
-    /// What leads to it from the one before; none for the first, and with several views.
+    /// The difference from the previously adopted generation; `None` for the first generation, and with several views.
     pub difference: Option<Arc<ZoneDifference>>,
     /// Serial and digest.
     pub published: Published,
@@ -78,14 +80,14 @@ pub(crate) struct Adoption {
 
 #[derive(Debug, Default)]
 struct Generation {
-    /// As last seen with the Domain.
+    /// The annotation that was last seen on the Domain.
     seen: Option<Published>,
     adopted: Option<(Published, ZoneViews)>,
     /// States since the adopted one, oldest first; the last is what is answered.
     recent: VecDeque<State>,
-    /// What was last given to be written, and when.
+    /// The annotation that was last handed out for writing, and when.
     asked: Option<(Published, Timestamp)>,
-    /// Since when the content that was seen is not had.
+    /// Since when this replica has lacked the content of `seen`.
     diverged: Option<Timestamp>,
 }
 
@@ -93,12 +95,12 @@ struct Generation {
 struct State {
     digest: u128,
     views: ZoneViews,
-    /// Names that may differ from the state before; none if any may.
+    /// The names that may differ from the previous state; `None` if any name may differ.
     names: Option<Vec<OwnerName>>,
 }
 
 impl Generations {
-    /// The serial that a zone shows: of the generation that was published last.
+    /// The serial in the SOA of a zone; see [`Generations::shown`].
     pub(crate) fn serial(&self, apex: &OwnerName) -> Option<Serial> {
         Some(self.shown(apex)?.serial)
     }
@@ -109,7 +111,7 @@ impl Generations {
         zone.adopted.as_ref().map(|(published, _)| *published).or(zone.seen)
     }
 
-    /// Records the new content of a zone. `patch` led to it; none if that is not known.
+    /// Records the new content of a zone. `patch` is the change that led to it, if that is known.
     pub(crate) fn note(
         &mut self,
         views: &ZoneViews,
@@ -121,7 +123,7 @@ impl Generations {
         let names = patch.map(|patch| patch.names.keys().cloned().collect());
         generation.recent.push_back(State { digest, views: Arc::clone(views), names });
         if generation.recent.len() > MAX_STATES {
-            // The next one is no longer told apart from the adopted one by names.
+            // Without the oldest state, it is unknown which names differ between the adopted state and the next one.
             generation.recent.pop_front();
             if let Some(first) = generation.recent.front_mut() {
                 first.names = None;
@@ -142,35 +144,38 @@ impl Generations {
         self.zones.remove(apex);
     }
 
-    /// What the leader has to write at `now`, and counts as written until it is seen or lost. `unix` is the first serial
-    /// of a zone that never had one.
+    /// Returns the annotations that the leader must write at `now`. Each counts as written until it is seen on the
+    /// Domain or its retry is due. `unix` is the first serial of a zone that never had one.
     pub(crate) fn take_due(&mut self, now: Timestamp, unix: u32) -> Vec<(OwnerName, Published)> {
-        let due =
-            self.zones.iter_mut().filter(|(apex, _)| !self.paused.contains(*apex)).filter_map(|(apex, generation)| {
-                let published = generation.next(unix)?;
-                if generation.due(published, now) > now {
-                    return None;
-                }
-                generation.asked = Some((published, now));
-                Some((apex.clone(), published))
-            });
-        due.collect()
+        let mut due = Vec::new();
+        for (apex, generation) in &mut self.zones {
+            if self.paused.contains(apex) {
+                continue;
+            }
+            let Some(published) = generation.next(unix) else { continue };
+            if generation.due(published, now) > now {
+                continue;
+            }
+            generation.asked = Some((published, now));
+            due.push((apex.clone(), published));
+        }
+        due
     }
 
-    /// When [`Generations::take_due`] should be asked again, if something waits: at `now` or later.
+    /// When [`Generations::take_due`] should next be called, which is `now` or later. `None` if nothing is pending.
     pub(crate) fn next_due(&self, now: Timestamp, unix: u32) -> Option<Timestamp> {
         let zones = self.zones.iter().filter(|(apex, _)| !self.paused.contains(*apex));
         zones.filter_map(|(_, generation)| Some(generation.due(generation.next(unix)?, now))).min()
     }
 
-    /// Zones whose published content this replica has not had for long.
+    /// The zones whose published content this replica has lacked for at least `DIVERGED_AFTER`.
     pub(crate) fn diverged(&self, now: Timestamp) -> impl Iterator<Item = &OwnerName> {
         let long = move |since: Timestamp| now.0.saturating_sub(since.0) >= DIVERGED_AFTER;
         let diverged = self.zones.iter().filter(move |(_, generation)| generation.diverged.is_some_and(long));
         diverged.map(|(apex, _)| apex)
     }
 
-    /// When [`Generations::diverged`] will next have another zone, unless it gets the content until then.
+    /// When [`Generations::diverged`] will next gain a zone, unless this replica gets the content before then.
     pub(crate) fn next_divergence(&self, now: Timestamp) -> Option<Timestamp> {
         let since = self.zones.values().filter_map(|generation| generation.diverged);
         since.map(|since| Timestamp(since.0.saturating_add(DIVERGED_AFTER))).filter(|at| *at > now).min()
@@ -178,7 +183,7 @@ impl Generations {
 }
 
 impl Generation {
-    /// The kept state that was published, if it is newer than the adopted one.
+    /// Adopts the kept state whose digest was published, if the published serial is newer than the adopted one.
     fn adopt(&mut self, now: Timestamp) -> Option<Adoption> {
         let seen = self.seen?;
         if let Some((adopted, _)) = &self.adopted
@@ -188,7 +193,7 @@ impl Generation {
             return None;
         }
         let Some(index) = self.recent.iter().rposition(|state| state.digest == seen.digest) else {
-            // The content before this one may have been the same: then nothing but the serial moves.
+            // If the adopted generation has the published content, only the serial changes.
             if let Some((adopted, zone)) = self.adopted.clone()
                 && adopted.digest == seen.digest
             {
@@ -223,8 +228,9 @@ impl Generation {
         Adoption { views, difference: difference.map(Arc::new), published }
     }
 
-    /// When this may be given to be written: `now` or later. The time of day may be set back meanwhile, and an hour of
-    /// that must not be an hour without a serial: what was asked for in the future was asked for long enough ago.
+    /// When `published` may be handed out for writing, which is `now` or later. If the clock was set back, the last
+    /// attempt lies in the future. It then counts as long ago, so that the step of the clock does not delay new
+    /// serials.
     fn due(&self, published: Published, now: Timestamp) -> Timestamp {
         let Some((asked, at)) = self.asked else { return now };
         let pause = if asked == published { RETRY_AFTER } else { MIN_INTERVAL };
@@ -242,7 +248,7 @@ impl Generation {
         if let Some(adopted) = adopted.filter(|adopted| adopted.digest == digest)
             && self.seen.is_none()
         {
-            // It was there and is gone, with the Domain perhaps.
+            // The annotation was removed, perhaps together with the Domain, so it is written again.
             return Some(adopted);
         }
         let known = [self.seen, adopted].into_iter().flatten().map(|published| published.serial);
@@ -253,7 +259,7 @@ impl Generation {
     }
 }
 
-/// JSON has no numbers of 128 bits that everybody reads.
+/// Serialises a digest as hexadecimal text, because many JSON parsers cannot read 128-bit numbers.
 mod hexadecimal {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 

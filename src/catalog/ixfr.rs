@@ -30,7 +30,7 @@ impl Catalog {
             if self.is_replicated(engine, apex) {
                 continue;
             }
-            let old = before.authoritative(apex).filter(|_| !removed.contains(apex));
+            let old = if removed.contains(apex) { None } else { before.authoritative(apex) };
             let Some(new) = engine.default_view().snapshot().authoritative(apex).cloned() else { continue };
             if !engine.views().is_empty() {
                 if old.is_none_or(|old| old.soa() != new.soa()) {
@@ -59,12 +59,14 @@ impl Catalog {
         }
     }
 
-    /// Lets no incremental transfer start from the zone's serial or an earlier one, also after a restart.
+    /// Prevents incremental transfers from the zone's current serial or an earlier one, also after a restart.
     ///
     /// With views a serial stands for several contents, and an IXFR request does not say which one the secondary has.
     pub(crate) fn end_history(&mut self, zone: &AuthoritativeZone) {
         self.recovered.remove(zone.apex());
-        let (apex, from, to) = (zone.apex().clone(), zone.soa().clone(), zone.soa().clone());
+        let apex = zone.apex().clone();
+        let from = zone.soa().clone();
+        let to = zone.soa().clone();
         let unmoved = ZoneDifference { apex, from, to, removed: Vec::new(), added: Vec::new() };
         self.record_difference(Arc::new(unmoved), zone, 0);
     }
@@ -73,7 +75,8 @@ impl Catalog {
     pub(crate) fn resume_history(&mut self, zone: &AuthoritativeZone, digest: Option<u128>) {
         let Some(chain) = self.recovered.remove(zone.apex()) else { return };
         let Some(last) = chain.differences.last() else { return };
-        let (from, to) = (last.to.clone(), zone.soa().clone());
+        let from = last.to.clone();
+        let to = zone.soa().clone();
         if digest != Some(chain.digest)
             || !matches!(from.serial.partial_cmp(&to.serial), Some(Ordering::Less | Ordering::Equal))
         {
@@ -94,7 +97,7 @@ impl Catalog {
         let transfers = self.store.transfers();
         let begins = transfers.last(zone.apex()).is_none();
         let is_useful = transfers.record(Arc::clone(&difference), zone);
-        if let Some(state) = self.state.as_ref().filter(|_| is_useful) {
+        if is_useful && let Some(state) = &self.state {
             state.record_difference(Published { difference, digest, begins });
         }
     }

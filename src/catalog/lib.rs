@@ -66,7 +66,8 @@ pub struct Catalog {
     started: Apexes,
     /// Zones that had a serial and were removed.
     gone: Apexes,
-    /// Zones that have had a computed serial which their master file has not passed, also before a restart.
+    /// Zones that have had a computed serial, also before a restart, which the serial of their master file has not
+    /// exceeded.
     numbered: Apexes,
     /// IXFR history from before a restart, of zones that are not served yet.
     recovered: BTreeMap<OwnerName, Chain>,
@@ -128,7 +129,7 @@ impl Catalog {
         self.state = Some(state);
     }
 
-    /// True if an error kept a change from being served. Ask before the engine computes the next one.
+    /// True if an error kept a change from being served. Call it before the engine computes the next change.
     pub fn lags(&self, engine: &Engine) -> bool {
         self.generation != engine.inspect().generation()
             || self.any_snapshot(engine, |served, next| served.generation() != next.generation())
@@ -139,8 +140,8 @@ impl Catalog {
         self.computed.iter().zip(engine.served()).any(|(served, view)| test(served, view.snapshot()))
     }
 
-    /// The digest of a zone. It covers the definitions of views, so that a secondary that they move to another view
-    /// sees a new serial.
+    /// The digest of a zone. It covers the definitions of the views, so that a secondary sees a new serial when a
+    /// changed definition moves it to another view.
     fn digest(&self, engine: &Engine, apex: &OwnerName) -> Option<u128> {
         let views = definitions(engine.views().iter().map(|view| &**view)).map(|line| u128::from(stable_hash(&line)));
         Some(views.fold(self.digests.of(apex, engine.default_view().snapshot())?, u128::wrapping_add))
@@ -158,7 +159,8 @@ impl Catalog {
         self.digests.record(update);
         self.replication.track_domains(engine, update);
         let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
-        let (mut zones, mut removed) = (changed.clone(), update.patch.removed_zones.clone());
+        let mut zones = changed.clone();
+        let mut removed = update.patch.removed_zones.clone();
         let next = engine.default_view().snapshot();
         if update.all_records {
             // A master file may have a new serial and no other change.
@@ -208,7 +210,8 @@ impl Catalog {
     /// Answers with this client map from now on, and with rotation on or off.
     pub fn set_clients(&mut self, clients: ClientMap, rotates_addresses: bool) {
         if *self.clients != clients || self.rotates_addresses != rotates_addresses {
-            (self.clients, self.rotates_addresses) = (Arc::new(clients), rotates_addresses);
+            self.clients = Arc::new(clients);
+            self.rotates_addresses = rotates_addresses;
             let served = Snapshot::clone(&self.store.load());
             self.publish(served);
         }
@@ -243,7 +246,8 @@ impl Catalog {
         if zones == self.incomplete_zones {
             return;
         }
-        let (before, store) = (std::mem::replace(&mut self.incomplete_zones, zones), Arc::clone(&self.store));
+        let before = std::mem::replace(&mut self.incomplete_zones, zones);
+        let store = Arc::clone(&self.store);
         self.pause_generations();
         self.incomplete_zones.iter().for_each(|apex| store.transfers().published().hold_back(apex));
         self.serve(engine);

@@ -31,7 +31,7 @@ enum UnsavedZone {
 }
 
 impl MasterZones {
-    /// The whole zones together with the `computed` ones.
+    /// Returns a snapshot with the zones that are served directly from master files, and the `computed` ones.
     pub(crate) fn with(&self, computed: &Snapshot) -> Snapshot {
         if self.whole.generation().0 == 0 {
             return computed.clone();
@@ -54,7 +54,8 @@ impl Catalog {
             self.master.whole.authoritative(&apex).cloned().or_else(|| self.resume_zone(&zone, digest))
             && !self.record_change(ZoneDifference::between(&before, &zone), &zone, digest)
         {
-            let (old, new) = (before.soa().serial, zone.soa().serial);
+            let old = before.soa().serial;
+            let new = zone.soa().serial;
             let message = format!("{apex} has changed, but its serial has not increased ({new} after {old})");
             let help = "raise the serial with every change: secondaries fetch a zone only after it has increased";
             self.master
@@ -101,7 +102,8 @@ impl Catalog {
 
     /// Resumes the IXFR history of a zone after a restart. Returns the zone as it was last served, if that differs.
     fn resume_zone(&mut self, zone: &AuthoritativeZone, digest: u128) -> Option<Arc<AuthoritativeZone>> {
-        let (state, apex) = (self.state.as_ref()?, zone.apex());
+        let state = self.state.as_ref()?;
+        let apex = zone.apex();
         let ends_here = self.recovered.get(apex).is_some_and(|chain| {
             chain.digest == digest && chain.differences.last().is_some_and(|last| last.to == *zone.soa())
         });

@@ -19,7 +19,7 @@ use crate::{
 /// Key of the note with the generations whose serials this replica serves.
 const PUBLISHED_NOTE: &str = "published";
 
-/// The state of the agreement.
+/// The state that this replica keeps to agree on serials with the others.
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
     enabled: bool,
@@ -78,7 +78,8 @@ impl Catalog {
         if self.lags(engine) {
             self.commit_update(engine, &mut Update::default(), true, now)?;
         }
-        let (mut patch, mut result) = (Patch::default(), Ok(()));
+        let mut patch = Patch::default();
+        let mut result = Ok(());
         for (domain, annotated) in seen {
             self.replication.seen.insert(domain.clone(), annotated);
             let published = self.replication.published(&domain);
@@ -109,7 +110,7 @@ impl Catalog {
         reported.extend(published.map(|published| (domain.to_owned(), published)));
         // After a restart, `seen` has the saved generation even of a Domain that is not in the host.
         let key = ObjectKey::host(ResourceKind::Domain, &engine.facts().options().system_namespace, domain);
-        let annotated = seen.get(domain).copied().flatten().filter(|_| !engine.facts().is_remote_object(&key));
+        let annotated = if engine.facts().is_remote_object(&key) { None } else { seen.get(domain).copied().flatten() };
         self.see_published(engine, vec![(domain.to_owned(), annotated)], now)
     }
 
@@ -179,7 +180,7 @@ impl Catalog {
         let new = generations.serial(apex).is_none();
         let names = patch.zones.get(apex).filter(|patch| !lag && !new && patch.soa.is_none());
         let mut adoption = generations.note(&views, digest, names, now);
-        if let Some(seen) = seen.filter(|_| new) {
+        if new && let Some(seen) = seen {
             adoption = generations.see(apex, seen, now);
         }
         if let Some(adoption) = adoption {

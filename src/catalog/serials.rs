@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use crate::{Apexes, Catalog};
 
-/// Starts the key of the note that a zone has had computed serials. The stored serials cannot tell: after a loss they
-/// include those of master files.
+/// The key prefix of the note that a zone has had computed serials. The stored serials do not show this, because after
+/// a loss of state they include the serials of master files.
 const NUMBERED_NOTES: &str = "computed-serial ";
 
 impl Catalog {
@@ -62,11 +62,12 @@ impl Catalog {
             let raise = |serial| if serial <= soa.serial { self.serials.skip_past(&apex, soa.serial) } else { serial };
             let digest = self.digest(engine, &apex).unwrap_or_default();
             let start = || self.serials.serial_at_start(&apex, digest, follow(soa.serial, unix_seconds(now)).0);
-            let serial = match file.filter(|_| !is_behind || is_presigned()) {
+            let file_serial = if !is_behind || is_presigned() { file } else { None };
+            let serial = match file_serial {
                 Some(serial) => Some(serial),
-                // It moves when a generation is published.
+                // The serial of a replicated zone advances only when a generation is published.
                 None if self.is_replicated(engine, &apex) => new.then(|| follow(soa.serial, unix_seconds(now))),
-                // Its content now is not that of its last serial.
+                // The zone was removed and has returned, so its content is not the one of its last serial.
                 None if self.gone.remove(&apex) => Some(raise(self.serials.advance(&apex).unwrap_or_else(start))),
                 None if new => Some(raise(start())),
                 // A zone of static records that got a Domain has no stored serial.
@@ -90,7 +91,8 @@ impl Catalog {
     #[doc(hidden)]
     pub fn serial_findings(&self, engine: &Engine) -> Vec<Diagnostic> {
         let finding = |apex: &OwnerName| {
-            let (file, last) = (engine.inspect().static_serial(apex)?, self.serials.highest(apex)?);
+            let file = engine.inspect().static_serial(apex)?;
+            let last = self.serials.highest(apex)?;
             let message = format!("the master file of {apex} has the serial {file}, but the zone has reached {last}");
             let help = "give the file a higher serial; secondaries ignore any server that uses the lower one";
             Some(Diagnostic::new(Reason::SerialBehind, message).help(help))
@@ -98,15 +100,16 @@ impl Catalog {
         self.numbered.iter().filter_map(finding).collect()
     }
 
-    /// The serial that a master file has to pass, if any.
+    /// The highest computed serial of the zone, which the serial of its master file must exceed. `None` if there is
+    /// none.
     fn last_computed(&self, apex: &OwnerName, served: Option<Serial>) -> Option<Serial> {
         let known = self.serials.highest(self.numbered.get(apex)?).into_iter().chain(served);
         known.reduce(|one, other| if one < other { other } else { one })
     }
 
     fn set_numbered(&mut self, apex: &OwnerName, is_numbered: bool) {
-        let is_news = if is_numbered { self.numbered.insert(apex.clone()) } else { self.numbered.remove(apex) };
-        if let Some(state) = self.state.as_ref().filter(|_| is_news) {
+        let is_changed = if is_numbered { self.numbered.insert(apex.clone()) } else { self.numbered.remove(apex) };
+        if is_changed && let Some(state) = &self.state {
             state.record_note(&format!("{NUMBERED_NOTES}{apex}"), is_numbered.then_some(true).into());
         }
     }
@@ -117,8 +120,8 @@ pub(crate) fn numbered_zones(notes: &BTreeMap<String, Value>) -> Apexes {
     notes.keys().filter_map(|key| key.strip_prefix(NUMBERED_NOTES)?.parse().ok()).collect()
 }
 
-/// The first serial of a zone: Unix time, or the successor of `shown` if that is ahead. A date used as a serial is
-/// ahead, and secondaries would ignore a lower one (RFC 1982).
+/// The first serial of a zone: Unix time, or the successor of `shown` if that is ahead of Unix time. Date serials such
+/// as 2027010100 are ahead, and secondaries would ignore a lower serial (RFC 1982).
 pub(crate) fn follow(shown: Serial, unix: u32) -> Serial {
     if shown > Serial(unix) { shown.next() } else { Serial(unix) }
 }

@@ -1,8 +1,8 @@
 //! SERVFAIL for names that may exist but have not been read.
 //!
-//! A server that has just started may not know all names: a kind of object is listed slowly, or cannot be read; or no
-//! resolver has answered for a load balancer yet. A denial of such a name would be kept by resolvers, although other
-//! replicas know it. So it fails instead (SERVFAIL), and resolvers ask another server.
+//! A server that has just started may not know all names yet: a kind of object is listed slowly or cannot be read, or
+//! the host name of a load balancer is still unresolved. Resolvers would cache a denial of such a name, although other
+//! replicas know it. So the query gets SERVFAIL instead, and resolvers ask another server.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -17,7 +17,7 @@ use mcdns_engine::NameSet;
 #[derive(Debug)]
 struct UnreadNames {
     zone: Arc<AuthoritativeZone>,
-    /// Any name may exist, and not only those that wait.
+    /// Whether any name may exist, and not only those in `waiting`.
     any: bool,
     waiting: Arc<NameSet>,
     /// The external zone with the same apex.
@@ -32,7 +32,7 @@ impl UnreadNames {
                 .is_ok_and(|name| self.waiting.contains(&name) || self.has_wildcard_for(name))
     }
 
-    /// True if a wildcard that waits covers the name: nothing between them exists (RFC 4592 section 3.3.1).
+    /// True if a wildcard in `waiting` covers the name, with no existing name in between (RFC 4592 section 3.3.1).
     fn has_wildcard_for(&self, mut name: OwnerName) -> bool {
         if !self.waiting.has_wildcards() {
             return false;
@@ -79,7 +79,8 @@ impl OtherZone for UnreadNames {
     }
 }
 
-/// Makes the `waiting` names fail instead of being denied, and any unknown name `everywhere` or in `incomplete` zones.
+/// Makes queries for the `waiting` names fail instead of being denied. Queries for any unknown name fail too in the
+/// `incomplete` zones, or in all zones if `everywhere` is set.
 pub(crate) fn guard(
     snapshot: Snapshot,
     everywhere: bool,
