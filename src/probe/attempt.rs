@@ -37,7 +37,8 @@ pub(crate) struct Client {
     user_agent: HeaderValue,
     /// TLS configurations by what they trust and their ALPN protocol, for as long as a probe uses them.
     configs: Mutex<HashMap<(Trust, &'static str), Weak<ClientConfig>>>,
-    /// Hanging targets must leave descriptors for DNS and the state directory. Lazy, because the server raises the limit.
+    /// Limits the connections, so that hanging targets leave file descriptors for DNS and the state directory. It is
+    /// created lazily, because the server raises the limit on open files.
     pub(crate) connections: LazyLock<Connections>,
     /// Where to connect instead of a probed address.
     pub(crate) redirects: HashMap<SocketAddr, SocketAddr>,
@@ -137,7 +138,8 @@ impl Client {
             Protocol::Http | Protocol::Https => {
                 let path: PathAndQuery =
                     check.path.parse().or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
-                let (host, agent) = (&target.authority, self.user_agent.to_str().unwrap_or(USER_AGENT));
+                let host = &target.authority;
+                let agent = self.user_agent.to_str().unwrap_or(USER_AGENT);
                 let request =
                     format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n");
                 let Head { status, https_host } = http_status::fetch(&mut stream, request.as_bytes()).await?;

@@ -15,7 +15,7 @@ struct State {
     waiting: Turns<oneshot::Sender<()>>,
 }
 
-/// A place in the queue, and then a connection. Dropping it gives up either.
+/// A position in the queue, which later becomes the right to one connection. Dropping the permit releases either.
 pub(crate) struct Permit<'a> {
     connections: &'a Connections,
     lane: Lane,

@@ -24,7 +24,8 @@ pub(crate) async fn fetch(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), re
     if stream.write_all(request).await.is_ok() {
         let _ = stream.flush().await;
     }
-    let (mut buffer, mut start) = (Vec::with_capacity(1024), 0);
+    let mut buffer = Vec::with_capacity(1024);
+    let mut start = 0;
     while buffer.len() < MAX_HEADER {
         if !matches!(stream.read_buf(&mut buffer).await, Ok(1..)) {
             return Err(Failure::CLOSED);

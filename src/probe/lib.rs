@@ -6,8 +6,8 @@
 //!                                     peers ◄─ listener┘     └─ poller ◄─ peers
 //! ```
 //!
-//! Probes have a thread of their own. The process's other workers may wait for the engine, or be busy with strangers'
-//! handshakes, and either would make healthy targets time out.
+//! Probes run on a dedicated thread. The process's other workers may wait for the engine, or be busy with the
+//! handshakes of untrusted clients, and either would make healthy targets time out.
 
 mod attempt;
 mod connection;
@@ -94,7 +94,8 @@ pub struct Prober {
     /// `None` only while it is dropped.
     thread: Option<Runtime>,
     tasks: HashMap<ProbeId, Running>,
-    /// Until the first commit, so that the first report of a peer finds the probes that it is about.
+    /// The exchange with peers, until the first commit starts it. It waits so that the probes exist when the first
+    /// report of a peer arrives.
     exchange: Option<Exchange>,
     exchange_tasks: JoinSet<()>,
 }
@@ -102,7 +103,7 @@ pub struct Prober {
 /// The handle of a probe's task.
 struct Running {
     task: AbortHandle,
-    /// Whose share of the connections the probe uses.
+    /// The namespace whose share of the connections the probe uses.
     lane: Arc<Mutex<Lane>>,
 }
 
@@ -166,7 +167,7 @@ impl Prober {
         Ok((prober, ProbeSource(shared)))
     }
 
-    /// Reads the files as [`Prober::open`] does, and opens no socket. It is no interface.
+    /// Reads the files as [`Prober::open`] does, but opens no socket. It is not part of the stable API.
     #[doc(hidden)]
     pub fn check_files(settings: &Settings) -> Result<(), Error> {
         Exchange::check_files(&settings.probes)
@@ -182,13 +183,15 @@ impl Prober {
         }
         let added: Vec<&Probe> = probes.iter().filter_map(|(probe, starts)| starts.then_some(probe)).collect();
         let ids: Vec<_> = added.iter().copied().map(ProbeId::of).collect();
-        // Before any is removed, because a probe continues from the one that it replaces.
+        // Probes are added before any is removed, because a probe inherits the state of the one that it replaces.
         for (id, probe) in ids.iter().zip(&added) {
             self.shared.update(|table| table.add(*id, probe));
         }
         let now = Instant::now();
         for ((id, delay), probe) in ids.into_iter().zip(schedule::start_delays(&added)).zip(added) {
-            let (probe, client, shared) = (probe.clone(), self.client.clone(), self.shared.clone());
+            let probe = probe.clone();
+            let client = self.client.clone();
+            let shared = self.shared.clone();
             let lane = Arc::new(Mutex::new(lanes.get(&probe).cloned().unwrap_or_default()));
             let task_lane = lane.clone();
             let run = async move {
@@ -314,7 +317,7 @@ impl Source for ProbeSource {
                 let mut findings = lock(&self.0.findings);
                 let is_changed = std::mem::take(&mut findings.is_changed);
                 let status = is_changed.then(|| SourceStatus::with_findings(findings.by_subject.values().cloned()));
-                let changes = Vec::from_iter((!results.is_empty()).then(|| Change::Probes(results, flags)));
+                let changes = if results.is_empty() { Vec::new() } else { vec![Change::Probes(results, flags)] };
                 if !changes.is_empty() || status.is_some() {
                     return SourceEvent::new(Self::ID, changes, status);
                 }

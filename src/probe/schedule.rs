@@ -11,14 +11,15 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use crate::connection::Outcome;
 
-/// Probes that are added together are spread over this time each, and over one interval at most.
+/// Probes that are added together start within this time multiplied by their number, or within one interval if that is
+/// shorter.
 const START_SPACING: Duration = Duration::from_millis(1);
 /// Most probes that start at the same instant, and so share the wake-ups of their thread.
 const BATCH: usize = 32;
 /// The longest interval before the first verdict of a probe, which a starting server waits for.
 const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The network and the verdict of one probe.
+/// What the schedule needs from one probe: making attempts, and counting them towards the verdict.
 pub(crate) trait Attempts {
     /// Makes one attempt, and returns how long it took.
     async fn attempt(&self) -> (Outcome, Duration);
@@ -72,7 +73,8 @@ pub(crate) async fn repeat(probe: &Probe, start: Instant, attempts: &impl Attemp
 /// The state of a probe with a `retryInterval`.
 struct Retries {
     interval: Duration,
-    /// A decaying maximum of the durations of passes. A backend that is always slow raises no doubt.
+    /// A decaying maximum of the durations of passing attempts, so that a backend that is always slow causes no
+    /// retries.
     latency: Duration,
 }
 
@@ -82,7 +84,8 @@ impl Retries {
     async fn until_decided(&mut self, timeout: Duration, attempts: &impl Attempts) {
         let mut running = FuturesOrdered::new();
         running.push_back(attempts.attempt());
-        let (mut started, mut is_retrying) = (Instant::now(), false);
+        let mut started = Instant::now();
+        let mut is_retrying = false;
         loop {
             let needs_more = running.len() < attempts.attempts_to_decide(!running.is_empty());
             let pause = if is_retrying { self.interval } else { self.interval.max(timeout.min(2 * self.latency)) };
@@ -96,7 +99,8 @@ impl Retries {
                     }
                 }
                 () = sleep_until(started + pause), if needs_more => {
-                    (started, is_retrying) = (Instant::now(), true);
+                    started = Instant::now();
+                    is_retrying = true;
                     if running.is_empty() || attempts.has_free_connection() {
                         running.push_back(attempts.attempt());
                     }

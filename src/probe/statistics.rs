@@ -1,4 +1,4 @@
-//! What the prober counts.
+//! The counters behind the prober's metrics.
 
 use std::{collections::BTreeMap, time::Duration};
 

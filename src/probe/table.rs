@@ -22,7 +22,7 @@ use crate::{
 
 /// A peer's result counts for this many intervals after the probe that it stems from.
 const VALID_INTERVALS: u32 = 3;
-/// Most replicas whose results are kept. The one that was heard longest ago makes room.
+/// The maximum number of replicas whose results are kept. The one that was heard least recently is evicted.
 const MAX_REPLICAS: usize = 64;
 
 /// Identifies a probe among servers. Probes that differ only in `retryInterval` are *variants* of each other.
@@ -57,7 +57,7 @@ struct RawResult {
     /// Whether it is unhealthy only because it has flapped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     held_down: bool,
-    /// An age needs no synchronised clocks.
+    /// The time since the attempt ended. Unlike a timestamp, an age needs no synchronised clocks.
     age_ms: u64,
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct Table {
     changed: HashSet<ProbeId>,
     /// The totals and the peers; the rest is counted on demand.
     pub(crate) totals: Statistics,
-    /// Of all probes, as of the last [`Table::review`].
+    /// The shortest interval among all probes, as of the last [`Table::review`].
     pub(crate) shortest_interval: Option<Duration>,
 }
 
@@ -109,8 +109,9 @@ impl Table {
         }
     }
 
-    /// A probe that exists already reports its result again: the engine has dropped it and asked for it anew.
-    /// A new one continues from a variant, preferably a failing one, so that an edit skips no threshold or hold-down.
+    /// Adds a probe. If it exists already, its result is reported again, because the engine has dropped it and
+    /// requested it anew. A new probe inherits the state of a variant, preferably a failing one, so that editing
+    /// `retryInterval` skips no threshold or hold-down.
     pub(crate) fn add(&mut self, id: ProbeId, probe: &Probe) {
         let variants = self.entries.range(id.variants()).map(|(_, entry)| entry);
         let variant = variants.max_by_key(|entry| {
@@ -250,7 +251,8 @@ impl Entry {
 
     /// Applies the quorum. Returns true if the result has changed.
     fn decide(&mut self, id: ProbeId, name: Option<&Arc<str>>, replicas: &[Replica], now: Instant) -> bool {
-        // Otherwise the first peer to answer would decide alone after a start.
+        // This server needs a verdict of its own first. Otherwise, after a start, the first peer to answer would decide
+        // alone.
         let Some(own) = self.tracker.verdict() else { return false };
         let count = |ignores_holds: bool| {
             let others = replicas.iter().filter_map(|replica| {

@@ -1,13 +1,14 @@
 //! A timeout that does not count the time in which the prober could not run.
 //!
-//! The limit is waited out in slices. A slice that ends late shows that the thread was throttled, suspended or busy.
+//! The timeout is divided into slices. A slice that ends late shows that the thread was throttled, suspended or busy.
 
 use std::{pin::Pin, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 
 const SLICES: u32 = 8;
-/// Even a starved prober finds a silent target, after this many slices. A healthy one needs far fewer wake-ups.
+/// Each slice counts as at least this fraction of the limit, so that even a starved prober detects a silent target
+/// after this many slices. A healthy prober needs far fewer.
 const MAX_SLICES: u32 = 32;
 /// How late a timer may fire on a thread that is not starved.
 const PRECISION: Duration = Duration::from_millis(5);
@@ -21,7 +22,7 @@ pub(crate) async fn within<T>(limit: Duration, mut attempt: Pin<&mut impl Future
         if let Ok(result) = timeout_at(end, &mut attempt).await {
             return Some(result);
         }
-        // A stall began at an unknown time within the slice, so a long one discounts the slice too.
+        // A stall began at an unknown time within the slice, so its length is also subtracted from the slice.
         let delay = end.elapsed();
         let counted = if delay <= PRECISION { slice + delay } else { slice.saturating_sub(delay) };
         left = left.saturating_sub(counted.max(limit / MAX_SLICES));

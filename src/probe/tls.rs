@@ -79,7 +79,8 @@ pub(crate) async fn connect(
     TlsConnector::from(config.clone()).connect(name.clone(), stream).await.map_err(|error| failure(&error))
 }
 
-/// The library's own messages quote the names in the certificate, which the target has chosen.
+/// Maps a TLS error to a fixed message. The messages of rustls quote names from the certificate, which the target
+/// controls.
 fn failure(error: &io::Error) -> Failure {
     use CertificateError as Invalid;
     Failure::Remote(match error.get_ref().and_then(|cause| cause.downcast_ref()) {
@@ -94,8 +95,8 @@ fn failure(error: &io::Error) -> Failure {
     })
 }
 
-/// `insecureSkipVerify`. It does not check signatures either, because that needs a certificate that can be parsed, and
-/// proves nothing about one that is not trusted.
+/// The verifier for `insecureSkipVerify`. It does not check handshake signatures either: that would need a certificate
+/// that can be parsed, and proves nothing if the certificate is not trusted.
 #[derive(Debug)]
 struct Unverified(WebPkiSupportedAlgorithms);
 

@@ -17,12 +17,12 @@ const HELD_DOWN: Failure = Failure::Remote("held down after flapping");
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tracker {
     /// The outcome in force; `None` before the first pass or threshold.
-    settled: Option<Outcome>,
+    in_force: Option<Outcome>,
     /// Consecutive outcomes. A local error interrupts neither passes nor failures.
     passes: u32,
     failures: u32,
     local_errors: u32,
-    /// The last local error, once they have reached the threshold.
+    /// The last local error, once the consecutive local errors have reached the failure threshold.
     obstacle: Option<Failure>,
     recovered_at: Option<Instant>,
     flaps: u32,
@@ -32,44 +32,51 @@ pub(crate) struct Tracker {
 impl Tracker {
     /// Takes the next outcome. Returns true if the verdict or its reason has changed.
     pub(crate) fn record(&mut self, outcome: Outcome, check: &CheckPolicy, now: Instant) -> bool {
-        let (before, is_failing) = (self.settled, self.verdict() == Some(AddressVerdict::Failing));
+        let before = self.in_force;
+        let is_failing = self.verdict() == Some(AddressVerdict::Failing);
         let obstacle = self.obstacle.take();
         match outcome {
-            // A shortage ends, so it must not replace the verdict from before a restart, or the leader's.
-            Err(Failure::NO_DESCRIPTOR | Failure::QUEUED) if self.settled.is_none() => {}
+            // A shortage of descriptors or connections is temporary. So it must not produce a first verdict, which
+            // would replace the verdict from before a restart, or the leader's.
+            Err(Failure::NO_DESCRIPTOR | Failure::QUEUED) if self.in_force.is_none() => {}
             Err(Failure::Local(_)) => {
                 self.local_errors = self.local_errors.saturating_add(1);
                 if self.local_errors >= check.failure_threshold {
                     self.obstacle = outcome.err();
                     // An Unknown address is served, and only passing probes may bring back a failing one.
                     if !is_failing {
-                        self.settled = Some(outcome);
+                        self.in_force = Some(outcome);
                     }
                 }
             }
             Err(_) => {
-                (self.passes, self.failures, self.local_errors) = (0, self.failures.saturating_add(1), 0);
+                self.passes = 0;
+                self.failures = self.failures.saturating_add(1);
+                self.local_errors = 0;
                 if self.failures >= check.failure_threshold {
-                    self.settled = Some(outcome);
+                    self.in_force = Some(outcome);
                     if !is_failing {
                         self.start_hold(check.interval, now);
                     }
                 }
             }
             Ok(_) => {
-                (self.passes, self.failures, self.local_errors) = (self.passes.saturating_add(1), 0, 0);
+                self.passes = self.passes.saturating_add(1);
+                self.failures = 0;
+                self.local_errors = 0;
                 if !is_failing {
-                    self.settled = Some(outcome);
+                    self.in_force = Some(outcome);
                 } else if self.passes >= check.success_threshold {
                     if self.held_until.is_some_and(|until| now < until) {
-                        self.settled = Some(Err(HELD_DOWN));
+                        self.in_force = Some(Err(HELD_DOWN));
                     } else {
-                        (self.settled, self.recovered_at) = (Some(outcome), Some(now));
+                        self.in_force = Some(outcome);
+                        self.recovered_at = Some(now);
                     }
                 }
             }
         }
-        self.settled != before || self.obstacle != obstacle
+        self.in_force != before || self.obstacle != obstacle
     }
 
     /// Returns how many more outcomes would change the verdict, or 0 if it is not in doubt. `is_overdue` says that an
@@ -83,7 +90,8 @@ impl Tracker {
         if is_in_doubt && self.local_errors == 0 { missing as usize } else { 0 }
     }
 
-    /// The hold counts from the failure, so that it does not prolong a long outage.
+    /// Starts a hold-down if the address flaps. It is measured from the failure, so that it does not prolong a long
+    /// outage.
     fn start_hold(&mut self, interval: Duration, now: Instant) {
         let is_flap = self.recovered_at.take().is_some_and(|at| now < at + STABLE);
         self.flaps = if is_flap { self.flaps.saturating_add(1) } else { 0 };
@@ -93,26 +101,26 @@ impl Tracker {
     }
 
     pub(crate) fn verdict(&self) -> Option<AddressVerdict> {
-        self.settled.map(|outcome| match outcome {
+        self.in_force.map(|outcome| match outcome {
             Ok(_) => AddressVerdict::Passing,
             Err(Failure::Local(_)) => AddressVerdict::Unknown,
             Err(_) => AddressVerdict::Failing,
         })
     }
 
-    /// Why the verdict cannot be renewed.
+    /// The local error that keeps the address from being probed, if there is one.
     pub(crate) fn obstacle(&self) -> Option<Failure> {
         self.obstacle
     }
 
     /// Why the address does not pass.
     pub(crate) fn failure(&self) -> Option<Failure> {
-        self.settled?.err()
+        self.in_force?.err()
     }
 
     /// Whether the address passes with a redirect to HTTPS.
     pub(crate) fn is_redirected(&self) -> bool {
-        self.settled == Some(Ok(Pass::HttpsRedirect))
+        self.in_force == Some(Ok(Pass::HttpsRedirect))
     }
 
     /// Whether the address would pass but for its hold-down.

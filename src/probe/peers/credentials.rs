@@ -1,4 +1,4 @@
-//! The tokens and certificates of the exchange.
+//! The tokens and certificates for exchanging probe results with peers.
 
 use std::{fs::File, path::Path, sync::Arc};
 

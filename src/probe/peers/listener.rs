@@ -21,7 +21,7 @@ use tokio_rustls::TlsAcceptor;
 use super::{Context, PATH, warning};
 use crate::{Error, lock};
 
-/// How long a predecessor may keep the address before that is reported.
+/// How long the previous process may keep the address during a handover before that is reported.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 const BIND_PAUSE: Duration = Duration::from_millis(50);
 

@@ -23,7 +23,7 @@ use credentials::Credentials;
 
 use crate::{Error, Shared};
 
-/// Where a server's [`Report`](crate::table::Report) is.
+/// The URL path at which a server offers its [`Report`](crate::table::Report).
 pub(crate) const PATH: &str = "/v1/probes";
 /// Time between two readings of the token and certificate files.
 const REREAD: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ pub(crate) struct Exchange {
     settings: Arc<ProbeSettings>,
     shared: Arc<Shared>,
     credentials: Credentials,
-    /// The listener's address, with its socket unless a predecessor still has that.
+    /// The listener's address and its socket. The socket is `None` if the previous process still holds the address.
     listener: Option<(SocketAddr, Option<TcpListener>)>,
 }
 
@@ -47,7 +47,8 @@ struct Context {
 impl Exchange {
     /// Returns `None` if there are neither peers nor a listener.
     pub(crate) fn open(settings: &Settings, shared: &Arc<Shared>) -> Result<Option<Self>, Error> {
-        let (probes, may_take_over) = (&settings.probes, settings.server.handover.value.is_some());
+        let probes = &settings.probes;
+        let may_take_over = settings.server.handover.value.is_some();
         let Some(credentials) = Self::credentials(probes)? else { return Ok(None) };
         let bind = |address| match listener::bind(address) {
             Ok(socket) => Ok((address, Some(socket))),

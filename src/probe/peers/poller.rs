@@ -63,8 +63,10 @@ pub(super) async fn follow(peer: Uri, context: Context) {
     let Some(authority) = peer.authority() else { return };
     let url = format!("https://{authority}");
     lock(&context.shared.table).totals.peers.insert(url.clone(), false);
-    let ((resolved, mut addresses), (sender, mut outcomes)) = (watch::channel(None), mpsc::channel(MAX_ADDRESSES));
-    let (mut tasks, mut replicas) = (JoinSet::new(), BTreeMap::<SocketAddr, (AbortHandle, Option<Outcome>)>::new());
+    let (resolved, mut addresses) = watch::channel(None);
+    let (sender, mut outcomes) = mpsc::channel(MAX_ADDRESSES);
+    let mut tasks = JoinSet::new();
+    let mut replicas = BTreeMap::<SocketAddr, (AbortHandle, Option<Outcome>)>::new();
     tasks.spawn(resolve(authority.clone(), resolved));
     loop {
         tokio::select! {
@@ -89,7 +91,7 @@ pub(super) async fn follow(peer: Uri, context: Context) {
         } else if last().any(|outcome| outcome.is_none()) {
             continue;
         } else {
-            // An address family without a route says least about the peer.
+            // Remote failures are preferred. A local one, such as a missing IPv6 route, says little about the peer.
             let failure =
                 last().filter_map(|outcome| outcome?.err()).min_by_key(|one| matches!(one, Failure::Local(_)));
             Some(failure.unwrap_or(Failure::Local("its name cannot be resolved")))
@@ -106,7 +108,8 @@ pub(super) async fn follow(peer: Uri, context: Context) {
     }
 }
 
-/// Looks a name up repeatedly. A failed lookup keeps the addresses, because an outage may take the resolver with it.
+/// Resolves a peer's name periodically. After a failed lookup the previous addresses stay, because an outage may also
+/// affect the resolver.
 async fn resolve(peer: Authority, addresses: watch::Sender<Addresses>) {
     let target = (peer.host().trim_matches(['[', ']']), peer.port_u16().unwrap_or(443));
     loop {
@@ -139,7 +142,8 @@ async fn fetch(peer: &Authority, address: SocketAddr, context: &Context) -> Resu
         credentials.client.clone().zip(credentials.tokens.first().cloned()).ok_or(Failure::Local("no credentials"))?
     };
     let request = Request::get(PATH).header(header::HOST, peer.as_str()).header(header::AUTHORIZATION, token);
-    let (request, name) = (request.body(Empty::new()).or(Err(HOST))?, tls::server_name(peer.host()).ok_or(HOST)?);
+    let request = request.body(Empty::new()).or(Err(HOST))?;
+    let name = tls::server_name(peer.host()).ok_or(HOST)?;
     let stream = tls::connect(&config, &name, connection::connect(address).await?).await?;
     let body = connection::request(stream, request, read_body).await?;
     let report: Report = serde_json::from_slice(&body).or(Err(INVALID))?;
