@@ -37,6 +37,9 @@ pub(crate) fn condition(
 /// Joins findings into the message of a condition.
 pub(crate) fn summarize<'a>(mut findings: impl Iterator<Item = &'a Diagnostic>) -> String {
     let mut messages: Vec<String> = findings.by_ref().take(MAX_SUMMARIZED).map(|finding| finding.summary()).collect();
-    messages.extend(Some(findings.count()).filter(|more| *more > 0).map(|more| format!("and {more} more")));
+    let more = findings.count();
+    if more > 0 {
+        messages.push(format!("and {more} more"));
+    }
     messages.join("; ")
 }

@@ -1,4 +1,7 @@
-//! The level names of a service, and sets that contain them without storing each.
+//! The level names of a service, and sets that contain them without storing each one.
+//!
+//! A service has a DNS name at three *levels*: global, region and availability zone. For example,
+//! `web.shop.prod.svc.example.com` has the region name `web.shop.prod.svc.eu.example.com`.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -96,7 +99,8 @@ impl NameSet {
     }
 
     pub(crate) fn insert_levels(&mut self, service: &LevelNames<'_>, levels: &Arc<Levels>) {
-        let (apex, prefix) = (service.apex, Box::from(service.prefix));
+        let apex = service.apex;
+        let prefix = Box::from(service.prefix);
         if let Some(group) = self.groups.iter_mut().find(|group| group.apex == *apex && group.levels == *levels) {
             group.prefixes.insert(prefix);
         } else {

@@ -1,4 +1,4 @@
-//! What an operator may set about names and zones.
+//! The settings for names and zones.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -7,7 +7,7 @@ use mcdns_model::discovery::SYSTEM_NAMESPACE;
 
 pub use mcdns_model::endpoint::DEFAULT_TTL;
 
-/// TTL of SOA, NS and name-server addresses that nobody set, in seconds.
+/// The default TTL of SOA records, NS records and name-server addresses, in seconds.
 pub const INFRASTRUCTURE_TTL: Ttl = 3600;
 
 /// How records become names and answers.
@@ -21,9 +21,10 @@ pub struct Options {
     pub empty_levels: EmptyLevels,
     /// Which clusters a record's status lists.
     pub status_entries: StatusEntries,
-    /// Addresses of `ns1.<apex>` in zones whose servers nothing else names.
+    /// The addresses of the default name server `ns1.<apex>`, for zones that specify no name server.
     pub advertise: Vec<IpAddr>,
-    /// True if a host name without addresses has none: a file says what there is, and no resolver is still asking.
+    /// Whether the addresses of host names come only from a file. No resolver will answer later, so a host name that is
+    /// not in the file has no addresses.
     pub host_names_are_final: bool,
     /// Zones from the settings, in addition to those of Domains.
     pub zones: Vec<ZoneOptions>,
@@ -32,9 +33,9 @@ pub struct Options {
 /// What happens to a level without targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EmptyLevels {
-    /// It climbs by CNAME to the next wider level, as with KubeFed.
+    /// The name is a CNAME to the next wider level, as with KubeFed.
     Climb,
-    /// It has no name.
+    /// The name does not exist.
     Omit,
 }
 
@@ -56,10 +57,10 @@ pub struct ZoneOptions {
     pub name_servers: Vec<NameServer>,
     /// Fields of the SOA that are set.
     pub soa: SoaOptions,
-    /// Static records, which come before everything else at their names.
+    /// Static records, which take precedence over all other records at their names.
     pub static_zone: Option<Arc<StaticZone>>,
-    /// Its static records should be there and are not known, so it is no zone unless a Domain makes it one: a zone
-    /// without them would deny every name.
+    /// Whether the zone should have static records that are not available. Such a zone is served only if a Domain also
+    /// defines it, because an empty zone would answer NXDOMAIN for every name.
     pub is_lost: bool,
 }
 
@@ -72,7 +73,7 @@ pub struct NameServer {
     pub addresses: Vec<IpAddr>,
 }
 
-/// Fields of an SOA that can be set; those that are none keep their default.
+/// The configurable fields of an SOA record. A field that is `None` keeps its default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SoaOptions {
     /// Mailbox of the person responsible, as a name.
@@ -111,7 +112,7 @@ impl Default for Options {
 }
 
 impl ZoneOptions {
-    /// A zone of which nothing is set.
+    /// Creates a zone with default settings.
     pub fn new(apex: OwnerName) -> Self {
         Self { apex, name_servers: Vec::new(), soa: SoaOptions::default(), static_zone: None, is_lost: false }
     }

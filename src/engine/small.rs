@@ -1,7 +1,7 @@
-//! Sorted collections for what each record or object has a few of.
+//! Sorted collections that are optimized for few entries, such as the clusters of one record.
 //!
-//! A `BTreeMap` allocates room for eleven entries with its first. These take the room of their entries, and become a
-//! B-tree when they grow, so that a change never costs linear time.
+//! A `BTreeMap` allocates space for eleven entries on its first insertion. These collections allocate only what their
+//! entries need, and become a B-tree when they grow, so that a change never costs linear time.
 
 use std::{
     collections::{BTreeMap, btree_map},

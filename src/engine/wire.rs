@@ -31,7 +31,8 @@ impl Equivalent<OwnerName> for WireKey<'_> {
 /// Builds the A and AAAA RRsets. An address family without addresses gets no RRset.
 pub(crate) fn address_rrsets<'a>(addresses: impl IntoIterator<Item = &'a IpAddr>, ttl: Ttl) -> Vec<Rrset> {
     type RdataList = Vec<Box<[u8]>>;
-    let (mut a, mut aaaa) = (RdataList::new(), RdataList::new());
+    let mut a = RdataList::new();
+    let mut aaaa = RdataList::new();
     for address in addresses {
         match address {
             IpAddr::V4(address) => a.push(Box::new(address.octets())),

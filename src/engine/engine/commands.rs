@@ -1,4 +1,4 @@
-//! Inputs other than observations that take effect at once.
+//! Commands and probe results. Unlike the inputs in `staged.rs`, each takes effect at once.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,7 +44,7 @@ impl Engine {
         }
     }
 
-    /// Sets the SOA of a zone, both in the snapshots and in `patch`, which led to them.
+    /// Sets the SOA of a zone, both in the snapshots and in `patch`, the patch that produced those snapshots.
     ///
     /// # Errors
     ///

@@ -28,7 +28,8 @@ pub struct Memory {
     /// The namespaces that keep contested names.
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
     holders: NameHolders,
-    /// The saved objects show who had each name when the data was complete, so a later claim does not take it.
+    /// Whether the saved objects show which namespace had each name when the data was complete. If so, a later claim
+    /// does not take the name from that namespace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     owners_confirmed: bool,
     /// The replaced load balancers that stay in use.
@@ -72,7 +73,7 @@ impl Engine {
         self.facts.preset_cordons(cordons);
     }
 
-    /// Restores verdicts and drains before the first observation.
+    /// Restores the results of health checks and the drains. Call it before the first observation.
     pub fn remember_traffic(&mut self, memory: TrafficMemory) {
         self.traffic.recover(memory);
     }

@@ -52,13 +52,21 @@ impl Engine {
     }
 
     fn from_parts(facts: Facts, traffic: Traffic) -> Self {
-        let (guard, layers, compat_cache) = Default::default();
-        Self { guard, facts, traffic, layers, started: false, compat_cache }
+        Self {
+            guard: Guard::default(),
+            facts,
+            traffic,
+            layers: Layers::default(),
+            started: false,
+            compat_cache: OnceLock::new(),
+        }
     }
 
     /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
-        let records = records.filter(|_| !self.layers.has_own_targets() && !self.layers.has_contested_endpoints());
+        // A subset is not enough if a record can depend on another record or on a DNSEndpoint.
+        let records =
+            if self.layers.has_own_targets() || self.layers.has_contested_endpoints() { None } else { records };
         let traffic = self.traffic.copy_for_simulation(&self.facts);
         let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
         copy.guard = self.guard.copy_for_simulation();

@@ -32,14 +32,15 @@ impl Engine {
         self.guard.adopt_holds_with_next_batch(shared);
     }
 
-    /// Says whether the data is complete, and whether this replica leads. Returns whether that has changed. An engine
-    /// that never had complete data only adopts the holders of others.
+    /// Sets whether this replica has complete data, and whether it is the leader. Returns whether the role has changed.
+    /// An engine that never had complete data only adopts the name holders that other servers have recorded.
     #[doc(hidden)]
     pub fn set_holder_role(&mut self, role: HolderRole) -> bool {
         self.layers.set_holder_role(role)
     }
 
-    /// Sets the deletions that wait for another site's decision. Deletions that are already settling here continue.
+    /// Sets the deletions that wait for another site's decision. Deletions that are already waiting for
+    /// `deletionGuard.settle` at this site continue.
     pub fn postpone_deletions(&mut self, keys: BTreeSet<ObjectKey>) {
         self.guard.postpone_deletions(keys);
     }
@@ -75,7 +76,7 @@ impl Engine {
         self.traffic.set_reported_status(name, status);
     }
 
-    /// Sets the part that this server has in failbacks. Returns whether that needs an update.
+    /// Sets this server's role in failbacks. Returns whether that needs an update.
     pub fn set_failback_role(&mut self, role: FailbackRole, now: Timestamp) -> bool {
         self.traffic.set_failback_role(role, now)
     }
@@ -90,7 +91,7 @@ impl Engine {
         self.traffic.set_site_contacts(sites)
     }
 
-    /// Sets or removes a site's statement about the delays and the pin of a workload, for the next update.
+    /// Sets or removes what a site reports about the failback delays and the pin of a workload, for the next update.
     pub fn set_failback_report(&mut self, site: SiteName, workload: &RecordId, report: Option<Arc<FailbackReport>>) {
         self.traffic.set_failback_report(site, workload, report);
     }

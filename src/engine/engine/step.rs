@@ -45,6 +45,7 @@ impl Engine {
         if self.facts.repack_if_grown() {
             self.layers.repack();
         }
+        // A record's precedence changes when its deletion is held, and when its object returns.
         let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
         touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
         self.traffic.set_held_policies(self.guard.take_policy_changes());
@@ -70,7 +71,8 @@ impl Engine {
             let records = touched.iter().filter_map(Touched::record).cloned();
             Update { records: records.collect(), all_records: true, ..update }
         } else {
-            // The status of every record has an entry for each cluster. A finding that ends also needs a review.
+            // The status of every record has an entry for each cluster. Statuses also need a review when the finding
+            // about an edit of a Domain expires.
             let needs_review = clusters_touched || has_expired_edits;
             Update { all_records: needs_review, only_statuses: needs_review, ..self.update(&touched, &clusters) }
         };
@@ -106,7 +108,7 @@ impl Engine {
         true
     }
 
-    /// Updates the facts. Returns what that touches, and why.
+    /// Stores the observations and runs the adapters. Returns what must be recomputed, and the events that caused that.
     fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, BatchEvents) {
         let mut events = self.layers.collect_events();
         let mut touched = self.facts.store(accepted, |observation, touched| match touched {
@@ -152,7 +154,8 @@ impl Engine {
     pub(super) fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
         let Self { guard, facts, traffic, layers, .. } = self;
         let mut all = layers.recompute(facts, guard.read(facts), traffic, touched, clusters);
-        // The progress of a drain depends on its records, and they depend on it. The same goes for a pin.
+        // Drains and records depend on each other: a drain's progress follows from its records, and changes their
+        // answers. The same is true of failback pins. Repeat until nothing changes.
         while let Some(touched) =
             traffic.review_drains(layers.drain_inputs(facts)).or_else(|| traffic.review_pins(facts))
         {

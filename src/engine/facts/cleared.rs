@@ -1,5 +1,7 @@
-//! Postpones the loss of the status of a discovered Service, a binding of Karmada or an IngressDNSRecord's Ingress.
-//! Controllers clear it when they restart, and when they replace a load balancer.
+//! Keeps the last load balancer addresses for the grace period when the status of an object becomes empty.
+//!
+//! This applies to a discovered Service, a Karmada binding, and the Ingress of an IngressDNSRecord. Controllers clear
+//! the status when they restart, and when they replace a load balancer.
 //!
 //! Nothing is stored: after a restart of mcdns, the grace period begins again.
 
@@ -18,7 +20,8 @@ use crate::adapters::status_cleared;
 pub(super) type ClearedStatuses = BTreeMap<ObjectKey, (Timestamp, Observation)>;
 
 impl Facts {
-    /// Puts the last addresses into the observations that clear a status, and adds those whose grace period is over.
+    /// Puts the last addresses back into the observations that clear a status. Appends the postponed observations whose
+    /// grace period is over to `accepted`.
     pub(crate) fn postpone_cleared(&mut self, accepted: &mut Vec<Observation>) {
         for observation in &mut *accepted {
             let since = self.cleared.remove(&observation.key).map(|(since, _)| since).or(self.now);
@@ -29,7 +32,8 @@ impl Facts {
                 observation.object = Some(Arc::new(object.with_resource(resource)));
             }
         }
-        let (now, grace) = (self.now, self.options.grace_seconds);
+        let now = self.now;
+        let grace = self.options.grace_seconds;
         let due = self.cleared.extract_if(.., |_, (since, _)| now.is_none_or(|now| since.plus_seconds(grace) <= now));
         accepted.extend(due.map(|(_, (_, observation))| observation));
     }
@@ -46,13 +50,15 @@ impl Facts {
             Resource::Service(service)
                 if service.kind == ServiceType::LoadBalancer && service.load_balancer.is_empty() =>
             {
-                let (Resource::Service(before), mut merged) = (stored()?, service.clone()) else { return None };
+                let Resource::Service(before) = stored()? else { return None };
+                let mut merged = service.clone();
                 Arc::make_mut(&mut merged).fact.load_balancer.clone_from(&before.load_balancer);
                 (merged != *service).then_some(Resource::Service(merged))
             }
             Resource::Router(object) if matches!(&object.fact, RouterFact::IstioService(one) if !one.is_internal && one.addresses.is_empty()) =>
             {
-                let (Resource::Router(before), mut merged) = (stored()?, object.clone()) else { return None };
+                let Resource::Router(before) = stored()? else { return None };
+                let mut merged = object.clone();
                 if let (RouterFact::IstioService(service), RouterFact::IstioService(before)) =
                     (&mut Arc::make_mut(&mut merged).fact, &before.fact)
                 {
@@ -65,7 +71,8 @@ impl Facts {
                     && self.expects_load_balancer(&key.namespace, &binding.resource) =>
             {
                 let Resource::Karmada(before) = stored()? else { return None };
-                let (KarmadaFact::Binding(before), mut merged) = (&**before, binding.clone()) else { return None };
+                let KarmadaFact::Binding(before) = &**before else { return None };
+                let mut merged = binding.clone();
                 for (cluster, status) in &mut merged.statuses {
                     if let Some((status, before)) = status.as_mut().zip(before.status(cluster))
                         && status.addresses.is_empty()

@@ -44,7 +44,7 @@ pub(crate) struct Clusters {
     pub(crate) first_unready: BTreeMap<ClusterName, Timestamp>,
     /// The last known localities of unready clusters that no longer report one.
     pub(crate) last_localities: BTreeMap<ClusterName, Locality>,
-    /// Requests to this replica: true for a cordon, false for none. They override the annotation until the
+    /// The cordons (true) and uncordons that were requested at this replica. They override the annotation until the
     /// KubeFedCluster is read again.
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
     /// Cordons (true) and uncordons from linked sites. They also override the annotation.
@@ -69,12 +69,13 @@ impl ClusterState {
     /// Describes which of the `needed` kinds cannot be read in the cluster, if any.
     pub(crate) fn unreadable_for(&self, needed: &[ResourceKind]) -> Option<String> {
         let missing: Vec<&str> = stale_kinds(self.fact(), needed).map(ResourceKind::as_str).collect();
-        // The message does not say why, because that may change often, and every record would be written each time.
+        // The message omits the error, because that may change often, and each change would rewrite the status of every
+        // record.
         (!missing.is_empty())
             .then(|| format!("{} objects cannot be read, so their cached state may be stale", missing.join(" and ")))
     }
 
-    /// True if records that use this cluster are the same with either state.
+    /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
         let standing = |state: &Self| match state.standing {
             Standing::Counted => 0,
@@ -99,7 +100,8 @@ impl Clusters {
         options: &Options,
         now: Option<Timestamp>,
     ) -> (Vec<ClusterName>, bool) {
-        let (mut states, mut last_localities) = (BTreeMap::new(), BTreeMap::new());
+        let mut states = BTreeMap::new();
+        let mut last_localities = BTreeMap::new();
         for (name, object) in &model.cluster_entries(&options.system_namespace) {
             let Resource::Cluster(cluster) = &object.resource else { continue };
             let readiness = cluster.readiness();
@@ -112,7 +114,7 @@ impl Clusters {
                 *first = now.min(*first);
             }
             let first_unready = self.first_unready.get(name).copied();
-            let nodes = model.members.get(name).filter(|_| !model.reported.elsewhere.contains(name));
+            let nodes = if model.reported.elsewhere.contains(name) { None } else { model.members.get(name) };
             let mut locality = Locality::of_cluster(cluster, nodes);
             if health != Health::Ready && locality.written_region.is_none() {
                 // KubeFed omits the locality of a cluster that it cannot reach, so keep the last known one.

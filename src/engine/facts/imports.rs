@@ -28,7 +28,8 @@ impl Facts {
         self.clusters.states.contains_key(cluster) && self.model.is_listed(cluster, ResourceKind::ServiceImport)
     }
 
-    /// Notes clusters that have changed. True if the zone of the cluster set must be added or removed.
+    /// Marks the imports of these clusters as changed. Returns whether the zone of the cluster set must be added or
+    /// removed.
     pub(crate) fn review_cluster_set(&mut self, clusters: &[ClusterName]) -> bool {
         let Some(options) = self.cluster_set() else { return false };
         let is_read = self.has_read_imports(&options.cluster);
@@ -44,8 +45,11 @@ impl Facts {
             self.discovery.imports.change_all();
         }
         let mut changed = std::mem::take(&mut self.discovery.imports.changed);
-        // The addresses of a service decide which of `serve.views` have its other names.
-        if let Some(options) = self.cluster_set().filter(|_| !views.is_empty()) {
+        // The addresses of a service decide which of `serve.views` contain its other names, such as its SRV records. So
+        // if one name of an import changes, all its names may.
+        if let Some(options) = self.cluster_set()
+            && !views.is_empty()
+        {
             for (cluster, names) in &mut changed {
                 let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect();
                 let imports = imports.iter().filter_map(|import| self.discovery.imports.get(cluster, import));

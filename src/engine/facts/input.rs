@@ -1,4 +1,4 @@
-//! Applies observations, settings and the time to the facts, and says what that touches.
+//! Applies observations, settings and the time to the facts, and returns what must be recomputed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,8 +30,9 @@ impl Facts {
         self.refresh_clusters();
     }
 
-    /// Stores observations, after adding to each what it keeps from the object's previous version. Calls `on_change`
-    /// for each one that changes the store. Returns everything that was touched since the last call.
+    /// Stores observations, after completing each with the data that carries over from the object's previous version.
+    /// Calls `on_change` for each observation that changes the store. Returns everything that was touched since the
+    /// last call.
     pub(crate) fn store(
         &mut self,
         accepted: &mut [Observation],
@@ -47,9 +48,13 @@ impl Facts {
                 localities.entry(cluster).or_insert_with(|| self.locality_of_nodes(cluster));
             }
             let before = self.model.resource_at(key).map(|(object, _)| Arc::clone(object));
-            let moves = self.model.slice_moves(observation);
-            let left = moves.then(|| self.model.apply(&Observation { key: key.clone(), object: None }));
-            for touched in left.flatten().into_iter().chain(self.model.apply(observation)) {
+            // An EndpointSlice that moves to another Service is first removed from the old one.
+            let old_service = if self.model.slice_moves(observation) {
+                self.model.apply(&Observation { key: key.clone(), object: None })
+            } else {
+                None
+            };
+            for touched in old_service.into_iter().chain(self.model.apply(observation)) {
                 on_change(observation, &touched);
                 if self.model.reported.link.is_some() {
                     self.discovery.changed_exporters.extend(touched.entry_of(key));
@@ -129,7 +134,8 @@ impl Facts {
         first_unready: BTreeMap<ClusterName, Timestamp>,
         last_localities: BTreeMap<ClusterName, Locality>,
     ) {
-        (self.clusters.first_unready, self.clusters.last_localities) = (first_unready, last_localities);
+        self.clusters.first_unready = first_unready;
+        self.clusters.last_localities = last_localities;
     }
 
     /// Takes the objects whose entries in the site report may have changed.
@@ -145,7 +151,11 @@ impl Facts {
     /// Sets the time. If the clock was set back, grace periods move with it, and the negative step is returned in
     /// milliseconds.
     pub(crate) fn set_clock(&mut self, now: Option<Timestamp>) -> Option<i64> {
-        let (before, now) = std::mem::replace(&mut self.now, now).zip(now).filter(|(before, now)| now < before)?;
+        let before = std::mem::replace(&mut self.now, now)?;
+        let now = now?;
+        if now >= before {
+            return None;
+        }
         let millis = now.0.saturating_sub(before.0);
         let cleared = self.cleared.values_mut().map(|(since, _)| since);
         self.clusters.first_unready.values_mut().chain(cleared).for_each(|time| time.0 = time.0.saturating_add(millis));

@@ -16,7 +16,8 @@ use crate::store::Touched;
 impl Facts {
     /// Whether this site knows all exports of one of its clusters, and the gateway that serves them.
     pub(super) fn knows_own_exports(&self, name: &ClusterName) -> bool {
-        let (model, reported) = (&self.model, &self.model.reported);
+        let model = &self.model;
+        let reported = &self.model.reported;
         let list = ListId { scope: Scope::Member(name.clone()), kind: ResourceKind::FlomeshExport };
         let in_report = reported.clusters.get(name).and_then(|entry| fact(entry)).map(|one| one.has_known_exports);
         if reported.is_agent() && reported.link.as_ref().is_some_and(|link| link.namespaces.is_some()) {
@@ -39,7 +40,8 @@ impl Facts {
         is_listed && member.observed && model.contains(&ObjectKey::host(ResourceKind::FlomeshGateway, "", name))
     }
 
-    /// Decides again for the touched clusters. The site whose data is used for a cluster must know its exports.
+    /// Updates `known_exports` for the touched clusters. The exports of a cluster count as known if the site whose data
+    /// is used for that cluster knows them.
     pub(super) fn review_known_exports(&mut self, touched: &BTreeSet<Touched>) {
         for one in touched {
             let Touched::Cluster(name) = one else { continue };

@@ -58,18 +58,17 @@ pub struct Facts {
 
 impl Facts {
     pub(crate) fn new(options: Options) -> Self {
-        let (provider_zones, model, discovery, clusters, cleared, staged) = Default::default();
         Self {
             options,
-            provider_zones,
+            provider_zones: BTreeSet::new(),
             discovery_ttl: DEFAULT_TTL,
-            model,
-            discovery,
-            clusters,
-            cleared,
+            model: Model::default(),
+            discovery: Discovery::default(),
+            clusters: Clusters::default(),
+            cleared: ClearedStatuses::new(),
             has_default_imports: false,
             now: None,
-            staged,
+            staged: BTreeSet::new(),
             packed_size: 0,
         }
     }
@@ -185,7 +184,7 @@ impl Facts {
             .any(|(_, one)| one.origin.is_none() && !one.is_remote())
     }
 
-    /// Whether an object in effect comes from other sites alone.
+    /// Whether a host-scoped object is in effect here only because other sites report it.
     pub fn is_remote_object(&self, key: &ObjectKey) -> bool {
         key.scope == Scope::Host && self.model.host_object(key).is_some_and(|object| object.is_remote())
     }

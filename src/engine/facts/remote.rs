@@ -20,11 +20,11 @@ use crate::{
 /// The data that this site has about one of its own clusters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnReading {
-    /// Its inventory entry, as the report has it.
+    /// The cluster's inventory entry, in the form that the site report has.
     pub object: Arc<Object>,
     /// Whether its Services have ever been listed.
     pub is_observed: bool,
-    /// The state of its worst list.
+    /// The worst state among the cluster's resource lists.
     pub state: ListState,
 }
 
@@ -64,7 +64,8 @@ impl Facts {
             self.staged.insert(Touched::Domain(NamespacedName::new("", "")));
         }
 
-        (self.model.reported.remote, self.model.reported.elsewhere) = (remote, elsewhere);
+        self.model.reported.remote = remote;
+        self.model.reported.elsewhere = elsewhere;
     }
 
     /// Whether an inventory of this site lists a cluster.
@@ -91,7 +92,7 @@ impl Facts {
         self.model.own_cluster_entries(&self.options.system_namespace).into_iter().map(reading).collect()
     }
 
-    /// Returns the other site that the facts about a workload in a pool come from.
+    /// Returns the linked site that supplies the data about a workload in a pool; `None` if this site does.
     pub(crate) fn site_of(&self, workload: Option<Workload<'_>>, pool: &ClusterName) -> Option<&SiteName> {
         let exports = workload.into_iter().flat_map(Workload::stored_exports);
         let mut exports =

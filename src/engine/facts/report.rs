@@ -30,7 +30,8 @@ impl Facts {
             self.staged.insert(Touched::Cluster(name.clone()));
         }
         let unknown = unknown.into_iter().map(UnknownList::One).collect();
-        (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
+        self.model.reported.unknown = unknown;
+        self.model.reported.states = states;
         self.stage((&was_known ^ &known(self)).into_iter().map(Touched::Cluster));
         let switched = &was_own ^ &self.own_record_lists();
         if link != self.model.reported.link {
@@ -77,8 +78,11 @@ impl Facts {
 
     /// Returns the objects that may have an entry in the report.
     pub fn exporters(&self) -> BTreeSet<ObjectKey> {
-        let backends = self.model.own_entry_keys().take_while(|_| self.model.reported.link.is_some());
-        self.discovery.exporters().cloned().chain(backends).collect()
+        let mut keys: BTreeSet<ObjectKey> = self.discovery.exporters().cloned().collect();
+        if self.model.reported.link.is_some() {
+            keys.extend(self.model.own_entry_keys());
+        }
+        keys
     }
 
     /// Returns the entry of an object in the report, if it has one.
@@ -105,11 +109,10 @@ impl Facts {
         let state = self.clusters.states.get(name).filter(|state| state.site.is_none());
         let locality = state
             .map_or_else(|| Locality::of_cluster(fact, self.model.members.get(name)), |state| state.locality.clone());
-        let identity = fact.identity.clone().filter(|_| self.model.reported.link.is_some()).or_else(|| {
-            match &self.model.reported.clusters.get(name)?.resource {
-                Resource::Cluster(reported) => reported.identity.clone(),
-                _ => None,
-            }
+        let own_identity = if self.model.reported.link.is_some() { fact.identity.clone() } else { None };
+        let identity = own_identity.or_else(|| match &self.model.reported.clusters.get(name)?.resource {
+            Resource::Cluster(reported) => reported.identity.clone(),
+            _ => None,
         });
         let fact = ClusterFact {
             region: locality.written_region,

@@ -1,4 +1,5 @@
-//! The lists that may contain published names, and that this server has neither read nor found in a report.
+//! Tracks the *unknown lists*: resource lists, such as the Services of one member, that may contain published names,
+//! and that this server has neither read nor found in a site report.
 
 use mcdns_model::{
     RecordId,
@@ -9,8 +10,8 @@ use mcdns_model::{
 
 use super::Facts;
 
-/// Everything about the unknown lists that a record without a policy depends on. It stays the same while all but the
-/// last of several late lists arrive.
+/// The properties of the unknown lists that a record without a policy depends on. If several lists arrive late, the
+/// summary usually changes only with the last one, so records are not recomputed for each list.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct UnknownSummary {
     affects_workloads: bool,

@@ -13,9 +13,9 @@ use crate::update::NameChange;
 /// The result of applying a patch.
 pub(super) struct AppliedPatch {
     pub(super) snapshot: Snapshot,
-    /// What was applied.
+    /// The part of the patch that was applied.
     pub(super) patch: Patch,
-    /// The changes among what was applied.
+    /// The changes of names that `patch` contains.
     pub(super) changes: Vec<NameChange>,
     /// The errors for the parts that were not applied.
     pub(super) refused: Vec<PatchError>,

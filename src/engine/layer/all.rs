@@ -40,7 +40,7 @@ use crate::{
 /// All layers, and the indices that they have in common.
 #[derive(Debug, Default)]
 pub(crate) struct Layers {
-    /// Has all addresses. It is served only if there are no views.
+    /// The layer with the addresses of all views. It is served only if there are no views.
     union: Layer,
     views: Vec<Layer>,
     /// `serve.views`, in the order of `views`.
@@ -125,8 +125,8 @@ impl Layers {
         records.filter(|key| was_held(key) && !guard.is_record_held(key)).collect()
     }
 
-    /// Returns when the next wait for a resolver, grace period of a load balancer, right of a former holder or error
-    /// about an edit of a Domain ends.
+    /// Returns the earliest deadline in any layer. A deadline ends a wait for a resolver, the grace period of a
+    /// replaced load balancer, a former holder's right to return, or the finding about an edit of a Domain.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.views
             .iter()
@@ -143,7 +143,7 @@ impl Layers {
             .min()
     }
 
-    /// Takes the records that stop waiting for a resolver now.
+    /// Takes the records whose wait for a resolver, or grace period for a replaced load balancer, ends now.
     pub(crate) fn take_ended_waits(&mut self, now: Option<Timestamp>) -> Vec<RecordId> {
         self.all_mut()
             .flat_map(|layer| layer.waits.take_ended(now).into_iter().chain(layer.scope.replacements.due(now)))
@@ -274,7 +274,7 @@ impl Layers {
     pub(crate) fn set_soa(&mut self, apex: &OwnerName, soa: &Soa) -> Result<(), PatchError> {
         let has_views = !self.views.is_empty();
         self.all_mut().try_for_each(|layer| {
-            let own = layer.scope.zones.by_apex(apex).filter(|_| has_views).map_or(soa, |zone| &zone.soa);
+            let own = if has_views { layer.scope.zones.by_apex(apex).map_or(soa, |zone| &zone.soa) } else { soa };
             let zone =
                 ZonePatch { soa: Some(Soa { primary: own.primary.clone(), ..soa.clone() }), ..ZonePatch::default() };
             // In place, because a copy of the table of zones for each serial would take quadratic time.

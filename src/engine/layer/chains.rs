@@ -1,7 +1,11 @@
 //! Joins two routes or Ingresses for one host, where the *outer* one forwards to the proxy of the *inner* one.
 //!
-//! The inner one gets the addresses of the outer one, so that both [share the host](super::sharing). Its backends then
-//! count in place of the proxy's Pods. Only exports are read, so this also works for reported clusters.
+//! For example, an Ingress on a cloud load balancer may forward to the Service of a gateway, which has an HTTPRoute for
+//! the same host.
+//!
+//! The inner route gets the addresses of the outer route, so that both [share the host](super::sharing). The inner
+//! route's backends then count in place of the proxy's Pods. Only exports are read, so this also works for reported
+//! clusters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,8 +40,11 @@ impl Context<'_> {
             let is_linked = |link: &Link<'_>, export: &Export| is_behind(inner.0, export, *link, owner);
             let links: Vec<_> =
                 links.iter().filter(|link| inner.1.exports().any(|one| is_linked(link, &one.export))).collect();
+            if links.is_empty() {
+                continue;
+            }
             let namespace = &inner.0.name.namespace;
-            for cluster in inner.1.clusters.keys().filter(|_| !links.is_empty()) {
+            for cluster in inner.1.clusters.keys() {
                 let Some(own) = inner.1.in_cluster(cluster).map(|one| &one.export) else { continue };
                 let Some(path) = own.forwarding.as_ref().map(|one| &one.path) else { continue };
                 // A chain in another cluster also applies if the Service is deleted here, or an older release read it.
@@ -97,7 +104,7 @@ fn is_behind(id: &RecordId, inner: &Export, ((outer_id, outer), proxy): Link<'_>
     let is_trusted = *namespace == id.name.namespace
         // The namespace of the proxy already receives every request, and decides which address the status has.
         || path.is_internal && *namespace == proxy.namespace
-        // A Gateway of Istio can call any Service its proxy, by copying the selector.
+        // An Istio Gateway can make any Service appear to be its proxy, by copying that Service's selector.
         || **namespace == *owner && inner.source != SourceKind::Istio;
     is_trusted
         && path.proxies.contains(proxy)
@@ -142,7 +149,8 @@ fn take_addresses(inner: &mut Export, outer: &Export, proxy: &NamespacedName) {
     inner.target_annotation.clone_from(&outer.target_annotation);
 }
 
-/// Removes the proxy from the backends of an outer export, and lets the routes beside the inner one join it.
+/// Removes the proxy from the backends of an outer export. Also adds the inner export's Gateways and load balancers, so
+/// that other routes behind those share the host too.
 fn pass_through(outer: &mut Export, inner: &Export, proxy: &NamespacedName) {
     let Some((own, behind)) = outer.forwarding.as_mut().map(Arc::make_mut).zip(inner.forwarding.as_ref()) else {
         return;

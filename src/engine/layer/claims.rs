@@ -1,8 +1,9 @@
 //! Indexes the claims of records on names, and decides which record gets each name.
 //!
-//! Any record wins against an ACME challenge, a record that exists against one whose deletion is held, and a record
-//! object against a discovered record. Then the oldest creationTimestamp wins (a missing one is youngest), then
-//! namespace, name, kind. The lead of a [shared host](super::sharing) competes for all its members.
+//! Any record wins against an ACME challenge. Next, an existing record wins against one whose deletion is held, and a
+//! record object wins against a discovered record. Then the oldest `creationTimestamp` wins (a missing one counts as
+//! youngest), and namespace, name and kind break ties. The lead of a [shared host](super::sharing) competes for all its
+//! members.
 //!
 //! If the name has a [holder](super::holders), only the records of that namespace compete.
 //!
@@ -33,19 +34,19 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Claimant {
-    /// It only answers ACME challenges.
+    /// Whether the record only answers ACME challenges.
     pub(crate) is_challenge: bool,
     is_held: bool,
     pub(super) yields: bool,
     follows: bool,
     created: Timestamp,
     record: RecordId,
-    /// The namespace that owns the shared host which it leads.
+    /// The namespace that holds the shared host, if this record is its lead.
     host_owner: Option<Arc<str>>,
-    /// It has service names, so any name that it claims individually is a CNAME.
+    /// Whether the record has service names. If so, a name that it claims individually is treated as a CNAME.
     pub(super) has_levels: bool,
     pub(crate) presence: Presence,
-    /// It is a record object that matches nothing in any member.
+    /// Whether this is a record object that matches nothing in any member.
     pub(crate) is_unmatched: bool,
 }
 
@@ -99,7 +100,7 @@ impl Claimant {
         self.host_owner.as_ref().unwrap_or(self.namespace())
     }
 
-    /// True if its deletion was held when it was computed.
+    /// Whether the record's deletion was held when the record was computed.
     pub(super) fn is_held(&self) -> bool {
         self.is_held
     }
@@ -128,7 +129,7 @@ impl PartialOrd for Claimant {
 }
 
 impl Claims {
-    /// Notes that `name`, which would be a level of `globals`, is held by static records or by the zone itself.
+    /// Records that static records or the zone itself occupy `name`, which would be a level name of each of `globals`.
     pub(super) fn add_reserved(&mut self, name: &OwnerName, globals: Vec<OwnerName>) {
         for global in globals {
             self.reserved.entry(global).or_default().insert(name.clone());
@@ -230,6 +231,8 @@ impl Claims {
     }
 }
 
+/// Returns the claimant that gets a name. The first one, or the first of `holder`, wins unless it has no address in the
+/// view or matches nothing. In those cases, a better record of its namespace takes its place.
 fn winner<'a>(claimants: &'a SmallSet<Claimant>, holder: Option<&Arc<str>>) -> Option<&'a Claimant> {
     let first = match holder {
         Some(holder) => claimants.into_iter().find(|one| one.claims_for() == holder)?,

@@ -1,4 +1,4 @@
-//! The zone of `sources.clusterSet`.
+//! Builds the zone of `sources.clusterSet`, which serves the ServiceImports of the Multi-Cluster Services API.
 //!
 //! The imports of the default cluster are ordinary zone content, so serials, transfers and publishers need nothing
 //! special. Those of every other cluster become one of the zone's [`Views`]. The zone exists only once the default
@@ -79,24 +79,29 @@ impl Layer {
         self.cluster_views = Some(views);
     }
 
-    /// Returns the apex of the cluster set, with its views unless a Domain has that zone.
+    /// Returns the apex of the cluster set's zone and its per-cluster views. There are no views if a Domain has that
+    /// zone.
     pub(super) fn served_views(&self, facts: &Facts) -> Option<(OwnerName, Option<Arc<Views>>)> {
         let zone = self.scope.zones.by_apex(&facts.cluster_set()?.zone)?;
-        Some((zone.apex.clone(), self.cluster_views.clone().filter(|_| zone.is_cluster_set)))
+        let views = if zone.is_cluster_set { self.cluster_views.clone() } else { None };
+        Some((zone.apex.clone(), views))
     }
 }
 
 impl Context<'_> {
     /// Returns the default cluster's ServiceImport for a name, and the RRsets at that name.
     pub(crate) fn imported_by_default(&self, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
-        let (options, zones) = (self.facts.discovery().options.cluster_set.as_ref()?, self.zones);
-        zones.list[zones.zone_of(name)?].is_cluster_set.then(|| self.imported(&options.cluster, name))?
+        let options = self.facts.discovery().options.cluster_set.as_ref()?;
+        let zones = self.zones;
+        let zone = &zones.list[zones.zone_of(name)?];
+        if zone.is_cluster_set { self.imported(&options.cluster, name) } else { None }
     }
 
     pub(crate) fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let import = self.facts.discovery().options.cluster_set.as_ref()?.import_of(name)?;
         let records = self.facts.discovery().imports.get(cluster, &import)?;
-        let (model, names) = (self.model, &records.names);
+        let model = self.model;
+        let names = &records.names;
         let has_address = |owner: OwnerName| {
             let all = names.get(&owner).into_iter().flatten().filter(|one| one.record_type != RecordType::SRV);
             all.flat_map(Rrset::data).any(|data| model.has_encoded(data))
@@ -115,8 +120,8 @@ impl Context<'_> {
         (is_in_view && self.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
     }
 
-    /// Removes the records of withdrawn and cordoned exporters while a better one has records in this view. Nobody
-    /// updates the slices of a lost cluster, so they still show ready endpoints.
+    /// Removes the records of withdrawn and cordoned exporting clusters, if a cluster in a better state has records in
+    /// this view. Nobody updates the EndpointSlices of a lost cluster, so they still show ready endpoints.
     fn of_best_exporters(
         &self,
         import: &Import,

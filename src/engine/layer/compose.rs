@@ -32,7 +32,7 @@ impl Slot {
         }
     }
 
-    /// True if the two cannot have different owners.
+    /// Whether the two slots conflict, so that they cannot have different owners.
     pub(super) fn excludes(self, other: Self) -> bool {
         self == other || self == Self::Name || other == Self::Name
     }
@@ -48,12 +48,12 @@ pub(crate) enum SlotOwner<'a> {
 }
 
 impl SlotOwner<'_> {
-    /// Whether it is a record without an address in the view.
+    /// Whether the owner is a record without an address in the view.
     pub(super) fn is_absent(self) -> bool {
         matches!(self, Self::Record(claimant) if claimant.presence != Presence::Present)
     }
 
-    /// Whether it leaves its slot to the DNSEndpoints of a namespace.
+    /// Whether the owner leaves its slot to the DNSEndpoints of `namespace`.
     pub(super) fn yields_to(self, namespace: &str) -> bool {
         match self {
             Self::Zone => false,
@@ -114,14 +114,15 @@ impl<'a> LayerReader<'a> {
         }
     }
 
-    /// True if static records or the zone itself keep the record that claims `name` from having it. If no record
-    /// claims it, true if they have any data there other than the NS of an apex.
+    /// Whether static records or the zone's own records conflict with the record that claims `name`. If no record
+    /// claims the name, returns whether the zone has any such data there, other than the NS RRset at its apex.
     pub(crate) fn is_reserved(&self, name: &OwnerName) -> bool {
         let Some(zone) = self.context.zones.zone_of(name) else { return false };
         let zone = &self.context.zones.list[zone];
         let own = own_rrsets(zone, name);
         let mut slots = own_slots(zone, name, &own);
-        match (!own.is_empty()).then(|| self.winner(name)).flatten() {
+        let winner = if own.is_empty() { None } else { self.winner(name) };
+        match winner {
             Some(winner) => slots.any(|slot| slot.excludes(self.slot(name, &winner))),
             None if self.holder(name).is_some() && !self.claimants(name).is_empty() => {
                 slots.any(|slot| slot.excludes(Slot::Addresses))
@@ -136,8 +137,11 @@ impl<'a> LayerReader<'a> {
         let zone = &self.context.zones.list[zone];
         let mut taken: Vec<_> =
             own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, SlotOwner::Zone)).collect();
-        let winner = self.winner(name).filter(|_| !self.is_reserved(name));
-        taken.extend(winner.map(|winner| (self.slot(name, &winner), SlotOwner::Record(winner.claimant()))));
+        if let Some(winner) = self.winner(name)
+            && !self.is_reserved(name)
+        {
+            taken.push((self.slot(name, &winner), SlotOwner::Record(winner.claimant())));
+        }
         taken.extend(self.suspended_holder(name).map(|holder| (Slot::Addresses, SlotOwner::Suspended(holder))));
         taken
     }
@@ -153,7 +157,7 @@ impl<'a> LayerReader<'a> {
         }
     }
 
-    /// The entry of `name` in `zone`; none if it has none there.
+    /// Builds the entry of `name` in the zone with index `zone`; `None` if the name has no entry there.
     pub(crate) fn compose(&self, zone: usize, name: &OwnerName) -> Option<Entry> {
         let zone_index = zone;
         let zone = &self.context.zones.list[zone];
@@ -170,7 +174,9 @@ impl<'a> LayerReader<'a> {
         let climb =
             family.and_then(|claimant| self.layer.records.get(&claimant.key())).and_then(|state| state.fallback_ttl);
         let mut withheld = false;
-        if let Some(winner) = self.winner(name).filter(|_| rrsets.is_empty() || !self.is_reserved(name)) {
+        if let Some(winner) = self.winner(name)
+            && (rrsets.is_empty() || !self.is_reserved(name))
+        {
             let wanted = self.wanted(name, winner.claimant());
             withheld = wanted.is_empty() && self.would_fall_back(name, &winner);
             rrsets.extend(wanted);
@@ -226,7 +232,7 @@ impl<'a> LayerReader<'a> {
 /// Returns the zone's static and generated RRsets at a name. Static records take precedence.
 fn own_rrsets(zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
     let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
-    let generated = zone.generated.get(name).filter(|_| !zone.is_presigned);
+    let generated = if zone.is_presigned { None } else { zone.generated.get(name) };
     match (fixed, generated) {
         (Some(fixed), Some(generated)) if *name == zone.apex => {
             // For the NS RRset at the apex, configured servers come first, then static NS records, then the generated

@@ -116,7 +116,7 @@ pub(crate) struct ComputedRecord {
     /// Names that the namespace may not claim or their zone cannot have.
     removed: BTreeSet<OwnerName>,
     pub(crate) presence: Presence,
-    /// Its pools, and which of them answer.
+    /// The record's pools, and which of them are in the answer.
     pub(crate) traffic: Shared<Evaluation>,
 }
 
@@ -133,15 +133,15 @@ impl ComputedRecord {
             .filter_map(|(global, apex)| Some((global, LevelNames { prefix: global.strip_suffix(apex)?, apex })))
     }
 
-    /// Whether it matches anything in a member, healthy or not, or has an external target. A Service alone does not
-    /// count, because its EndpointSlices get a new label later than it does.
+    /// Whether the record matches anything in a member, healthy or not, or has an external target. A Service without
+    /// endpoints does not count, because a new label reaches its EndpointSlices later than the Service itself.
     pub(super) fn has_backends(&self) -> bool {
         let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
         self.traffic.clusters.iter().any(|one| !is_empty(one.choice))
             || self.traffic.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
     }
 
-    /// Whether its names are kept although no endpoint is ready.
+    /// Whether the record keeps its addresses although no endpoint is ready.
     pub(crate) fn is_idle(&self) -> bool {
         self.traffic.is_idle()
     }
@@ -380,7 +380,8 @@ impl Context<'_> {
             let name = match OwnerName::parse_host(host, true) {
                 Ok(name) => name,
                 Err(error) => {
-                    let (name, why) = (host.clone(), error.to_string());
+                    let name = host.clone();
+                    let why = error.to_string();
                     computed.omitted.push(OmittedName {
                         name,
                         field: claim.names_field,

@@ -1,7 +1,8 @@
 //! Finds the namespaces that compete for a name.
 //!
-//! Records and the DNSEndpoints of tenants compete. Where any of them wants addresses, the types that can coexist with
-//! addresses do not count, so that a TXT record reserves no host name. ACME challenges do not compete.
+//! Records compete, and so do the DNSEndpoints of tenants. If any of them wants addresses at the name, entries whose
+//! types can coexist with addresses are ignored, so that a TXT record cannot reserve a host name. ACME challenges do
+//! not compete.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -42,8 +43,8 @@ impl<'a> Contest<'a> {
         self.records.first().map(|one| one.claims_for()).or_else(|| self.endpoint_namespaces().next())
     }
 
-    /// Returns the first of some namespaces by kind and age. Who leads a shared host does not count, because that
-    /// depends on the holder.
+    /// Returns the one among `namespaces` whose object ranks first by kind and age. This ignores which record leads a
+    /// shared host, because the lead itself depends on the holder.
     pub(super) fn first_of(&self, context: &Context<'_>, namespaces: &[&Arc<str>]) -> Option<&'a Arc<str>> {
         let records = self.records.iter().filter(|one| namespaces.contains(&one.namespace()));
         let first = records.min_by_key(|one| {
@@ -53,7 +54,8 @@ impl<'a> Contest<'a> {
         first.map(|one| one.namespace()).or_else(|| self.endpoint_namespaces().find(|one| namespaces.contains(one)))
     }
 
-    /// Whether a namespace has only held objects here, and another has an existing one.
+    /// Whether `namespace` competes only with objects whose deletion is held, while another namespace has an existing
+    /// object.
     pub(super) fn must_yield(&self, namespace: &Arc<str>, guard: GuardReader<'_>) -> bool {
         let records = self.records.iter().filter(|one| !one.is_held()).map(|one| one.namespace());
         let endpoints = self.endpoints.iter().filter(|key| !guard.is_endpoint_held(key));

@@ -1,7 +1,7 @@
 //! Reports the served names that an edit of a Domain has denied, as an error of the installation.
 //!
-//! The error lasts an hour. A name is left out of it while the Domain admits it again, or another namespace serves it.
-//! An edit that the deletion guard holds denies nothing, and neither its release nor its undoing counts as an edit.
+//! The error lasts an hour. It omits a name while the Domain admits that name again, or another namespace serves it. An
+//! edit that the deletion guard holds denies nothing. Releasing or undoing a held edit does not count as an edit.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -32,7 +32,7 @@ pub(crate) struct ServedName {
     view: Arc<str>,
     name: OwnerName,
     namespace: Arc<str>,
-    /// It has addresses or a CNAME, which records of other types do not replace.
+    /// Whether the name has addresses or a CNAME. If so, records of other types do not count as still serving it.
     is_host: bool,
 }
 
@@ -164,7 +164,7 @@ impl<'a> LayerReader<'a> {
     }
 }
 
-/// `names` has each name after its namespace.
+/// Builds the finding for a Domain from pairs of namespace and denied name.
 fn finding(domain: &str, names: &BTreeSet<(&Arc<str>, &OwnerName)>) -> Diagnostic {
     let first = in_turns(names, |(namespace, _)| Arc::clone(namespace)).take(MAX_LISTED);
     let mut listed: Vec<_> = first.map(|(namespace, name)| format!("{name} (namespace {namespace})")).collect();

@@ -55,7 +55,7 @@ impl Layer {
         Update { patch, changes, refused, host_names_changed, resettled, view, ..Update::default() }
     }
 
-    /// Lets all addresses rotate except those of static records.
+    /// Enables rotation of addresses in answers, except for static records, which keep their order.
     fn mark_generated(&mut self) {
         let has_order =
             |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA) && rrset.data().len() > 1;

@@ -86,7 +86,7 @@ impl<'a> LayerReader<'a> {
         is_foreign.then(|| "it belongs to a DNSEndpoint".to_owned())
     }
 
-    /// One sentence for each dynamic RRset at a name, with false if it is not served.
+    /// Returns, for each dynamic RRset at a name, whether it is served and a message about it.
     fn dynamic_reports(&self, name: &OwnerName) -> Vec<(bool, String)> {
         let Some(zone) = self.context.zones.zone_of(name).map(|index| &self.context.zones.list[index]) else {
             return Vec::new();

@@ -22,6 +22,7 @@ pub(crate) struct BatchEvents {
     records: BTreeMap<RecordId, Arc<Event>>,
     /// The previous names of edited or deleted records. These names may have no owner now.
     before: BTreeMap<OwnerName, Arc<Event>>,
+    /// The cause for all other names.
     others: Arc<str>,
 }
 
@@ -39,7 +40,7 @@ impl<'a> EventCollector<'a> {
     /// Notes what an observation has touched.
     pub(crate) fn note(&mut self, observation: &Observation, touched: &Touched) {
         match touched {
-            // At the start, everything is new.
+            // In the first step every record is new, so no causes are collected.
             _ if self.layer.records.is_empty() => {}
             Touched::Record(record) => self.note_record(record, &Arc::new(Event::of(observation))),
             Touched::HostName(host) => {
@@ -58,16 +59,19 @@ impl<'a> EventCollector<'a> {
         accepted: &[Observation],
         facts: &Facts,
     ) -> BatchEvents {
-        let is_start = self.layer.records.is_empty();
-        for (record, key) in derived.into_iter().filter(|_| !is_start) {
-            let cluster = facts.clusters().states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
+        // In the first step every record is new, so no causes are collected.
+        let derived = if self.layer.records.is_empty() { BTreeMap::new() } else { derived };
+        for (record, key) in derived {
+            let cluster = if key.kind == ResourceKind::Cluster { facts.clusters().states.get(&key.name) } else { None };
             let is_reported = facts.discovery().is_substituted(&key) || facts.discovery().is_remote(&key);
             let is_gone = !facts.model().contains(&key) && !is_reported;
             let event = Arc::new(Event::new(key, cluster.map(|cluster| &*cluster.object), is_gone).for_record(&record));
             self.note_previous_names(&record, &event);
             self.events.records.insert(record, event);
         }
-        if let Some(first) = accepted.first().filter(|_| self.events.others.is_empty()) {
+        if let Some(first) = accepted.first()
+            && self.events.others.is_empty()
+        {
             self.events.others = cause(&first.key);
         }
         self.events
@@ -100,7 +104,10 @@ impl BatchEvents {
     ) -> Causes {
         let Self { records, before, others } = self;
         let mut causes = if clusters.is_empty() { Causes::all(&others) } else { Causes::of_clusters(clusters) };
-        for (layer, update) in served.filter(|_| !records.is_empty()) {
+        if records.is_empty() {
+            return causes;
+        }
+        for (layer, update) in served {
             let event = |name: &OwnerName| before.get(name).or_else(|| records.get(&layer.owner_of(name)?));
             let changes = update.changes.iter();
             causes.names.extend(changes.filter_map(|one| Some((one.owner.clone(), event(&one.owner)?.clone()))));

@@ -1,4 +1,4 @@
-//! Findings about one record that depend on no other record. They are computed and kept with it.
+//! Computes the findings about one record that depend on no other record. They are stored with the record's state.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -19,7 +19,7 @@ use crate::{
 };
 
 impl Context<'_> {
-    /// Returns the findings about one record by itself, and why it has no targets if that is so.
+    /// Returns the findings about one record. If the record has no targets, also returns a message that says why.
     pub(super) fn record_findings(
         &self,
         workload: Workload<'_>,
@@ -93,7 +93,8 @@ impl Context<'_> {
         (findings.into(), why)
     }
 
-    /// Returns the only finding of a discovered host that is in no Domain. Members have many hosts that are not ours.
+    /// Returns the only finding of a discovered host that is in the zone of no Domain. Members often have many hosts
+    /// that mcdns is not meant to publish.
     fn outside_domains(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Option<Diagnostic> {
         let (Names::Hosts([host]), [omitted], true) = (claim.names, &computed.omitted[..], claim.rules.needs_domain)
         else {
@@ -242,10 +243,11 @@ fn no_targets(computed: &ComputedRecord) -> &'static str {
     }
 }
 
-/// [`no_targets`] with the different reasons of the clusters. They name neither clusters nor numbers, so the text stays
-/// the same while endpoints come and go.
+/// Returns [`no_targets`] followed by the distinct reasons of the clusters. The reasons contain neither cluster names
+/// nor numbers, so the message stays the same while endpoints come and go.
 pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
-    let (what, clusters) = (no_targets(computed), &computed.traffic.clusters);
+    let what = no_targets(computed);
+    let clusters = &computed.traffic.clusters;
     let kept = if computed.is_idle() { "; the name keeps its addresses" } else { "" };
     if is_cordoned(computed) {
         return format!("{what}{kept}");

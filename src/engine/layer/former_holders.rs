@@ -1,7 +1,7 @@
-//! Lets a holder take a name back for an hour after it has left it to a waiting namespace.
+//! Lets a namespace take a name back within an hour after losing it to a waiting namespace.
 //!
-//! A prune by Argo CD or Flux deletes an object and recreates it seconds later. The waiting namespace gets the name at once, because
-//! the deletion may also be a handover, but only with a short TTL.
+//! A prune by Argo CD or Flux deletes an object and recreates it seconds later. The deletion may also be an intended
+//! handover, so the waiting (*interim*) namespace gets the name at once, but with a short TTL.
 //!
 //! Each server starts the hour when it sees the holder leave, and adopts the deadlines of its leader and of other sites.
 //! An entry stays after the holder has returned, so that it outlasts every report that still names the interim namespace.
@@ -67,14 +67,16 @@ pub(super) fn is_running(entry: &FormerHolder, now: Option<Timestamp>) -> bool {
     now.is_some_and(|now| now < entry.until && entry.until <= now.plus_seconds(2 * RETURN_SECONDS))
 }
 
-/// Combines what several servers know. The namespace that left first has the right, until its latest deadline.
+/// Merges the entries that several servers have for one name. The namespace that left first may return, until the
+/// latest deadline that any server has for it.
 pub(super) fn merge(entries: &[&FormerHolder]) -> Option<FormerHolder> {
     let first = entries.iter().min_by_key(|entry| (entry.until, &entry.namespace))?;
     let own = entries.iter().copied().filter(|entry| entry.namespace == first.namespace);
     own.max_by_key(|entry| entry.until).cloned()
 }
 
-/// Returns the entry of a name that `holder` has left to a waiting namespace. An interim namespace earns none.
+/// Returns the entry of a name that `holder` has left to a waiting namespace. If another namespace already has an
+/// entry, `holder` was only the interim namespace, and that entry stays.
 pub(super) fn after_leaving(entry: Option<FormerHolder>, holder: &Arc<str>, now: Timestamp) -> FormerHolder {
     let of_another = entry.filter(|entry| entry.namespace != *holder);
     of_another

@@ -6,9 +6,9 @@
 //! Replicas follow their leader. If sites disagree, each adopts the first of their holders by kind and age, so they
 //! converge. While data is incomplete, no holder is forgotten.
 //!
-//! Two rules take precedence over this evidence: a [former holder](super::former_holders) that returns gets its name back,
-//! and a holder with a [suspended claim](super::suspended) keeps it. Neither applies while a linked server lacks them,
-//! because the servers would then disagree.
+//! Two rules take precedence over the recorded holders: a [former holder](super::former_holders) that returns gets its
+//! name back, and a holder with a [suspended claim](super::suspended) keeps its name. Neither rule applies while a
+//! linked server runs an mcdns version without them, because the servers would then disagree.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -32,12 +32,12 @@ use super::{
 /// How far a server can rely on its own observations of who has a name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum HolderRole {
-    /// It may not know all claims.
+    /// The server may not know all claims.
     #[default]
     Incomplete,
-    /// It has complete data, but the holders that the leader has stored take precedence.
+    /// The server has complete data, but the holders that the leader has stored take precedence.
     Follower,
-    /// It has complete data, and stores the holders of its site.
+    /// The server has complete data, and stores the holders of its site.
     Leader,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct HolderInputs {
     /// The holders in the report of each other server site.
     pub(super) reported: Vec<NameHolders>,
     pub(super) stored_former: FormerNameHolders,
-    /// `None` for a site whose release gives no name back.
+    /// The former holders of each other server site; `None` if its mcdns version does not support them.
     pub(super) reported_former: Vec<Option<FormerNameHolders>>,
 }
 
@@ -62,7 +62,7 @@ impl HolderInputs {
     }
 }
 
-/// The holders of one layer. Those that are in force are in its scope.
+/// The state from which one layer decides holders. The holders that currently apply are in the layer's `scope`.
 #[derive(Debug, Default)]
 pub(super) struct Holders {
     pub(super) recorded: ViewHolders,
@@ -72,7 +72,7 @@ pub(super) struct Holders {
     unanswered: BTreeSet<OwnerName>,
     /// `recorded` or `former` has changed since it was last exported.
     pub(super) has_changed: bool,
-    /// The names that have changed hands since the data was last complete.
+    /// The names that have moved to another namespace since the data was last complete.
     pub(super) unconfirmed: BTreeSet<OwnerName>,
     /// The names to decide again although their claims may be unchanged.
     pub(super) due: BTreeSet<OwnerName>,
@@ -100,7 +100,7 @@ struct NameInputs<'a> {
     name: &'a OwnerName,
     /// The namespaces that claim it now.
     namespaces: &'a BTreeSet<Arc<str>>,
-    /// Set if its claims may have changed in this step.
+    /// The ownership before this step, if the claims to the name may have changed in it.
     before: Option<&'a Ownership>,
 }
 
@@ -123,7 +123,8 @@ impl Layer {
         }
         let contest = Contest::at(name, &self.scope.context(step.facts, step.traffic), &self.claims, &self.foreign);
         let before = Ownership::of(&contest, self.scope.holders.get(name));
-        // Otherwise the records that depend on the name would first be computed with a rival's addresses.
+        // Keep the name with its only claimant until the holder is decided. Otherwise the records that use the name as
+        // a target would first be computed with a competitor's addresses.
         if step.holders.was_complete && before.namespaces.len() == 1 {
             self.scope.holders.extend(before.owner.clone().map(|owner| (name.clone(), owner)));
         }
@@ -228,7 +229,7 @@ impl Layer {
         let has_left = |holder: &&Arc<str>| {
             let was_awaited = match before {
                 Some(before) if before.namespaces.contains(*holder) => before.namespaces.len() > 1,
-                // This server did not see it leave, for example because it was not running.
+                // This server did not see the holder leave, for example because the server was not running.
                 _ => step.is_complete() && entry.is_none() && !namespaces.is_empty(),
             };
             was_awaited && !namespaces.contains(*holder) && suspended != Some(*holder) && is_admitted(holder)
@@ -258,7 +259,8 @@ impl Layer {
         if namespaces.len() < 2 {
             return Vec::new();
         }
-        let (inputs, view) = (step.holders, self.view_name());
+        let inputs = step.holders;
+        let view = self.view_name();
         let competing = |namespace: Option<&Arc<str>>| namespaces.get(namespace?);
         let is_confirmed = inputs.was_complete && !self.holders.unconfirmed.contains(name);
         let challenged = before.filter(|before| is_confirmed && !namespaces.is_subset(&before.namespaces));
@@ -277,7 +279,7 @@ impl Layer {
             candidates.extend(own.or_else(|| competing(step.union_holders?.get(name))));
         }
         if candidates.is_empty() && recorded.is_some() && step.is_complete() {
-            // The holder has left, and its successor keeps the name in turn.
+            // The holder has left. The best of the remaining namespaces becomes the new holder.
             candidates.extend(namespaces);
         }
         candidates

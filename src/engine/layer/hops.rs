@@ -17,10 +17,12 @@ use crate::{
     traffic::ClusterResult,
 };
 
-/// Sets the path of a shared host in one cluster. `behind` are the exports behind its addresses, and `routes` all that
-/// have backends for the host there.
+/// Sets the path of a shared host's `export` in one cluster. `behind` has the exports that its addresses lead to, and
+/// `routes` has all exports with backends for the host in that cluster.
 pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Export]) {
-    let (mut path, mut working, mut is_reached) = (Path::default(), BTreeSet::new(), false);
+    let mut path = Path::default();
+    let mut working = BTreeSet::new();
+    let mut is_reached = false;
     let proxies = |is_ready| {
         let all = routes.iter().filter(|one| one.has_ready_backend() == is_ready).flat_map(|one| &one.forwarding);
         all.flat_map(|one| &one.path.proxies).collect::<BTreeSet<_>>()
@@ -42,9 +44,10 @@ pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Exp
         working.extend(open);
         path.add(&own);
     }
-    let Some(forwarding) = export.forwarding.as_mut().filter(|_| is_reached || !path.blocked.is_empty()) else {
+    if !is_reached && path.blocked.is_empty() {
         return;
-    };
+    }
+    let Some(forwarding) = export.forwarding.as_mut() else { return };
     let is_blocked = |item: &&_| !is_reached || path.blocked.contains(*item) && !working.contains(item);
     path.blocked = export.addresses.iter().filter(is_blocked).cloned().collect();
     if path.blocked.is_empty() {

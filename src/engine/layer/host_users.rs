@@ -1,4 +1,4 @@
-//! Which records have which host names among their targets.
+//! Indexes records by the host names among their targets.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -24,7 +24,7 @@ pub(crate) struct KnownTargets(BTreeMap<String, SmallMap<RecordId, RecordTargets
 pub(crate) struct RecordTargets {
     pub(crate) names: BTreeSet<OwnerName>,
     pub(crate) targets: BTreeSet<Target>,
-    /// One of the targets has failed or gone at some time.
+    /// Whether any of the targets has ever failed or disappeared.
     pub(crate) has_lost: bool,
 }
 
@@ -73,7 +73,8 @@ impl KnownTargets {
                     usable.extend(pool.targets_with(&decided.addresses).flat_map(with_addresses));
                 }
             }
-            // Standbys that wait for an unknown primary are no pools yet. They are wanted nowhere, but have not failed.
+            // Standby clusters that wait for an unread primary have no pools yet. Their targets are in no answer, but
+            // must not count as failed.
             if traffic.pools.is_empty() {
                 for one in &traffic.clusters {
                     let targets = if one.choice.is_used() { &mut waiting } else { &mut seen };
@@ -91,9 +92,9 @@ impl KnownTargets {
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
     }
 
-    /// Whether a record can be published without the unknown members, because they are withdrawn and another cluster
-    /// serves it. Their addresses might still pass a health check, so a record with a check waits until it must change
-    /// anyway.
+    /// Whether a record can be published without the unread members, because they are withdrawn and another cluster
+    /// serves it. Their addresses might still pass a health check, so a record with a health check also waits until one
+    /// of its known targets has failed or disappeared.
     pub(super) fn can_ignore_unknown_members(
         &self,
         context: &Context<'_>,

@@ -15,7 +15,8 @@ impl Context<'_> {
 
     /// Like `globals_above`, but without allocating: calls `visit` with the wire format of each global name.
     pub(super) fn each_global_above(&self, name: &[u8], mut visit: impl FnMut(&[u8])) {
-        let (mut starts, mut at) = (Vec::with_capacity(16), 0);
+        let mut starts = Vec::with_capacity(16);
+        let mut at = 0;
         while let Some(&length) = name.get(at).filter(|&&length| length > 0) {
             starts.push(at);
             at += 1 + usize::from(length);

@@ -25,9 +25,13 @@ impl PreviousNames for Layer {
     }
 
     fn lost_by_edit(&self, old: &DomainVersion, new: &DomainVersion, facts: &Facts) -> NameLoss {
-        let (zones, system) = (&self.scope.zones, &facts.options().system_namespace);
-        let (old, new, mut loss) = (DomainInfo::of(old), DomainInfo::of(new), NameLoss::default());
-        // Without a namespace, admission does not apply. Service names move with their Domain's zone.
+        let zones = &self.scope.zones;
+        let system = &facts.options().system_namespace;
+        let old = DomainInfo::of(old);
+        let new = DomainInfo::of(new);
+        let mut loss = NameLoss::default();
+        // `namespace` is `None` for objects that admission does not apply to. `moves` is true for the service names of
+        // this Domain, which move when its zone changes.
         let mut count = |name: &OwnerName, namespace: Option<&str>, moves: bool| {
             let admits = |domain| namespace.is_none_or(|namespace| zones.admits_alone(domain, namespace, name));
             let mut above = zones.with_domains_above(name).peekable();

@@ -1,7 +1,7 @@
 //! Turns records into names: who gets each name, what it contains, and how the snapshot changes.
 //!
-//! Each of `serve.views` has a [`Layer`], and one more has the union of all addresses. The same code computes all of
-//! them.
+//! Each of `serve.views` has a [`Layer`]. One more layer, the *union*, has the addresses of all views, and is the only
+//! one if there are no views. The same code computes all layers.
 //!
 //! | File | Job |
 //! |---|---|
@@ -121,10 +121,10 @@ struct Layer {
     waiting: BTreeSet<RecordId>,
     waiting_names: OnceLock<Arc<NameSet>>,
     waits: ResolverWaits,
-    /// What the records were computed with.
+    /// The state of the unknown lists when the records were last computed.
     unknown: UnknownSummary,
     known_targets: KnownTargets,
-    /// Only the union fills this.
+    /// The former targets of each record. It is empty in all layers but the union.
     target_history: TargetHistory,
     siblings: siblings::Siblings,
     snapshot: Snapshot,
@@ -136,7 +136,7 @@ struct LayerScope {
     id: LayerId,
     view: Option<Arc<View>>,
     zones: Zones,
-    /// The holders that are in force.
+    /// The namespace that currently keeps each contested name.
     holders: ViewHolders,
     /// The names that an absent former holder may take back.
     interim_names: BTreeSet<OwnerName>,

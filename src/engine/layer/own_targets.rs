@@ -1,8 +1,11 @@
-//! Defines the targets that are names of this layer, so that no resolver is asked for them.
+//! Defines the *own targets*: load balancer host names that this layer serves itself, so that no resolver is asked for
+//! them.
 //!
-//! A record with such a target is computed after the others, and again whenever the definition changes. A name that
-//! only a wildcard covers stays with the resolver, because another writer may define it at a provider. So does a loop:
-//! some load balancers report a host name that is defined elsewhere, and that their own Ingress lists.
+//! A record with such a target is computed after the others, and again whenever the definition changes.
+//!
+//! Two kinds of names are still left to the resolver. One is a name that only a wildcard covers, because another writer
+//! may define it at a provider. The other is a name in a loop: some load balancers report a host name that is defined
+//! elsewhere, and that their own Ingress also lists as a host.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -61,13 +64,18 @@ impl TargetUsers {
 }
 
 impl Layer {
-    /// Defines the targets in use again, and returns the records for which that changes anything.
+    /// Recomputes the definitions of the own targets in use. Returns the records that a changed definition affects.
     pub(super) fn define_own_targets(&mut self, step: &StepInputs<'_>, changed: &Recomputed) -> BTreeSet<RecordId> {
-        let (reader, before) = (self.read(step.facts, step.traffic, step.dynamic), &self.scope.own_targets);
-        let (mut defined, mut next) = (OwnTargets::new(), BTreeMap::new());
+        let reader = self.read(step.facts, step.traffic, step.dynamic);
+        let before = &self.scope.own_targets;
+        let mut defined = OwnTargets::new();
+        let mut next = BTreeMap::new();
         let mut pending: Vec<_> = self.target_users.by_host.keys().cloned().collect();
         while let Some(host) = pending.pop() {
-            let Some(name) = OwnerName::parse(&host).ok().filter(|_| !defined.contains_key(&host)) else { continue };
+            if defined.contains_key(&host) {
+                continue;
+            }
+            let Ok(name) = OwnerName::parse(&host) else { continue };
             let owner = reader.owner_of(&name).filter(|key| !changed.records.contains(key));
             let known = before
                 .get(&host)
@@ -97,14 +105,16 @@ impl Layer {
         let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::host).cloned().collect();
         let shared = hosts.iter().filter_map(|host| self.scope.shared_hosts.get(host));
         records.extend(shared.flat_map(|shared| shared.members.keys()).cloned());
-        (self.scope.own_targets, self.scope.target_loops) = (defined, loops);
+        self.scope.own_targets = defined;
+        self.scope.target_loops = loops;
         records
     }
 }
 
 /// Returns the host names that a target leads to in one step or more.
 fn reachable<'a>(next: &'a BTreeMap<Arc<str>, Hosts>, start: &str) -> BTreeSet<&'a Arc<str>> {
-    let (mut seen, mut pending) = (BTreeSet::new(), Vec::from_iter(next.get(start)));
+    let mut seen = BTreeSet::new();
+    let mut pending = Vec::from_iter(next.get(start));
     while let Some(hosts) = pending.pop() {
         pending.extend(hosts.iter().filter(|host| seen.insert(*host)).filter_map(|host| next.get(host)));
     }

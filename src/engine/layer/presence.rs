@@ -13,14 +13,14 @@ use crate::{
 /// Whether a record has addresses in a view. Within one namespace, the earlier variant wins a contested name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Presence {
-    /// It has an address there, healthy or not. Outside a view, every record counts as present.
+    /// The record has an address in the view, healthy or not. In the union, every record counts as present.
     #[default]
     Present,
-    /// A resolver may still give it one.
+    /// The record has an unresolved host name, which may yield an address in the view.
     Unresolved,
-    /// It has no address yet.
+    /// The record has no address yet.
     Empty,
-    /// Its addresses are in other views.
+    /// The record's addresses are in other views.
     Elsewhere,
 }
 

@@ -40,7 +40,8 @@ pub(super) struct StepInputs<'a> {
     pub(super) dynamic: &'a DynamicZones,
     pub(super) requesters: &'a HostRequesters,
     pub(super) views: &'a [Arc<View>],
-    /// For a view: the own targets of the union, with their claimants. No resolver may supply one that the view lacks.
+    /// For a view: the own targets of the union, with the records that claim them. If the view lacks one of these
+    /// names, it must not fall back to the resolver.
     pub(super) union_targets: BTreeMap<Arc<str>, Vec<RecordId>>,
     pub(super) holders: &'a HolderInputs,
     /// For a view: the recorded holders of the union.
@@ -128,7 +129,8 @@ impl Layer {
         touched: &BTreeSet<Touched>,
         clusters: &[ClusterName],
     ) -> Recomputed {
-        let (mut records, mut foreign) = (self.records_of_clusters(step, clusters), BTreeSet::new());
+        let mut records = self.records_of_clusters(step, clusters);
+        let mut foreign = BTreeSet::new();
         let before = std::mem::replace(&mut self.unknown, step.facts.unknown_summary());
         if before != self.unknown {
             records.extend(self.records.keys().filter(|key| before.affects(key) || self.unknown.affects(key)).cloned());
@@ -152,7 +154,7 @@ impl Layer {
         let changed = self.recompute_records(step, first, &foreign);
         let mut all = self.follow_own_targets(step, later, changed);
         self.update_suspended_claims(step, touched.iter().filter_map(Touched::record), &foreign);
-        // A holder does not change who claims a name, so the second round finds nothing.
+        // A new holder does not change which records claim a name, so the second iteration ends the loop.
         loop {
             let mut names = self.decide_holders(step);
             if names.is_empty() {
@@ -221,10 +223,11 @@ impl Layer {
 
         let mut names = affected.names;
         for key in foreign {
-            let (context, before) = (self.scope.context(step.facts, step.traffic), self.foreign.names_of(key));
+            let context = self.scope.context(step.facts, step.traffic);
+            let before = self.foreign.names_of(key);
             for name in [before, &context.written_names(key)].concat() {
                 self.note_owner(step, &name);
-                // A challenge gains or loses its name with the DNSEndpoint.
+                // An ACME challenge loses its name when a DNSEndpoint gets an entry there, and regains it afterwards.
                 records.extend(self.claims.single(&name).filter(|one| one.is_challenge).map(Claimant::key));
             }
             self.foreign.update(
@@ -253,7 +256,8 @@ impl Layer {
 
     /// Recomputes one record, and notes in `affected` what may differ now.
     fn recompute_record(&mut self, step: &mut StepInputs<'_>, key: &RecordId, affected: Option<&mut AffectedClaims>) {
-        let (before, mut state) = (self.records.remove(key), self.compute_state(step, key));
+        let before = self.records.remove(key);
+        let mut state = self.compute_state(step, key);
         if before.is_some() != state.is_some() && self.scope.id == LayerId::Union {
             step.traffic.note_record(key, state.is_some());
             if state.is_none() {
@@ -298,10 +302,10 @@ impl Layer {
             }
             (None, ..) => {}
         }
-        let unsettled = [&before, &state].map(|one| Some(&one.as_ref()?.unsettled.as_ref()?.names));
-        if unsettled[0] != unsettled[1] {
+        let unresolved = [&before, &state].map(|one| Some(&one.as_ref()?.unsettled.as_ref()?.names));
+        if unresolved[0] != unresolved[1] {
             self.waiting_names.take();
-            unsettled.into_iter().flatten().for_each(|names| self.names_to_republish.insert_all(names));
+            unresolved.into_iter().flatten().for_each(|names| self.names_to_republish.insert_all(names));
         }
         self.records.extend(state.map(|state| (key.clone(), state)));
     }
@@ -313,7 +317,7 @@ impl Layer {
         let claim = workload.claim()?;
         let evaluation = self.siblings.evaluate(&context, key, workload, &claim);
         let computed = context.compute_evaluated(workload, &claim, evaluation);
-        // The application reports the problems of a host, and its ACME challenges would only repeat them.
+        // The application's own record reports the problems of a host. Its ACME challenges would only repeat them.
         let (findings, no_targets) = if claim.is_challenge && claim.follows {
             Default::default()
         } else {
@@ -325,16 +329,17 @@ impl Layer {
             Target::Address(_) => None,
         });
         let hosts = hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect();
-        // Only the namespace that owns a shared host may pass it on.
+        // Only the namespace that holds a shared host may leave it to another of its records, so a guest always counts
+        // as present.
         let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
         let presence = if is_guest { Presence::Present } else { computed.presence };
-        let (claimant, rules) =
-            (Claimant::new(key, &claim, step.guard.ranks_last(key), presence, computed.has_backends()), claim.rules);
+        let claimant = Claimant::new(key, &claim, step.guard.ranks_last(key), presence, computed.has_backends());
+        let rules = claim.rules;
         self.known_targets.note_targets(&context, key, Some(&computed));
         if self.scope.id == LayerId::Union {
             self.target_history.note(key, &computed);
         }
-        let unsettled = context.unsettled(key, &computed, &self.known_targets);
+        let unsettled = context.unresolved_names(key, &computed, &self.known_targets);
         let served = (self.scope.view.is_some() || step.views.is_empty()).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed);

@@ -13,15 +13,17 @@ use super::{
 };
 use crate::{adapters::ClaimRules, traffic::RecordTraffic};
 
-/// What is kept of a computed record: as much as other records and later changes need.
+/// The parts of a computed record that other records and later steps need.
 #[derive(Debug)]
 pub(crate) struct RecordState {
     pub(crate) claimant: Claimant,
-    /// Empty for hosts. A service has several only while an edit of its Domain's zone is held.
+    /// The global names of a service; empty for a record with hosts. A service has several only while an edit of its
+    /// Domain's zone is held.
     pub(crate) globals: Box<[OwnerName]>,
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) claims: Vec<Claim>,
-    /// Views share it with the union if it is the same.
+    /// The content that the record wants at each name, sorted by name. A view shares the allocation with the union if
+    /// both are equal.
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(crate) unsettled: Option<Box<UnsettledNames>>,
@@ -71,7 +73,7 @@ impl RecordState {
     /// The names whose contents can differ between two states with the same claims.
     pub(super) fn names_that_differ<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a OwnerName> {
         let differing = |one: &'a Self, other: &'a Self| {
-            // A prefix follows the addresses of the global name.
+            // The CNAME for `dnsPrefix` exists only while the global name has addresses, so it may always differ.
             let differs = |name: &OwnerName, wanted: &WantedContent| {
                 matches!(wanted, WantedContent::Prefix(_)) || other.wanted(name) != Some(wanted)
             };

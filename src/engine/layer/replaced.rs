@@ -1,9 +1,10 @@
 //! Keeps a replaced load balancer in use until its successor resolves, which can take minutes.
 //!
-//! After the grace period, it stays only while no other cluster can serve. It never outlasts its own addresses.
+//! After the grace period, the old load balancer stays only while no other cluster can serve. It is always dropped once
+//! it has no addresses itself.
 //!
-//! Each server has its own resolver, and so decides for itself; reports have the load balancers as written. A server
-//! that never saw the previous one leaves the names [unsettled](super::unsettled).
+//! Each server has its own resolver, and so decides for itself; site reports have the load balancers as written. A
+//! server that never saw the old load balancer treats the names as [unresolved](super::unsettled).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -29,7 +30,7 @@ pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadB
 /// The load balancers that the records of one layer have used.
 #[derive(Debug, Default)]
 pub(super) struct Replacements {
-    /// Those that had addresses when their record was last computed.
+    /// The load balancers that had addresses when their record was last computed.
     working: BTreeMap<RecordId, ByCluster>,
     recent: Recent<ByCluster>,
     pub(super) kept: KeptLoadBalancers,
@@ -70,11 +71,14 @@ impl LayerScope {
         let worked = self.replacements.working.remove(key);
         let were_kept = self.replacements.kept.remove(key).unwrap_or_default();
         let context = self.context(facts, traffic);
-        let (model, states) = (context.model, &facts.clusters().states);
+        let model = context.model;
+        let states = &facts.clusters().states;
         let Some(workload) = model.workload(key).filter(|one| one.object().is_some()) else { return };
-        // All other cleared statuses get their grace period where they are read.
+        // For other kinds of records, `facts/cleared.rs` applies the grace period to a cleared status.
         let keeps_cleared = key.requester == Requester::Object(RecordKind::Service);
-        let (mut working, mut kept, mut can_serve) = (Vec::new(), Vec::new(), false);
+        let mut working = Vec::new();
+        let mut kept = Vec::new();
+        let mut can_serve = false;
         let placement = workload.placement();
         for cluster in workload.clusters() {
             let (Lookup::Found(export), Some(state)) = (workload.export_in(cluster), states.get(cluster)) else {
@@ -86,11 +90,13 @@ impl LayerScope {
             let Resolved { items: written, followed, .. } = model.resolve(cluster, export.addresses, IfDown::Local);
             if let Some(is_in_view) = model.has_any(cluster, export.addresses) {
                 can_serve |= is_in_view && export.has_ready_backend() && state.standing == Standing::Counted;
-                working.extend(is_in_view.then(|| (cluster.clone(), Box::from(&*written))));
+                if is_in_view {
+                    working.push((cluster.clone(), Box::from(&*written)));
+                }
                 continue;
             }
             let successors: Vec<Arc<str>> = host_names(&written).collect();
-            // A target that mcdns defines keeps its own load balancer.
+            // If the target is an own target, the record that defines it keeps the old load balancer.
             if !followed.is_empty() || successors.iter().any(|host| self.target_loops.contains(host)) {
                 continue;
             }
@@ -113,7 +119,9 @@ impl LayerScope {
             self.replacements.recent.share(&mut working);
             self.replacements.working.insert(key.clone(), working);
         }
-        self.replacements.kept.extend((!kept.is_empty()).then(|| (key.clone(), kept)));
+        if !kept.is_empty() {
+            self.replacements.kept.insert(key.clone(), kept);
+        }
     }
 
     pub(super) fn save_replacements(&self) -> SavedReplacements {

@@ -49,7 +49,7 @@ pub(super) struct HostRequesters(BTreeMap<Arc<str>, SmallSet<RecordId>>);
 struct Host<'a> {
     /// In order of precedence.
     candidates: Vec<Candidate<'a>>,
-    /// Also has the objects without an address in the view.
+    /// All objects that ask for the host, including those without an address in the view.
     routes: Vec<Route<'a>>,
     /// When the oldest object of the holder was created.
     created: Option<Timestamp>,
@@ -122,7 +122,7 @@ impl Context<'_> {
         if let Some(successor) = self.successor(&host, first, &shared) {
             shared = self.serve(&host, successor);
         }
-        // As members, challenges neither lose a conflict nor block a drain.
+        // ACME challenges become members, so that they neither lose a conflict nor block a drain.
         shared.members.extend(challenges.into_iter().map(|id| (id.clone(), BTreeMap::new())));
         Some(shared)
     }
@@ -169,7 +169,8 @@ impl Context<'_> {
 
     /// Returns the holder's next route or Ingress that can serve, if `shared` can serve nowhere.
     ///
-    /// A Service neither has nor is a successor, because it may lead to a database.
+    /// A Service never replaces another object and is never replaced, because it may expose another protocol, such as a
+    /// database.
     fn successor<'h, 'c>(
         &self,
         host: &'h Host<'c>,
@@ -196,8 +197,9 @@ impl Context<'_> {
     }
 }
 
-/// Returns the holder's object that the others may join. An old internal Ingress that gains a live public host must not
-/// replace its addresses, so an object with only private ones yields to a younger one with public ones.
+/// Returns the holder's object that supplies the addresses, and that the others may join. That is usually the oldest.
+/// But if the oldest has only private addresses, a younger one with public addresses wins: adding a live public host to
+/// an old internal Ingress must not replace that host's addresses.
 fn first_supplier<'h, 'c>(candidates: &'h [Candidate<'c>], holder: &Arc<str>) -> Option<&'h Candidate<'c>> {
     let mut of_holder = candidates.iter().filter(|one| one.namespace() == holder);
     let oldest = of_holder.next()?;

@@ -49,7 +49,7 @@ impl Context<'_> {
     ) -> BTreeMap<OwnerName, Coverage> {
         let mut names = BTreeMap::from([(global.clone(), Coverage::Global)]);
         for location in evaluation.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location) {
-            // Only clusters make levels; an external target joins those that exist.
+            // Only clusters create region and availability-zone names. An external target appears in those that exist.
             let known =
                 location.region.as_ref().and_then(|region| self.facts.clusters().levels.regions.get_key_value(region));
             let Some((region, availability_zones)) = known else { continue };
@@ -123,9 +123,10 @@ impl Context<'_> {
         }
         // Only the lead of a shared host has its policy, and so knows where the traffic can go.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
-        let effects = evaluation.drains.iter().filter(|_| leads && served.is_some());
-        let effects = effects.map(|drain| {
-            let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
+        let drains = if leads && served.is_some() { &evaluation.drains[..] } else { &[] };
+        let host_claims = if computed.has_levels { &[][..] } else { &computed.claims[..] };
+        let effects = drains.iter().map(|drain| {
+            let hosts = host_claims.iter().map(|claim| &claim.name);
             let names = computed.levels().map(|(global, _)| global).chain(hosts);
             (
                 drain.name.clone(),
@@ -146,7 +147,8 @@ fn share<T: PartialEq>(value: T, served: Option<Arc<T>>, recent: &mut Recent<Arc
     })
 }
 
-/// Whether there is nothing to choose, and the zone's content gives the same answer. That is so at most levels.
+/// Whether steering has no choice to make, and the zone's content gives the same answer. This is true of most region
+/// and availability-zone names.
 fn repeats_content(steered: &SteeredName, content: Option<&WantedContent>) -> bool {
     let ([stage], Some(WantedContent::Addresses(rrsets))) = (&steered.stages[..], content) else { return false };
     steered.selection.max_addresses.is_none() && matches!(&stage.pools[..], [only] if *only.rrsets == **rrsets)

@@ -1,4 +1,5 @@
-//! The former targets of workloads. A publisher that has missed an edit may replace these, but not unknown targets.
+//! Remembers the former targets of records. A publisher that has missed an edit may replace these targets at the
+//! provider, but not targets that it does not know.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

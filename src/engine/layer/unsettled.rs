@@ -1,4 +1,4 @@
-//! Unsettled names: those whose content depends on an unresolved host name or an unread member.
+//! Tracks *unresolved names*: names whose content depends on an unresolved host name or an unread member.
 //!
 //! Until a resolver answers for the host name of a load balancer, its addresses are unknown, not absent. The server
 //! answers with the known addresses, and gives no negative answer for a name without any. A provider still has the
@@ -42,17 +42,18 @@ use crate::{names::NameSet, store::Lookup};
 /// The minimum wait for the addresses of a host name. It is long enough for several lookups.
 const MIN_WAIT_SECONDS: i64 = 120;
 
-/// It names no list, because every record would then change whenever one arrives.
+/// The message for unknown lists. It names no list, because every record would then change whenever one list arrives.
 const UNKNOWN_LISTS: &str = "some objects have not been read; `mcdns status` shows which";
 
-/// The unsettled names of one record, and what they wait for.
+/// The unresolved names of one record, and what they wait for.
 #[derive(Debug)]
 pub(crate) struct UnsettledNames {
     /// What is not known yet, as text for people.
     why: Arc<str>,
     /// The names whose contents could change with the answers.
     pub(crate) names: NameSet,
-    /// Whether it has only negative answers. One typo makes those last, so neither readiness nor a drain waits for it.
+    /// Whether the resolver has answered negatively for all awaited host names. With a typo that lasts forever, so
+    /// neither readiness nor a drain waits for such names.
     pub(crate) is_negative: bool,
     /// The addresses of Ready clusters that are known.
     known: BTreeSet<IpAddr>,
@@ -91,18 +92,19 @@ impl ResolverWaits {
         ended
     }
 
-    /// Updates the wait of a record, and returns `unsettled` unless the wait has ended. Without a clock, it never ends.
+    /// Updates the wait of a record, and returns `unresolved` unless the wait has ended. Without a clock, it never
+    /// ends.
     pub(super) fn note(
         &mut self,
         key: &RecordId,
-        unsettled: Option<Box<UnsettledNames>>,
+        unresolved: Option<Box<UnsettledNames>>,
         now: Option<Timestamp>,
     ) -> Option<Box<UnsettledNames>> {
         let before = self.records.remove(key);
         if let Some(before) = &before {
             self.deadlines.remove(&(before.earliest_end, key.clone()));
         }
-        let (Some(UnsettledNames { known, .. }), Some(now)) = (unsettled.as_deref(), now) else { return unsettled };
+        let (Some(UnsettledNames { known, .. }), Some(now)) = (unresolved.as_deref(), now) else { return unresolved };
         let begin = || ResolverWait {
             earliest_end: now.plus_seconds(MIN_WAIT_SECONDS),
             known_addresses: Some(BTreeSet::new()),
@@ -115,7 +117,7 @@ impl ResolverWaits {
             self.deadlines.insert((wait.earliest_end, key.clone()));
         }
         self.records.insert(key.clone(), wait);
-        unsettled.filter(|_| !is_over)
+        if is_over { None } else { unresolved }
     }
 
     /// Moves the end of every wait.
@@ -142,17 +144,17 @@ impl UnsettledNames {
 }
 
 impl Context<'_> {
-    /// Returns the unsettled names of a record, or `None` if all its inputs are known.
-    pub(super) fn unsettled(
+    /// Returns the unresolved names of a record, or `None` if all its inputs are known.
+    pub(super) fn unresolved_names(
         &self,
         key: &RecordId,
         computed: &ComputedRecord,
         targets: &KnownTargets,
     ) -> Option<Box<UnsettledNames>> {
-        // Only the wait for a resolver ends by itself.
+        // A wait for a resolver can time out, but a wait for an unknown list cannot.
         let may_end = !self.facts.may_lack_targets(key) || targets.can_ignore_unknown_members(self, key, computed);
         let (why, mut names, is_negative) = if may_end {
-            self.unresolved(computed)?
+            self.awaited_hosts(computed)?
         } else {
             (UNKNOWN_LISTS.to_owned(), self.all_names_of(computed), false)
         };
@@ -165,13 +167,17 @@ impl Context<'_> {
             names = names.expand().filter(|name| !refused.contains(name)).collect();
         }
         let ready = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Ready);
-        let known = ready.filter(|_| may_end).flat_map(|one| one.load_balancer.addresses.iter().copied()).collect();
+        let known = if may_end {
+            ready.flat_map(|one| one.load_balancer.addresses.iter().copied()).collect()
+        } else {
+            BTreeSet::new()
+        };
         Some(Box::new(UnsettledNames { why: why.into(), names, is_negative, known }))
     }
 
-    /// Says which host names lack addresses. Also returns the names that depend on them, and
-    /// [`UnsettledNames::is_negative`].
-    fn unresolved(&self, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
+    /// Returns a message about the host names without addresses, the names that depend on them, and
+    /// [`UnsettledNames::is_negative`]. Returns `None` if the record waits for no host name.
+    fn awaited_hosts(&self, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
         let is_unread =
             |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
         let has_nothing = computed.used_pools().is_empty();
@@ -179,18 +185,22 @@ impl Context<'_> {
             |host: &str| is_unread(host) || has_nothing && !matches!(self.model.addresses_of(host), Lookup::Found(_));
         let clusters = &computed.traffic.clusters;
         let has_ready_cluster = computed.traffic.has_ready_cluster();
-        let (mut hosts, mut affected) = (BTreeSet::new(), BTreeSet::new());
+        let mut hosts = BTreeSet::new();
+        let mut affected = BTreeSet::new();
         for one in clusters {
             let matters = match one.choice {
                 // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
                 Choice::Withdrawn | Choice::NoReadyEndpoint { .. } => !has_ready_cluster,
                 choice => choice.is_used() || choice == Choice::NoAddress,
             };
+            if !matters {
+                continue;
+            }
             let unknown = one.load_balancer.targets.iter().filter_map(|target| match target {
                 Target::HostName(host) if is_awaited(host) => Some(host.clone()),
                 _ => None,
             });
-            for host in unknown.filter(|_| matters) {
+            for host in unknown {
                 hosts.insert(host);
                 affected.insert(one.name());
             }

@@ -47,7 +47,7 @@ pub struct RecordUsage {
 pub struct PoolUsage {
     /// The cluster or external target.
     pub name: ClusterName,
-    /// Its parts of [`RecordUsage::WHOLE`].
+    /// The pool's share of the traffic, out of [`RecordUsage::WHOLE`].
     pub parts: u32,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub is_down: bool,
@@ -114,7 +114,7 @@ impl PoolFault {
             .or(is_waiting.then_some(wait))
     }
 
-    /// The words after the name of the pool. They stay the same while unready Pods come and go.
+    /// Returns the phrase that follows the pool's name in a message. It stays the same while unready Pods come and go.
     pub(crate) fn describe(self) -> &'static str {
         match self {
             Self::ClusterLost => "is not ready",
@@ -174,7 +174,7 @@ impl RecordUsage {
         let mut pools = Vec::with_capacity(traffic.pools.len());
         for (index, percent) in traffic.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
             let pool = &traffic.pools[index];
-            // Without a policy, nothing counts on a cluster that lacks the workload.
+            // Without a policy, a cluster that lacks the workload is not expected to serve it, and is omitted.
             let is_expected =
                 pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
             if is_expected || !traffic.is_plain() {

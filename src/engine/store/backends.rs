@@ -1,4 +1,5 @@
-//! The objects behind record objects as entries of a report, in both directions.
+//! Converts the Services, Ingresses and members that record objects depend on to entries of the site report, and stores
+//! such entries from reports.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ impl ServiceShard {
     /// Counts the endpoints. EndpointSlices override the Endpoints object. A dual-stack Pod is listed in both IP
     /// families, so only the family with more ready endpoints counts.
     pub(crate) fn count_endpoints(&self) -> EndpointCount {
-        let objects = self.slices.values().chain(self.endpoints.iter().filter(|_| self.slices.is_empty()));
+        let endpoints = if self.slices.is_empty() { self.endpoints.as_ref() } else { None };
+        let objects = self.slices.values().chain(endpoints);
         let mut families = [(0, 0); 2];
         for object in objects {
             let all: &[Endpoint] = if let Resource::Endpoints(all) = &object.resource { &all.endpoints } else { &[] };
@@ -43,7 +45,8 @@ impl Model {
 
     /// Returns what this server has read of a member, a Service or an Ingress.
     pub(crate) fn own_entry(&self, key: &ObjectKey) -> Option<Entry> {
-        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return None };
+        let Scope::Member(cluster) = &key.scope else { return None };
+        let name = key.namespaced_name();
         let addresses = |object: &Arc<Object>| {
             if let Resource::LoadBalancer(items) = &object.resource { Some(items.clone()) } else { None }
         };
@@ -71,7 +74,8 @@ impl Model {
 
     /// Stores or removes the reported entry of a member, a Service or an Ingress. Returns what depends on it.
     pub(crate) fn set_reported(&mut self, key: &ObjectKey, entry: Option<&Entry>) -> Option<Touched> {
-        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return None };
+        let Scope::Member(cluster) = &key.scope else { return None };
+        let name = key.namespaced_name();
         let backend = if let Some(Entry::Backend(backend)) = entry { Some(backend) } else { None };
         Some(match key.kind {
             ResourceKind::Service => {
@@ -98,7 +102,8 @@ impl Model {
     }
 
     fn own_networks(&self, cluster: &ClusterName) -> Networks {
-        let (scope, mut all) = (Scope::Member(cluster.clone()), Vec::new());
+        let scope = Scope::Member(cluster.clone());
+        let mut all = Vec::new();
         for (name, node) in self.members.get(cluster).into_iter().flat_map(|facts| &facts.nodes) {
             let found = self.resource(ResourceKind::NodeNetworks, &scope, &NamespacedName::new("", name));
             let Some((_, Resource::NodeNetworks(networks))) = found else { continue };
@@ -114,7 +119,8 @@ impl Touched {
         if let Self::Record(record) = self { Some(record) } else { None }
     }
 
-    /// Returns the entry that changes with the object that has touched this.
+    /// Returns the key of the report entry that may have changed, given that an observation of `object` returned
+    /// `self`.
     pub(crate) fn entry_of(&self, object: &ObjectKey) -> Option<ObjectKey> {
         let Scope::Member(cluster) = &object.scope else { return None };
         match (self, object.kind) {

@@ -21,20 +21,21 @@ pub(crate) struct Discovered {
     pub(crate) domain: Arc<str>,
     /// The host; `None` for three-level names.
     pub(crate) host: Option<String>,
-    /// By cluster, each sorted by source and object. No list is empty.
+    /// The exports in each cluster, sorted by source and object. No list is empty.
     pub(crate) clusters: SmallMap<ClusterName, Vec<Exported>>,
 }
 
 /// The Services, Ingresses and routes that serve one host together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SharedHost {
-    /// The member that has the name, and whose policy applies.
+    /// The member record that claims the name for all members, and whose policy applies.
     pub(crate) lead: RecordId,
-    /// The namespace that has the host. No other supplies addresses.
+    /// The namespace that holds the host. No other namespace supplies addresses.
     pub(crate) namespace: Arc<str>,
     /// When the oldest object of that namespace was created.
     pub(crate) created: Option<Timestamp>,
-    /// Each with the clusters in which it has ready addresses that the host lacks.
+    /// The records that share the host. Each has the clusters in which it has ready addresses that the host does not
+    /// use.
     pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the members.
     pub(crate) pooled: Discovered,
@@ -47,7 +48,7 @@ pub(crate) enum UnusedAddresses {
     OfGuest,
     /// An older object has another load balancer there.
     Conflicting,
-    /// They are private, and the host has public ones.
+    /// The member's addresses are private, and the host has public ones.
     Private,
     /// An older object with the same policy has another load balancer there, as during a move.
     Standby,
@@ -63,7 +64,8 @@ impl Discovered {
         self.clusters.values().flatten()
     }
 
-    /// The export of the oldest object, which gives the record its age and its place in findings.
+    /// Returns the export of the oldest object. That object gives the record its age, and is the subject of its
+    /// findings.
     pub(crate) fn oldest(&self) -> Option<&Exported> {
         self.exports().min_by_key(|one| (one.object.created.is_none(), one.object.created))
     }
@@ -73,7 +75,8 @@ impl Discovered {
         self.exports().map(|one| one.export.ttl).filter(|ttl| *ttl != 0).min().unwrap_or(0)
     }
 
-    /// The export that counts in a cluster: one that is not placed, else the first that has addresses.
+    /// Returns the export that applies in a cluster. An export that is not placed there takes precedence; after that,
+    /// the first one with addresses does.
     pub(crate) fn in_cluster(&self, cluster: &ClusterName) -> Option<&Exported> {
         let exports = self.clusters.get(cluster)?.iter();
         exports.min_by_key(|Exported { export, .. }| (export.is_placed, export.addresses.is_empty()))

@@ -1,4 +1,5 @@
-//! Which lists are complete. An object is absent only if its list has been read; otherwise nothing is known about it.
+//! Tells absent objects from unread ones. An object is absent only if its resource list has been read completely;
+//! otherwise nothing is known about it.
 
 use mcdns_model::{ClusterFact, ClusterName, HostAddressesFact, ObjectKey, ResourceKind};
 

@@ -1,8 +1,8 @@
-//! Everything that is known now, indexed by what depends on it.
+//! Stores all observed objects, indexed by the records that depend on them.
 //!
-//! [`Model::apply`] takes one observation and says what it touches; nothing is computed here. Objects that belong to
-//! one record are kept together ([`RecordFacts`]), so that a change leads to its record by one look-up,
-//! whatever the size of the federation.
+//! [`Model::apply`] stores one observation and returns what must be recomputed; nothing is computed here. Objects that
+//! belong to one record are kept together ([`RecordFacts`]), so that one lookup finds the record of a changed object,
+//! however many objects there are.
 
 mod backends;
 mod domains;
@@ -39,19 +39,19 @@ use mcdns_model::{
 
 use crate::small::{SmallMap, repack};
 
-/// All facts that a record depends on by its name; `S` is what one member holds for it.
+/// The objects that a record depends on because they have its namespace and name. `S` is the part in one member.
 #[derive(Debug, Clone)]
 pub(crate) struct RecordFacts<S> {
     /// The ServiceDNSRecord or IngressDNSRecord.
     pub(crate) record: Option<Arc<Object>>,
     /// The placement of the FederatedService or FederatedIngress.
     pub(crate) placement: Option<Arc<Object>>,
-    /// Load balancers as the host knows them: the FederatedServiceStatus, or for an ingress the record's own status, on
-    /// a server that observes no member.
+    /// The load balancers that the host reports. For a service, this is the FederatedServiceStatus. For an ingress, it
+    /// is the record's own status, on a server that observes no member.
     pub(crate) status: Option<Arc<Object>>,
-    /// What the members hold.
+    /// The objects in each member.
     pub(crate) shards: SmallMap<ClusterName, S>,
-    /// What reports say in place of `shards`.
+    /// The entries of site reports, which are used in place of `shards`.
     pub(crate) backends: BTreeMap<ClusterName, Arc<Backend>>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) type ServiceFacts = RecordFacts<ServiceShard>;
 /// Facts of an ingress record: the Ingress in each member.
 pub(crate) type IngressFacts = RecordFacts<Arc<Object>>;
 
-/// What one member holds of a service.
+/// The objects of a service in one member.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ServiceShard {
     /// The Service.
@@ -72,7 +72,7 @@ pub(crate) struct ServiceShard {
     pub(crate) endpoints: Option<Arc<Object>>,
 }
 
-/// Everything known. Other modules of this crate only read the fields.
+/// All stored objects. Other modules of this crate only read the fields.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Model {
     pub(crate) domains: BTreeMap<NamespacedName, Arc<Object>>,
@@ -98,7 +98,7 @@ pub(crate) struct Model {
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
 }
 
-/// What an observation touches: the handle by which dependants are found.
+/// What an observation has changed. Later stages use it to find the records and names to recompute.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Touched {
     /// A Domain: zones may come, go or change.
@@ -281,8 +281,9 @@ impl Model {
     /// Returns the object that users know a cluster by: its entry in another inventory, or else its KubeFedCluster.
     pub(crate) fn cluster_subject(&self, key: ObjectKey) -> ObjectKey {
         let remote = || self.reported.remote.clusters.get(&key.name).map(|cluster| &cluster.object);
-        let reported =
-            || self.reported.clusters.get(&key.name).or_else(remote).filter(|_| key.kind == ResourceKind::Cluster);
+        let reported = || {
+            if key.kind == ResourceKind::Cluster { self.reported.clusters.get(&key.name).or_else(remote) } else { None }
+        };
         match self.host_object(&key).or_else(reported).map(|object| &object.resource) {
             Some(Resource::Cluster(cluster)) => cluster.entry_key(&key.name).unwrap_or(key),
             _ => key,
@@ -320,7 +321,7 @@ impl Model {
         }
     }
 
-    /// The known EndpointSlices of a Service in the cluster and namespace of this one.
+    /// Returns the known EndpointSlices of `service` in the cluster and namespace of `slice`.
     pub(crate) fn slices_beside(&self, slice: &ObjectKey, service: &Arc<str>) -> impl Iterator<Item = ObjectKey> {
         let name = NamespacedName { namespace: slice.namespace.clone(), name: service.clone() };
         let shard = match &slice.scope {
@@ -341,8 +342,12 @@ impl Model {
         let mut keys: Vec<_> = groups.flat_map(|((kind, _), all)| all.keys().map(|name| key(*kind, name))).collect();
         for (name, facts) in &self.services {
             let Some(shard) = facts.shards.get(cluster) else { continue };
-            keys.extend(shard.service.is_some().then(|| key(ResourceKind::Service, name)));
-            keys.extend(shard.endpoints.is_some().then(|| key(ResourceKind::Endpoints, name)));
+            if shard.service.is_some() {
+                keys.push(key(ResourceKind::Service, name));
+            }
+            if shard.endpoints.is_some() {
+                keys.push(key(ResourceKind::Endpoints, name));
+            }
             let slices = shard.slices.keys();
             keys.extend(
                 slices.map(|slice| ObjectKey::member(cluster, ResourceKind::EndpointSlice, &name.namespace, slice)),
@@ -351,14 +356,18 @@ impl Model {
         let ingresses = self.ingresses.iter().filter(|(_, facts)| facts.shards.contains_key(cluster));
         keys.extend(ingresses.map(|(name, _)| key(ResourceKind::Ingress, name)));
         if let Some(member) = self.members.get(cluster) {
-            keys.extend(member.observed.then(|| ObjectKey::observed_member(cluster)));
+            if member.observed {
+                keys.push(ObjectKey::observed_member(cluster));
+            }
             keys.extend(member.nodes.keys().map(|node| ObjectKey::member(cluster, ResourceKind::Node, "", node)));
         }
         keys
     }
 
-    /// A slice is filed under its service; when its label changes, both services are concerned. The one that it leaves
-    /// is returned only if it does not go to another, so a move must be applied in two steps, leaving first.
+    /// Stores or removes an EndpointSlice, which is indexed by its Service. Returns the record of that Service.
+    ///
+    /// If the slice's label changes, two Services are affected, but only the new one is returned. The caller must
+    /// therefore apply a move in two steps; see [`Model::slice_moves`].
     fn apply_slice(
         &mut self,
         cluster: &ClusterName,
@@ -382,7 +391,7 @@ impl Model {
         changed.then_some(Touched::Record(RecordId::object(RecordKind::Service, of_service)))
     }
 
-    /// The service that an EndpointSlice is filed under now, if an observation of it would move it elsewhere.
+    /// Whether an observation moves a known EndpointSlice to another Service.
     ///
     /// The caller turns such an observation into two: gone from the old service, then present in the new one.
     pub(crate) fn slice_moves(&self, observation: &Observation) -> bool {
@@ -441,7 +450,7 @@ impl Model {
 
     /// Like [`Model::resource`], by key.
     pub(crate) fn resource_at(&self, key: &ObjectKey) -> Option<(&Arc<Object>, &Resource)> {
-        is_generic(key.kind).then(|| self.resource(key.kind, &key.scope, &key.namespaced_name()))?
+        if is_generic(key.kind) { self.resource(key.kind, &key.scope, &key.namespaced_name()) } else { None }
     }
 
     /// Returns the objects of an attached or a discovered kind in one cluster.

@@ -1,7 +1,8 @@
 //! Relates records to the DNSEndpoints that mcdns writes for them, which are never input.
 //!
-//! A record object has a DNSEndpoint of its own. All records of a workload share one, which its name alone marks as
-//! output; see [`WorkloadRef::endpoint_name`]. That of a record at another site has a label, so sources leave it out.
+//! A record object has its own DNSEndpoint. All records of a workload share one DNSEndpoint, which is recognized as
+//! output by its name; see [`WorkloadRef::endpoint_name`]. DNSEndpoints that mcdns writes for another site's records
+//! have a label, so that it does not read them back.
 
 use mcdns_model::{
     EndpointEntry, EndpointFamily, EndpointId, NamespacedName, RecordId, RecordKind, Resource, WorkloadRef,
@@ -10,7 +11,7 @@ use mcdns_model::{
 use super::Model;
 
 impl Model {
-    /// Whether a DNSEndpoint is the output of a record. That has the same name in every API group.
+    /// Whether a DNSEndpoint is the output of a record. The output has the same name in every API group.
     pub(crate) fn is_output(&self, endpoint: &EndpointId) -> bool {
         let NamespacedName { namespace, name } = &endpoint.name;
         let record = |name| NamespacedName::new(namespace, name);
@@ -30,7 +31,7 @@ impl Model {
         ids.filter(|id| self.foreign.contains_key(id))
     }
 
-    /// Returns all records of a record's workload. A record object stands for itself.
+    /// Returns all records of a record's workload. For a record object, that is only the record itself.
     pub(crate) fn records_of(&self, record: &RecordId) -> Vec<RecordId> {
         let Some(workload) = record.workload() else { return vec![record.clone()] };
         let hosts = self.discovered.range(RecordId::of_workload(&workload, Some(""))..).map(|(id, _)| id);

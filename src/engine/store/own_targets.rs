@@ -1,4 +1,8 @@
-//! Replaces the targets that mcdns itself defines with what they stand for in one cluster.
+//! Resolves *own targets* for one cluster, without a resolver.
+//!
+//! An own target is a host name that a workload uses as its load balancer, and that mcdns itself serves. For example, a
+//! route may have the target `gateway.example.com`, which is the name of a discovered Service. In each cluster that has
+//! that Service, the target resolves to the Service's load balancer in the same cluster.
 
 use std::{
     borrow::Cow,
@@ -30,27 +34,30 @@ pub(crate) struct OwnTarget {
     pub(crate) is_elsewhere: bool,
 }
 
-/// A load balancer without own targets.
+/// A load balancer whose own targets have been resolved.
 #[derive(Debug, Default)]
 pub(crate) struct Resolved<'a> {
     pub(crate) items: Cow<'a, [LoadBalancerItem]>,
     /// The own targets that were followed, each with whether it is down in the cluster.
     pub(crate) followed: BTreeMap<Arc<str>, bool>,
     pub(crate) ttl: Option<Ttl>,
-    /// Whether it is empty because its targets are in other views.
+    /// Whether `items` is empty because the targets are in other views.
     pub(crate) is_elsewhere: bool,
 }
 
-/// What takes the place of a target that is down in the cluster.
+/// What an own target resolves to if it is down in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IfDown {
+    /// No address.
     Nothing,
+    /// Its load balancer in the cluster, as if it were up.
     Local,
+    /// The global answer at its name.
     Global,
 }
 
 impl OwnTarget {
-    /// Returns the host names that it leads to in any cluster.
+    /// Returns the host names that this target resolves to in any cluster.
     pub(crate) fn host_names(&self) -> BTreeSet<Arc<str>> {
         self.clusters.values().map(|(items, _)| items).chain([&self.global]).flat_map(|all| host_names(all)).collect()
     }
@@ -67,6 +74,7 @@ pub(crate) fn host_names(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc
         .filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None })
 }
 
+/// Replaces the own targets among `items` with their load balancers in `cluster`, recursively.
 pub(super) fn resolve<'a>(
     targets: &OwnTargets,
     cluster: &ClusterName,
@@ -77,7 +85,8 @@ pub(super) fn resolve<'a>(
     if targets.is_empty() {
         return Resolved { items: items.into(), ..resolved };
     }
-    let (mut pending, mut kept) = (items.to_vec(), Vec::new());
+    let mut pending = items.to_vec();
+    let mut kept = Vec::new();
     while let Some(LoadBalancerItem { ip, hostname }) = pending.pop() {
         let host = host_names(&[LoadBalancerItem { ip: None, hostname: hostname.clone() }]).next();
         let Some((host, target)) = host.and_then(|host| targets.get_key_value(&host)) else {

@@ -1,4 +1,4 @@
-//! What the engine is told about other sites.
+//! The data that linked sites contribute to the engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,47 +16,47 @@ use mcdns_model::{
 /// Everything that other sites contribute, apart from their entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Remote {
-    /// The clusters for which the reading of another site counts.
+    /// The clusters for which another site's data is used.
     pub clusters: BTreeMap<ClusterName, RemoteCluster>,
-    /// The own clusters whose reading does not count. They are still reported.
+    /// This site's clusters for which its own data is not used. This site still reports them.
     pub displaced: BTreeSet<ClusterName>,
-    /// The own registries whose stale reading gives way to that of another server.
+    /// This site's registries for which its data is stale, and is replaced by that of another server.
     pub displaced_registries: Vec<Registry>,
-    /// The clusters that any of their readers has cordoned.
+    /// The clusters that are cordoned at any site that reads them.
     pub cordoned: BTreeSet<ClusterName>,
-    /// The clusters that a Remedy at any of their readers takes traffic away from.
+    /// The clusters that a Karmada Remedy takes traffic away from, at any site that reads them.
     pub under_traffic_control: BTreeSet<ClusterName>,
     /// The lists of other sites that may hold published names, and are not known.
     pub unknown: BTreeSet<UnknownList>,
     /// The name servers of all sites.
     pub servers: SiteServers,
-    /// The held losses of reports.
+    /// The entries that have disappeared from reports, and whose removal is held.
     pub holds: Vec<RemoteHold>,
     /// The holders of contested names at each other server.
     pub holders: Vec<NameHolders>,
-    /// The former holders at each other server; `None` if its release gives no name back.
+    /// The former holders at each other server; `None` if that server's mcdns version does not support former holders.
     pub former_holders: Vec<Option<FormerNameHolders>>,
 }
 
 /// A cluster that another site reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteCluster {
-    /// That site.
+    /// The site that reads the cluster.
     pub site: SiteName,
-    /// Its inventory entry.
+    /// The cluster's inventory entry.
     pub object: Arc<Object>,
 }
 
 /// An entry in the report of another site.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteEntry {
-    /// That site.
+    /// The site that reports the entry.
     pub site: SiteName,
     /// The entry.
     pub entry: Arc<Entry>,
     /// For an agent, the time that replaces the creation time in each export.
     pub ages: Vec<Timestamp>,
-    /// Whether the entry is of the host's scope, and may be out of date.
+    /// Whether the entry is host-scoped and may be out of date.
     pub is_stale: bool,
 }
 
@@ -72,10 +72,10 @@ pub struct SiteServers {
 /// Entries that have vanished from a report, and stay in effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteHold {
-    /// Releases them.
+    /// The checksum with which an operator releases the hold.
     pub checksum: String,
     /// What happened.
     pub message: String,
-    /// Their keys.
+    /// The keys of the held entries.
     pub keys: Arc<BTreeSet<ObjectKey>>,
 }

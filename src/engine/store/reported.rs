@@ -28,7 +28,7 @@ pub(crate) struct Reported {
     /// The members whose Services a report has.
     pub(crate) members: BTreeMap<ClusterName, Networks>,
     pub(crate) remote: Remote,
-    /// The clusters of other sites, and the own ones that they displace.
+    /// The clusters for which this site's data is not used: those of other sites, and this site's displaced ones.
     pub(crate) elsewhere: BTreeSet<ClusterName>,
 }
 
@@ -37,12 +37,12 @@ impl Reported {
         self.link.as_ref().is_some_and(|link| link.role == SiteRole::Agent)
     }
 
-    /// Whether what this site reads in a scope does not count.
+    /// Whether this site's own data for a scope is ignored in favor of another site's.
     pub(crate) fn is_elsewhere(&self, scope: &Scope) -> bool {
         matches!(scope, Scope::Member(cluster) if self.elsewhere.contains(cluster))
     }
 
-    /// Whether what this site has read of an object does not count.
+    /// Whether this site's own data for an object is ignored in favor of another site's.
     pub(crate) fn is_displaced(&self, key: &ObjectKey) -> bool {
         self.is_elsewhere(&key.scope) || self.remote.displaced_registries.iter().any(|one| one.contains(key))
     }
@@ -53,7 +53,8 @@ impl Reported {
             || !self.lists.is_empty() && self.lists.contains(&ListId { scope: Scope::Member(cluster.clone()), kind })
     }
 
-    /// Returns the lists of all sites that count, and are neither read nor reported.
+    /// Returns the lists of all sites that are neither read nor reported, except this site's lists of displaced
+    /// clusters.
     pub(crate) fn all_unknown(&self) -> impl Iterator<Item = &UnknownList> {
         let own =
             self.unknown.iter().filter(|one| !matches!(one, UnknownList::One(list) if self.is_elsewhere(&list.scope)));
@@ -82,7 +83,8 @@ impl Model {
 
     /// Returns the clusters of all sites.
     pub(crate) fn cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
-        let (mut entries, remote) = (self.own_cluster_entries(system_namespace), &self.reported.remote);
+        let mut entries = self.own_cluster_entries(system_namespace);
+        let remote = &self.reported.remote;
         entries.retain(|name, _| !remote.displaced.contains(name));
         entries.extend(remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.object.clone())));
         for name in remote.cordoned.union(&remote.under_traffic_control) {
@@ -94,12 +96,13 @@ impl Model {
         entries
     }
 
-    /// Returns this site's clusters. The report supplies what only a member that has not been read here could say.
+    /// Returns this site's clusters. If a list of a member is taken from the report, the report also supplies the
+    /// member's missing locality and readiness.
     pub(crate) fn own_cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
         let own = self.clusters.keys().filter(|key| key.namespace == *system_namespace).map(|key| &key.name);
         let entry = |name: &ClusterName| {
             let entry = self.cluster_entry(system_namespace, name)?;
-            let reported = self.reported.clusters.get(name).filter(|_| self.reported.has_list_of(name));
+            let reported = if self.reported.has_list_of(name) { self.reported.clusters.get(name) } else { None };
             Some((
                 name.clone(),
                 reported.and_then(|reported| completed(entry, reported)).unwrap_or_else(|| entry.clone()),

@@ -1,4 +1,4 @@
-//! The model as one view sees it.
+//! Filters the model by a split-horizon view, so that only the objects and addresses of that view are visible.
 
 use std::{collections::BTreeMap, net::IpAddr, ops::Deref, sync::Arc};
 
@@ -15,7 +15,7 @@ use super::{Discovered, Exported, IfDown, Lookup, Model, OwnTargets, Resolved, S
 /// The replaced load balancers that stay in use in one view.
 pub(crate) type KeptLoadBalancers = BTreeMap<RecordId, Vec<KeptLoadBalancer>>;
 
-/// A load balancer that stands in for its successor. This is also its stored form.
+/// A replaced load balancer that stays in use until its successor resolves. This is also its stored form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeptLoadBalancer {
     pub(crate) cluster: ClusterName,
@@ -30,7 +30,7 @@ pub(crate) struct KeptLoadBalancer {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ViewedModel<'a> {
     model: &'a Model,
-    /// `None` has everything.
+    /// `None` for the union, which has all objects and addresses.
     pub(crate) view: Option<&'a View>,
     /// Derived from the exports in the view, by host.
     pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
@@ -76,7 +76,8 @@ impl<'a> ViewedModel<'a> {
         self.view.is_none() || discovered.clusters.values().any(|exports| self.admits_all(exports.iter()))
     }
 
-    /// Whether the exports of one cluster are in the view. One whose views are unknown follows the others.
+    /// Whether the exports of one cluster are all in the view. An export whose views are unknown is ignored, unless the
+    /// views of all are unknown.
     pub(crate) fn admits_all<'e>(&self, exports: impl Iterator<Item = &'e Exported> + Clone) -> bool {
         let all = exports.map(|one| one.export.views.as_ref());
         let is_unknown = |views: Option<&ViewNames>| views.is_some_and(|views| views.is_empty());
@@ -114,7 +115,8 @@ impl<'a> ViewedModel<'a> {
         self.view.is_some() && self.has_any(cluster, items) == Some(false)
     }
 
-    /// Like [`Discovered::in_cluster`], among the exports in the view. One whose host names do not resolve comes last.
+    /// Like [`Discovered::in_cluster`], among the exports in the view. An export with an address in the view takes
+    /// precedence over one whose host names are unresolved.
     pub(crate) fn export_of<'d>(&self, discovered: &'d Discovered, cluster: &ClusterName) -> Option<&'d Exported> {
         if self.view.is_none() && discovered.clusters.get(cluster)?.len() == 1 {
             return discovered.in_cluster(cluster);

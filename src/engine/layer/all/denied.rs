@@ -1,4 +1,4 @@
-//! Follows the names that edits of Domains deny, in all served layers.
+//! Tracks, across all served layers, the names that an edit of a Domain stops admitting.
 
 use mcdns_model::{Timestamp, check::Diagnostic};
 

@@ -54,7 +54,7 @@ impl Layers {
         findings
     }
 
-    /// Whether every name is with the namespace that had it when the data was last complete.
+    /// Whether every name still belongs to the namespace that had it when the data was last complete.
     pub(crate) fn are_owners_confirmed(&self) -> bool {
         self.holder_inputs.was_complete && self.all().all(|layer| layer.holders.unconfirmed.is_empty())
     }
@@ -123,7 +123,8 @@ impl Layers {
         }
     }
 
-    /// Decides all holders again if a hold has begun or ended, because that touches no DNSEndpoint.
+    /// Marks all holders for a new decision if the deletion guard has begun or ended a hold. Such a change marks no
+    /// DNSEndpoint as touched, so it would otherwise be missed.
     pub(super) fn follow_holds(&mut self, guard: GuardReader<'_>) {
         if replace(&mut self.holds_revision, guard.holds_revision()) != self.holds_revision {
             self.mark_recorded_due();
@@ -131,7 +132,11 @@ impl Layers {
     }
 
     pub(super) fn export_holders(&mut self) {
-        if self.all_mut().fold(false, |any, layer| any | take(&mut layer.holders.has_changed)) {
+        let mut has_changed = false;
+        for layer in self.all_mut() {
+            has_changed |= take(&mut layer.holders.has_changed);
+        }
+        if has_changed {
             self.exported_holders = NameHolders::new(self.all().flat_map(|layer| {
                 layer.holders.recorded.iter().map(|(name, namespace)| (layer.view_name(), name, namespace))
             }));
@@ -145,7 +150,7 @@ impl Layers {
         self.all_mut().for_each(|layer| layer.holders.due.extend(names.iter().cloned()));
     }
 
-    /// Has all current and former holders decided again.
+    /// Marks all names with a current or former holder for a new decision.
     pub(super) fn mark_recorded_due(&mut self) {
         for layer in self.all_mut() {
             let names = layer.holders.recorded.keys().chain(layer.holders.former.entries().keys());

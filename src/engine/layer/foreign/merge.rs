@@ -32,22 +32,23 @@ pub(super) struct MergedEntries<'a> {
 pub(super) enum EntryNote<'a> {
     /// Something with precedence over DNSEndpoints occupies its slot.
     Taken(SlotOwner<'a>),
-    /// It contradicts an earlier entry, for this reason.
+    /// The entry contradicts this earlier entry, for this reason.
     Overridden(&'a DeclaredEntry, &'static str),
-    /// It is served with the TTL of this entry.
+    /// The entry is served with the TTL of this other entry.
     OtherTtl(&'a DeclaredEntry),
     /// The merged RRset, with this type and number of records, does not fit into a DNS message.
     TooLarge(RecordType, usize),
-    /// This property keeps it out of the answer while there are other entries.
+    /// This property keeps the entry out of the answer while there are other entries.
     Standby(&'static str),
-    /// Only publishers can apply it, for this reason.
+    /// Only publishers can apply the entry, for this reason.
     NotServed(&'static str),
     /// The built-in server ignores these properties.
     Ignored(Vec<&'a str>),
 }
 
-/// Merges `entries`, which are in order of precedence, around the slots that are `taken`. An RRset is served only if it
-/// `fits` into a message. A rival is a DNSEndpoint of another namespace than the holder.
+/// Merges `entries`, which are in order of precedence, and rejects those that conflict with a `taken` slot. An RRset is
+/// served only if it `fits` into a message. `is_rival` is true for a tenant's DNSEndpoint outside the namespace that
+/// holds the name.
 pub(super) fn merge<'a>(
     fits: impl Fn(&Rrset) -> bool,
     entries: impl Iterator<Item = &'a DeclaredEntry>,
@@ -58,7 +59,8 @@ pub(super) fn merge<'a>(
     let mut sets: BTreeMap<(RecordType, &str), &DeclaredEntry> = BTreeMap::new();
     let mut slots: BTreeMap<Slot, Vec<&DeclaredEntry>> = BTreeMap::new();
     for declared in entries {
-        let (entry, slot) = (&declared.entry, super::slot_of(&declared.entry));
+        let entry = &declared.entry;
+        let slot = super::slot_of(&declared.entry);
         let is_cname_alias = entry.is_alias && entry.written_type == RecordType::CNAME;
         let set = (if is_cname_alias { RecordType::A } else { entry.written_type }, &*entry.routing.set_identifier);
         let mut taken = taken.iter().filter(|(_, holder)| !holder.yields_to(&declared.object.name.namespace));
@@ -73,7 +75,10 @@ pub(super) fn merge<'a>(
         let contradicted =
             || sets.get(&set).and_then(|first| Some(EntryNote::Overridden(first, contradiction(first, declared)?)));
         let intrudes = || {
-            let first = slots.get(&slot).filter(|_| slot.excludes(Slot::Addresses))?.first()?;
+            if !slot.excludes(Slot::Addresses) {
+                return None;
+            }
+            let first = slots.get(&slot)?.first()?;
             let [held, own] = [&first.entry, entry].map(|one| &*one.routing.set_identifier);
             let is_shared = !held.is_empty() && !own.is_empty() && held != own;
             (is_rival(&declared.object) && !is_rival(&first.object) && !is_shared).then_some(EntryNote::Overridden(
@@ -98,7 +103,8 @@ pub(super) fn merge<'a>(
 
 /// Why two entries of one set cannot be merged.
 fn contradiction(first: &DeclaredEntry, later: &DeclaredEntry) -> Option<&'static str> {
-    let (one, other) = (&first.entry, &later.entry);
+    let one = &first.entry;
+    let other = &later.entry;
     if one.is_alias != other.is_alias {
         Some("an alias cannot be combined with addresses")
     } else if one.rrset.ttl != other.rrset.ttl && first.object != later.object {
@@ -141,13 +147,16 @@ impl<'a> MergedEntries<'a> {
         }
         for (record_type, entries) in types {
             let is_even = entries.windows(2).all(|pair| weight(&pair[0].entry) == weight(&pair[1].entry));
-            let (is_weighted, ttl) = (is_weighted(&entries), entries[0].entry.rrset.ttl);
+            let is_weighted = is_weighted(&entries);
+            let ttl = entries[0].entry.rrset.ttl;
             self.note_ignored(&entries, is_even || is_weighted);
             let data = entries.iter().flat_map(|declared| declared.entry.rrset.data()).cloned().collect();
             let rrset = Rrset::new(record_type, ttl, data);
             if fits(&rrset) {
                 self.note_other_ttls(&entries);
-                self.pools.extend(if is_weighted { weighted::pools(&entries) } else { Vec::new() });
+                if is_weighted {
+                    self.pools.extend(weighted::pools(&entries));
+                }
                 self.served.push(rrset);
             } else {
                 let count = rrset.data().len();
@@ -160,7 +169,9 @@ impl<'a> MergedEntries<'a> {
     fn note_ignored(&mut self, entries: &[&'a DeclaredEntry], follows_weights: bool) {
         for declared in entries {
             let ignored = ignored_properties(&declared.entry, follows_weights);
-            self.notes.extend((!ignored.is_empty()).then_some((*declared, EntryNote::Ignored(ignored))));
+            if !ignored.is_empty() {
+                self.notes.push((*declared, EntryNote::Ignored(ignored)));
+            }
         }
     }
 

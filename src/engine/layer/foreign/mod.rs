@@ -80,7 +80,9 @@ impl ForeignEndpoints {
                 names.insert(name);
             }
         }
-        if let Some(object) = context.model.foreign.get(key).filter(|_| !context.model.is_output(key)) {
+        if let Some(object) = context.model.foreign.get(key)
+            && !context.model.is_output(key)
+        {
             names.extend(self.insert(context, key, object).iter().cloned());
         }
     }
@@ -217,7 +219,8 @@ impl<'a> Context<'a> {
         entry.written_type == RecordType::TXT && key.is_from_webhook(&self.facts.options().system_namespace)
     }
 
-    /// Returns the entry if its object may have it in one of the zones.
+    /// Returns the entry with its owner name, if the name is in a zone and the DNSEndpoint may use it there. Adds the
+    /// entry's problems to `findings`.
     fn admit_entry(
         &self,
         key: &EndpointId,
@@ -225,7 +228,9 @@ impl<'a> Context<'a> {
         findings: &mut Vec<Diagnostic>,
     ) -> Option<(OwnerName, Entry)> {
         let Reading { owner, entry, errors, warnings } = reading;
-        if let Some(denial) = self.zones.admit(&key.name.namespace, &owner).err().filter(|_| self.is_tenant(key)) {
+        if let Err(denial) = self.zones.admit(&key.name.namespace, &owner)
+            && self.is_tenant(key)
+        {
             let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), denial };
             findings.push(refusal.finding(*self, &key.name.namespace, Terms::RecordObject));
             return None;
@@ -238,9 +243,11 @@ impl<'a> Context<'a> {
         findings
             .extend(warnings.into_iter().map(|warning| warning.diagnostic(Reason::DoubtfulEntry, Severity::Warning)));
         let zone = self.zones.zone_of(&owner).map(|index| &self.zones.list[index]);
-        // external-dns puts the ownership record of an apex beside the zone, at `a-example.com`.
+        // external-dns puts the ownership record of the apex `example.com` outside the zone, at `a-example.com`.
         let is_ownership = zone.is_none() && self.is_webhook_txt(key, &entry);
-        findings.extend(self.zones.advice(&owner).filter(|_| !is_ownership));
+        if !is_ownership {
+            findings.extend(self.zones.advice(&owner));
+        }
         if let Some(why) = zone?.forbids(&owner, slot_of(&entry) == Slot::Name) {
             findings.push(Diagnostic::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
             return None;
@@ -262,13 +269,17 @@ impl<'a> LayerReader<'a> {
 
     /// The answers at a name where DNSEndpoints have weighted sets.
     pub(super) fn steered_by_endpoints(self, name: &OwnerName) -> Option<SteeredName> {
-        let merged = self.layer.foreign.is_routed(name).then(|| self.merge_foreign(name))?;
+        if !self.layer.foreign.is_routed(name) {
+            return None;
+        }
+        let merged = self.merge_foreign(name);
         weighted::steered(merged.pools, merged.served)
     }
 
     fn merge_foreign(self, name: &OwnerName) -> MergedEntries<'a> {
         if self.layer.foreign.by_name.contains_key(name) {
-            let (holder, entries) = (self.holder(name), || self.layer.foreign.entries(name));
+            let holder = self.holder(name);
+            let entries = || self.layer.foreign.entries(name);
             let is_rival = |key: &EndpointId| {
                 holder.is_some_and(|holder| *holder != key.name.namespace) && self.context.is_tenant(key)
             };

@@ -28,7 +28,9 @@ impl fmt::Display for EndpointList<'_> {
         /// Keeps the text short where many objects share a name.
         const MAX_LISTED: usize = 10;
         let mut listed: Vec<String> = self.0.iter().take(MAX_LISTED).map(ToString::to_string).collect();
-        listed.extend((self.len() > MAX_LISTED).then(|| format!("and {} more", self.len() - MAX_LISTED)));
+        if self.len() > MAX_LISTED {
+            listed.push(format!("and {} more", self.len() - MAX_LISTED));
+        }
         f.write_str(&listed.join(", "))
     }
 }
@@ -50,7 +52,7 @@ impl LayerReader<'_> {
     /// For `explain`: the DNSEndpoints that share `name` with something else, and why entries for it are not served.
     pub(crate) fn endpoint_hints(&self, name: &OwnerName) -> Vec<String> {
         let is_shared = self.is_reserved(name) || self.owner_of(name).is_some_and(|owner| self.is_present(&owner));
-        let sharing = self.endpoints_at(name).filter(|_| is_shared);
+        let sharing = if is_shared { self.endpoints_at(name) } else { None };
         let own = self.layer.foreign.objects.values().flat_map(|object| &object.findings);
         let own = own.filter(|(about, _)| about.as_ref() == Some(name)).map(|(_, finding)| finding.clone());
         let findings = own.chain(self.merge_findings(name));
@@ -119,7 +121,8 @@ fn describe(name: &OwnerName, declared: &DeclaredEntry, note: EntryNote<'_>) -> 
                 .help("the oldest DNSEndpoint wins; make both identical, or remove one")
         }
         EntryNote::OtherTtl(first) => {
-            let (own, used) = (declared.entry.rrset.ttl, first.entry.rrset.ttl);
+            let own = declared.entry.rrset.ttl;
+            let used = first.entry.rrset.ttl;
             Diagnostic::new(FindingCode::ZoneTtl, format!("{set} has TTL {own}, but is served with TTL {used}"))
                 .help("give all entries with this name and type the same recordTTL")
         }

@@ -16,9 +16,9 @@ use crate::store::{UnusedAddresses, ViewedModel};
 
 /// The objects of the holder.
 pub(super) struct Suppliers<'h, 'a> {
-    /// The object that the others may join, and then those in order of precedence.
+    /// The first supplier, followed by the holder's other objects in order of precedence.
     all: Vec<&'h Candidate<'a>>,
-    /// The first one, and those that join it directly or through others.
+    /// The first supplier, and the objects that join it directly or through others.
     joined: BTreeSet<&'a RecordId>,
 }
 
@@ -114,8 +114,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         offer.addresses.may_exist() && in_cluster.any(|one| is_ready(one.export()) && one.is_behind(offer))
     }
 
-    /// Returns the part of an offer that has the family which is missing from `families`. An object that has not
-    /// joined the host must have only that family, because it would otherwise be a rival.
+    /// Returns the addresses of an offer in the IP family that `families` lacks. An object that has not joined the host
+    /// qualifies only if it has no other family, because it would otherwise compete with the chosen load balancer.
     fn second_family(
         &self,
         model: ViewedModel<'_>,

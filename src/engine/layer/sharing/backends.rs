@@ -62,7 +62,8 @@ impl<'h, 'a> Backends<'h, 'a> {
         all
     }
 
-    /// An Ingress often lists the TLS hosts of others, and its backends must not hide that theirs are down.
+    /// Ignores the offers that list the host only for TLS, if any offer has real backends. An Ingress often lists the
+    /// TLS hosts of other Ingresses, and its ready backends must not hide that theirs are down.
     fn drop_tls_hosts(&mut self) {
         if self.offers().any(|offer| has_backends(offer.export())) {
             self.retain(|offer| has_backends(offer.export()));
@@ -94,7 +95,8 @@ impl<'h, 'a> Backends<'h, 'a> {
 
     /// Returns one export for each cluster, with its load balancers and all that counts behind them.
     pub(super) fn pool(&self, routes: &[Route<'_>]) -> Vec<Exported> {
-        // The idle backends of a guest cannot remove a host that its holder serves without any.
+        // If the holder serves the host without backends, as with a redirect, a guest's unready backends must not
+        // remove the host.
         let needs_backends = self.does_holder_forward || self.offers().any(|offer| is_serving(offer.export()));
         let mut pooled: BTreeMap<&ClusterName, Exported> = BTreeMap::new();
         for (LoadBalancer { offer, addresses }, behind) in &self.behind {

@@ -1,4 +1,4 @@
-//! What the rules for shared hosts need to know about one object.
+//! Describes one object that asks for a shared host, in the terms that the sharing rules use.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -193,8 +193,8 @@ impl FromIterator<Self> for Families {
     }
 }
 
-/// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can annotate any target, so that
-/// counts only within a namespace.
+/// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can write any address into a
+/// target annotation, so annotated targets count only within one namespace.
 pub(in crate::layer) fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
     fn reported(export: &Export) -> impl Iterator<Item = &LoadBalancerItem> {
         let plain = if export.target_annotation.is_none() { &export.addresses[..] } else { &[] };

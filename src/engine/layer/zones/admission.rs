@@ -26,7 +26,7 @@ pub(crate) struct Denial {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum DeniedBy {
     AllowedNamespaces,
-    /// None of them allows this name.
+    /// No entry of `namespaceRules` allows this name.
     NamespaceRules(OwnerName),
     Reservation,
 }
@@ -34,9 +34,9 @@ enum DeniedBy {
 /// The Domains that decide about the names of a zone.
 #[derive(Debug, Default)]
 pub(super) struct Admission {
-    /// Those of the zone or, if it has none, of the nearest zone above it. All must admit a name.
+    /// The Domains of the zone or, if it has none, of the nearest zone above it. All of them must admit a name.
     governing: Vec<DomainInfo>,
-    /// Those at or above its apex, whose service names can fall into the zone.
+    /// The Domains at or above the zone's apex, whose service names can fall into the zone.
     enclosing: Vec<DomainInfo>,
 }
 
@@ -161,7 +161,7 @@ impl DomainInfo {
         name.labels().take(name.label_count().saturating_sub(self.apex.label_count())).collect()
     }
 
-    /// What is wrong with its rules.
+    /// Returns the findings about the Domain's `namespaceRules`.
     pub(super) fn rule_findings(&self) -> Vec<Diagnostic> {
         let DomainRules { namespace_rules, invalid, is_previous, .. } = &*self.rules;
         let effect =
@@ -197,7 +197,7 @@ fn is_level(labels: &[&[u8]], levels: &Levels) -> bool {
 }
 
 impl Denial {
-    /// The end of a sentence that says what is denied.
+    /// Returns the clause that ends a message about this denial, and gives its reason.
     pub(crate) fn because(&self) -> &'static str {
         match self.rule {
             DeniedBy::AllowedNamespaces => "",
@@ -206,7 +206,7 @@ impl Denial {
         }
     }
 
-    /// How to get the name.
+    /// Returns the help text that says how `namespace` can get the name.
     pub(crate) fn help(&self, namespace: &str) -> String {
         match &self.rule {
             DeniedBy::AllowedNamespaces => format!("add {namespace} to allowedNamespaces of the Domain"),

@@ -1,4 +1,5 @@
-//! Advice about a name, which is the same for every kind of object: where it lies, and how to get it.
+//! Warnings and help texts about a name that apply to every kind of object: whether this server answers for the name,
+//! and how a namespace can get it.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -32,7 +33,8 @@ impl Zones {
         Some(mistakes::repeated_zone(name, &zone.apex)?.diagnostic(Reason::RepeatedZone, Severity::Warning))
     }
 
-    /// Says how `namespace` can get a name that `holder` has. An edit that it advises denies no other name.
+    /// Returns advice on how `namespace` can get a name that `holder` has. It suggests an edit of a Domain only if that
+    /// edit would deny no other name.
     pub(crate) fn conflict_advice(&self, name: &OwnerName, namespace: &str, holder: &str) -> String {
         let mut governing = self.with_domains_above(name).take(1).flat_map(|zone| &zone.domains);
         // All Domains of a zone must admit the holder, so an edit of one is enough.
@@ -47,8 +49,9 @@ impl Zones {
     /// The Domain that an unknown `domainRef` probably means: one with that apex, or with a similar name.
     pub(crate) fn intended_domain(&self, domain_ref: &str) -> Option<&str> {
         let of_apex = domain_ref.parse().ok().and_then(|apex| self.by_apex(&apex)?.domains.first());
-        let names = self.domains.keys().map(|name| &**name).filter(|_| self.domains.len() <= SEARCH_LIMIT);
-        of_apex.map(|domain| &*domain.name).or_else(|| nearest(domain_ref, names.take(SEARCH_LIMIT)))
+        let limit = if self.domains.len() <= SEARCH_LIMIT { SEARCH_LIMIT } else { 0 };
+        let names = self.domains.keys().map(|name| &**name).take(limit);
+        of_apex.map(|domain| &*domain.name).or_else(|| nearest(domain_ref, names))
     }
 
     /// The name in a zone that `name` probably means: its apex is mistyped, or missing.

@@ -53,7 +53,8 @@ pub(super) fn read_domains(
                 };
                 let allowed_namespaces =
                     fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect()));
-                let (created, name) = (object.created, key.name.clone());
+                let created = object.created;
+                let name = key.name.clone();
                 let domain = DomainInfo {
                     apex,
                     allowed_namespaces,
@@ -96,7 +97,8 @@ fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str)
     about(FindingCode::DomainName, key, object, message).field("domain").help(help)
 }
 
-/// Reads `nameServer`: a host name becomes the NS target, an IP address that of `ns1.<apex>`.
+/// Reads `nameServer`. A host name becomes the target of the NS record. An IP address becomes the address of
+/// `ns1.<apex>`.
 fn read_name_server(
     key: &NamespacedName,
     object: &Object,

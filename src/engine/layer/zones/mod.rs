@@ -56,16 +56,18 @@ pub(crate) struct ZoneInfo {
     pub(crate) domains: Vec<DomainInfo>,
     pub(crate) soa: Soa,
     pub(crate) static_zone: Option<Arc<StaticZone>>,
-    /// What the zone itself holds: NS at the apex, addresses of its name servers, delegations with glue.
+    /// The records that mcdns generates for the zone itself: NS at the apex, the addresses of its name servers, and
+    /// delegations with glue.
     pub(crate) generated: BTreeMap<OwnerName, Vec<Rrset>>,
     /// The addresses of a name server whose name is the apex. Any other addresses at the apex replace them.
     pub(crate) apex_addresses: Vec<Rrset>,
-    /// Names in the zone that no record may have: those of name servers with addresses, and the generated one.
+    /// The names in the zone that no record may have: name servers with addresses, and `ns1.<apex>` if it is a name
+    /// server.
     server_names: BTreeSet<OwnerName>,
     /// Name servers inside the zone without configured addresses. They get the addresses that mcdns advertises.
     advertised: BTreeSet<OwnerName>,
-    /// True if level names of this zone's Domains can fall into a child zone, or are ambiguous: then each level is an
-    /// entry of its own instead of an implied one.
+    /// Whether each level name is stored as its own entry, instead of being implied by its global name. That is
+    /// necessary if level names can fall into a child zone, or are ambiguous.
     pub(crate) expanded: bool,
     pub(crate) name_servers: Vec<NameServer>,
     /// True for the zone of `sources.clusterSet`, in which no object can have a name.
@@ -229,7 +231,8 @@ impl Zones {
             for position in 0..self.list[index].name_servers.len() {
                 let NameServer { name, addresses } = self.list[index].name_servers[position].clone();
                 let Some(holder) = self.zone_of(&name).filter(|&holder| holder != index) else { continue };
-                let (zone, below) = (&self.list[index], &self.list[holder]);
+                let zone = &self.list[index];
+                let below = &self.list[holder];
                 if !below.apex.is_below(&zone.apex) {
                     continue;
                 }
@@ -246,7 +249,7 @@ impl Zones {
         for child in 0..self.list.len() {
             let apex = self.list[child].apex.clone();
             let Some(parent) = apex.parent().and_then(|above| self.zone_of(&above)) else { continue };
-            // If both zones come from master files alone, these say what is delegated.
+            // If neither zone has a Domain, the parent's master file decides what is delegated.
             if self.list[child].domains.is_empty() && self.list[parent].domains.is_empty() {
                 continue;
             }
@@ -297,7 +300,7 @@ impl Zones {
 }
 
 impl ZoneInfo {
-    /// Why a record may not have `name`, or no CNAME there; none if it may.
+    /// Returns why a record may not have `name`, or a CNAME there if `alias` is true; `None` if it may.
     pub(crate) fn refuses(&self, name: &OwnerName, alias: bool) -> Option<String> {
         if self.server_names.contains(name) {
             return Some(format!("the name belongs to a name server of {}", self.apex));
@@ -305,7 +308,7 @@ impl ZoneInfo {
         self.forbids(name, alias)
     }
 
-    /// Why DNS allows no data at `name`, or no CNAME there; none if it does.
+    /// Returns why the zone can have no data at `name`, or no CNAME there if `alias` is true; `None` if it can.
     pub(super) fn forbids(&self, name: &OwnerName, alias: bool) -> Option<String> {
         if self.is_cluster_set {
             Some(format!("the zone {} holds only the names of ServiceImports", self.apex))
@@ -354,8 +357,8 @@ impl ZoneInfo {
         }
     }
 
-    /// Keeps the generated addresses of name servers that are in a view, and the servers that have any. A view without
-    /// any keeps all, because its clients must reach the zone.
+    /// Removes the generated name-server addresses that are outside a view, and the servers that are left without one.
+    /// If the view has none of the addresses, all stay, because its clients must still reach the zone.
     fn narrow_servers(&mut self, is_in_view: impl Fn(&IpAddr) -> bool) {
         if !self.name_servers.iter().flat_map(|server| &server.addresses).any(&is_in_view) {
             return;
@@ -370,12 +373,15 @@ impl ZoneInfo {
             }
             server.addresses.retain(&is_in_view);
             self.generated.remove(&server.name);
-            self.apex_addresses.retain(|_| server.name != self.apex);
+            if server.name == self.apex {
+                self.apex_addresses.clear();
+            }
             self.add_server(&server.name, &server.addresses);
             !server.addresses.is_empty()
         });
         self.generated.insert(self.apex.clone(), vec![name_server_rrset(&servers)]);
-        if let Some(first) = servers.first().filter(|_| had_primary)
+        if let Some(first) = servers.first()
+            && had_primary
             && servers.iter().all(|server| server.name != self.soa.primary)
         {
             self.soa.primary = first.name.clone();
@@ -429,11 +435,13 @@ fn zone(
             NameServer { addresses: first.clone(), ..server }
         })
         .collect();
-    for (site, addresses) in sites.joined.iter().filter(|_| !as_written && !has_configured_servers) {
-        let Ok(name) = apex.child(format!("ns-{site}").as_bytes()) else { continue };
-        if name_servers.iter().all(|server| server.name != name) {
-            advertised.insert(name.clone());
-            name_servers.push(NameServer { name, addresses: addresses.clone() });
+    if !as_written && !has_configured_servers {
+        for (site, addresses) in &sites.joined {
+            let Ok(name) = apex.child(format!("ns-{site}").as_bytes()) else { continue };
+            if name_servers.iter().all(|server| server.name != name) {
+                advertised.insert(name.clone());
+                name_servers.push(NameServer { name, addresses: addresses.clone() });
+            }
         }
     }
     let generated = BTreeMap::from([(apex.clone(), vec![name_server_rrset(&name_servers)])]);
