@@ -28,7 +28,7 @@ pub struct Entry {
     pub is_alias: bool,
 }
 
-/// An entry with what was noticed while reading it.
+/// A parsed entry, with the errors and warnings from parsing it.
 #[derive(Debug)]
 pub struct Reading {
     /// `dnsName`.
@@ -94,7 +94,7 @@ pub fn read(
     let plain = name.strip_suffix('.').unwrap_or(&name);
     let owner = OwnerName::parse(plain).map_err(|error| invalid(error.to_string()))?;
     let written_type = read_type(written)?;
-    // Not above 0 means unset.
+    // A TTL of 0 or less means that none is set.
     let ttl = match Ttl::try_from(written.ttl.max(0)) {
         Ok(0) => DEFAULT_TTL,
         Ok(ttl) if ttl <= i32::MAX.cast_unsigned() => ttl,
@@ -113,7 +113,9 @@ pub fn read(
         _ => false,
     };
     let record_type = if is_alias { RecordType::CNAME } else { written_type };
-    let (mut data, mut errors, mut warnings) = (Vec::new(), Vec::new(), Vec::from_iter(mistakes::in_name(&name)));
+    let mut data = Vec::new();
+    let mut errors = Vec::new();
+    let mut warnings = Vec::from_iter(mistakes::in_name(&name));
     for target in &written.targets {
         match rdata(record_type, target) {
             Ok(one) => {
@@ -141,8 +143,8 @@ pub fn read(
     Ok(Reading { owner, entry: Entry { rrset, written_type, routing, is_alias }, errors, warnings })
 }
 
-/// Why neither updates nor DNSEndpoints may set a type; `None` if they may. Records at one name must not hide the names
-/// below it, which may belong to somebody else.
+/// Returns why neither dynamic updates nor DNSEndpoints may set a record type; `None` if they may. Records at one name
+/// must not hide the names below it, which may belong to somebody else.
 pub fn why_not_updatable(record_type: RecordType) -> Option<&'static str> {
     match record_type {
         RecordType::NS | RecordType::DS => Some("delegate with a Domain or in static records"),
@@ -209,6 +211,7 @@ fn is_address(name: &str) -> bool {
     mistakes::bare_host(name).trim_end_matches('.').parse::<IpAddr>().is_ok()
 }
 
+/// Returns a warning if a valid target is probably a mistake. `written` is its text, and `data` its RDATA.
 fn doubtful_target(
     owner: &OwnerName,
     record_type: RecordType,
@@ -220,7 +223,8 @@ fn doubtful_target(
         let message = format!("the typographic quotes in `{}` are part of the text", shorten(written));
         return Some(Mistake::new(message, "remove them, or use straight quotes"));
     }
-    let ((_, text), name) = (target_name(record_type, written)?, rdata_target(record_type, data)?);
+    let (_, text) = target_name(record_type, written)?;
+    let name = rdata_target(record_type, data)?;
     if record_type == RecordType::CNAME && name == *owner {
         return Some(Mistake::new(format!("{owner} is a CNAME to itself"), "name the host that should answer for it"));
     }

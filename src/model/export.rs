@@ -1,4 +1,5 @@
-//! What adapters produce from the resources of each system.
+//! Exports: the addresses that a workload offers in one cluster. The adapter of each source, such as the Gateway API or
+//! Karmada, converts its resources to this common form.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,8 +16,10 @@ use crate::{
     view::ViewNames,
 };
 
-/// What one workload offers to one record in one cluster. A stored export shares its addresses with the other hosts of
-/// its object, and others borrow them.
+/// What one workload offers to one record in one cluster.
+///
+/// A stored export shares its list of addresses with the exports for the other hosts of its object.
+/// [`Export::borrowed`] returns a copy that borrows the list instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     /// The system that it comes from.
@@ -53,7 +56,8 @@ pub struct Forwarding {
     /// The Gateways that have accepted it. They are only compared; outside the Gateway API, their names start with
     /// the source and a colon.
     pub gateways: BTreeSet<NamespacedName>,
-    /// The addresses that controllers report. Unlike annotated ones, its author cannot choose them.
+    /// The addresses that controllers report. Unlike the targets in an annotation, the object's author cannot choose
+    /// them.
     pub load_balancers: Shared<BTreeSet<LoadBalancerItem>>,
     /// The backend Services whose endpoints are counted. A long list is incomplete.
     pub services: BTreeMap<NamespacedName, EndpointCount>,
@@ -95,11 +99,11 @@ pub struct Hop {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum HopState {
-    /// It does.
+    /// The hop forwards requests.
     Up,
-    /// It does not.
+    /// The hop does not forward requests.
     Down,
-    /// mcdns cannot see that.
+    /// mcdns cannot observe the state of the hop.
     #[serde(other)]
     Unknown,
 }
@@ -224,8 +228,8 @@ impl<A> Export<A> {
         self.allows_unready || self.endpoints.is_none_or(|count| count.ready > 0)
     }
 
-    /// Whether its addresses are those of instances, and so are useless while none is ready. The export of a headless
-    /// Service needs no such mark, because it lists only ready Pods.
+    /// Whether the addresses belong to the instances themselves, and so are useless while no instance is ready. This is
+    /// false for a headless Service, because its export lists only ready Pods.
     pub fn is_direct(&self) -> bool {
         self.source == SourceKind::Nacos
     }

@@ -18,10 +18,11 @@ use crate::{
     stored,
 };
 
-/// How long the rest of a hold stays after an item has returned. Backups are restored one object at a time.
+/// How long the remaining items of a hold stay in effect after one item has returned. Backups are restored one object
+/// at a time.
 pub const RETURN_SECONDS: i64 = 60;
 
-/// The size from which a deletion is held.
+/// The minimum size of a deletion that is held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Threshold {
     /// The fewest items that are held; 0 turns the guard off.
@@ -59,24 +60,25 @@ pub fn return_deadline(now: Timestamp) -> Timestamp {
 pub fn only_namespace<'a>(keys: &'a BTreeSet<ObjectKey>, system_namespace: &str) -> Option<&'a Arc<str>> {
     let namespace = &keys.first()?.namespace;
     let is_only = keys.iter().all(|key| key.namespace == *namespace);
-    (is_only && is_of_team(namespace, system_namespace)).then_some(namespace)
+    (is_only && is_application_namespace(namespace, system_namespace)).then_some(namespace)
 }
 
-fn is_of_team(namespace: &str, system_namespace: &str) -> bool {
+fn is_application_namespace(namespace: &str, system_namespace: &str) -> bool {
     !namespace.is_empty() && namespace != system_namespace
 }
 
-/// Turns the operators' finding about a hold into a warning that names the namespace, if the hold has only one.
+/// If all objects of a hold are in one application namespace, pass it as `namespace`. The finding about the hold then
+/// becomes a warning that names the namespace.
 pub fn for_team(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> Diagnostic {
     let Some(namespace) = namespace else { return finding };
     finding.finding.message = format!("in namespace {namespace}, {}", finding.message);
     finding.with_severity(Severity::Warning)
 }
 
-/// Tells each application namespace that its deleted objects are held.
+/// Returns a warning for each application namespace whose deleted objects are held.
 pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namespace: &str) -> Vec<Diagnostic> {
     let mut by_namespace = BTreeMap::new();
-    for key in keys.iter().filter(|key| is_of_team(&key.namespace, system_namespace)) {
+    for key in keys.iter().filter(|key| is_application_namespace(&key.namespace, system_namespace)) {
         by_namespace.entry(&key.namespace).or_insert((key, 0_usize)).1 += 1;
     }
     let findings = by_namespace.into_values().map(|(first, count)| {
@@ -88,8 +90,8 @@ pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namesp
     findings.collect()
 }
 
-/// Returns the checksums for successive holds of these objects. A checksum works once, so a hold takes the first one
-/// that was not released.
+/// Returns the checksums for successive holds of these objects. Each checksum releases only one hold, so a new hold
+/// uses the first checksum that has not been released.
 pub fn object_checksums(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = String> + use<> {
     Fnv::of_lines(stored::checksum_lines(keys)).rounds()
 }
@@ -114,7 +116,7 @@ pub fn skydns_checksum(keys: &BTreeSet<Box<[u8]>>) -> String {
     keys.iter().fold(Fnv::EMPTY, |hash, key| hash.with(key).with(&[0])).to_hex()
 }
 
-/// 64-bit FNV-1a. A checksum identifies one loss, and is no secret.
+/// 64-bit FNV-1a. A checksum only identifies a hold and is not a secret, so it needs no cryptographic hash.
 #[derive(Clone, Copy)]
 struct Fnv(u64);
 

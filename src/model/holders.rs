@@ -20,16 +20,16 @@ pub struct NameHolders<H = Arc<str>>(Arc<BTreeMap<Arc<str>, BTreeMap<OwnerName, 
 /// The namespaces that may take a name back.
 pub type FormerNameHolders = NameHolders<FormerHolder>;
 
-/// A namespace that has left a name to a waiting one.
+/// A namespace that gave up a name, which then went to a namespace that was waiting for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerHolder {
     /// The namespace.
     pub namespace: Arc<str>,
-    /// Until then, it gets the name back by claiming it.
+    /// Until this time, the namespace gets the name back if it claims the name again.
     pub until: Timestamp,
 }
 
-/// What [`NameHolders`] has for a name.
+/// The value that [`NameHolders`] stores for each name.
 pub trait Holder: Clone + PartialEq {
     /// Limits the names and namespaces, in bytes, so that no tenant can make a report or a `ConfigMap` too large to write.
     const MAX_BYTES: usize;
@@ -62,8 +62,8 @@ impl<H> Default for NameHolders<H> {
 }
 
 impl<H: Holder> NameHolders<H> {
-    /// Collects views, names and holders up to the size limit, which the namespaces fill in turn. The first holder of
-    /// a name counts.
+    /// Collects entries of a view, a name and a holder, up to the size limit. The namespaces take turns, so that none
+    /// can use up the limit for the others. If a view lists a name twice, the first holder counts.
     pub fn new<'a>(entries: impl IntoIterator<Item = (&'a str, &'a OwnerName, &'a H)>) -> Self
     where
         H: 'a,

@@ -1,4 +1,4 @@
-//! Makes objects take less memory.
+//! Interns the strings that repeat across objects, such as namespaces, to save memory.
 
 #![expect(clippy::disallowed_types, reason = "the order of the set has no effect")]
 
@@ -26,7 +26,7 @@ impl Interner {
             Resource::Service(service) => Arc::make_mut(service).fact.load_balancer.shrink_to_fit(),
             _ => {}
         }
-        // The name of a slice is random; that of its Service repeats.
+        // The name of an EndpointSlice is random, so intern the name of its Service instead.
         self.share(match resource {
             Resource::Endpoints(endpoints) => &mut endpoints.service,
             Resource::Slice(slice) => &mut Arc::make_mut(slice).service,

@@ -15,7 +15,7 @@ use crate::{
     discovery::{CLUSTER_NAME_LABEL, INVENTORY_LABEL},
 };
 
-/// The entries of all inventories, and the one that counts for each cluster.
+/// The entries of all inventories, and the entry that is chosen for each cluster name.
 #[derive(Debug)]
 pub struct Inventories {
     system_namespace: Arc<str>,
@@ -54,7 +54,10 @@ impl Inventories {
 
     /// Notes an object that the engine knew before a restart, and returns the key that its source reads it under.
     pub fn recover(&mut self, key: ObjectKey, object: &Arc<Object>) -> ObjectKey {
-        let Some(fact) = cluster_fact(object).filter(|_| self.is_entry(&key)) else { return key };
+        if !self.is_entry(&key) {
+            return key;
+        }
+        let Some(fact) = cluster_fact(object) else { return key };
         let name = key.name.clone();
         let entry = fact.entry_key(&name).unwrap_or(key);
         self.entries.insert(entry.clone(), object.clone());
@@ -74,7 +77,7 @@ impl Inventories {
             let marked = edit(&object, |cluster| {
                 cluster.inventory = inventory;
                 cluster.secret = (inventory == Some(Inventory::ArgoCd)).then(|| key.namespaced_name());
-                // For cluster selectors.
+                // The label lets cluster selectors match on the inventory.
                 cluster.labels.remove(INVENTORY_LABEL);
                 cluster.labels.extend(inventory.map(|one| (INVENTORY_LABEL.to_owned(), one.as_str().to_owned())));
             });
@@ -102,12 +105,12 @@ impl Inventories {
         self.touched.insert(key.clone());
     }
 
-    /// Returns the entry that counts for a cluster, and the cluster as the engine gets it.
+    /// Returns the key of the entry that is chosen for a cluster, and the cluster as the engine receives it.
     pub fn chosen(&self, name: &str) -> Option<&(ObjectKey, Arc<Object>)> {
         self.chosen.get(name)
     }
 
-    /// Returns the cluster that an entry counts for.
+    /// Returns the name of an entry's cluster; `None` unless this entry is the chosen one for that name.
     pub fn name_of(&self, key: &ObjectKey) -> Option<ClusterName> {
         let name = cluster_name(key, self.entry(key)?);
         self.chosen.get(&name).is_some_and(|(chosen, _)| chosen == key).then_some(name)
@@ -131,7 +134,8 @@ impl Inventories {
         self.findings.clear();
         for (key, object) in ranked {
             let Some(fact) = cluster_fact(object) else { continue };
-            let (name, inventory) = (cluster_name(key, fact), key.kind.inventory());
+            let name = cluster_name(key, fact);
+            let inventory = key.kind.inventory();
             let identities = self.identities.get(key).into_iter().flat_map(|(server, uid)| uid.iter().chain([server]));
             let identities: Vec<&String> = identities.filter(|identity| !identity.is_empty()).collect();
             let original = identities.iter().find_map(|identity| identified.get(*identity));
@@ -147,7 +151,9 @@ impl Inventories {
                 } else if fact.is_under_traffic_control {
                     *cluster = edit(cluster, |cluster| cluster.is_under_traffic_control = true);
                 }
-            } else if let Some(original) = original.filter(|_| inventory == Some(Inventory::ArgoCd)) {
+            } else if inventory == Some(Inventory::ArgoCd)
+                && let Some(original) = original
+            {
                 let finding = ignored(
                     Reason::DuplicateCluster,
                     format!("is ignored, because its cluster is already the member {original}"),
@@ -176,7 +182,8 @@ impl Inventories {
             self.set(key, object);
         }
         for name in self.refresh() {
-            let (key, object) = (self.cluster_key(&name), self.chosen(&name).map(|(_, object)| object.clone()));
+            let key = self.cluster_key(&name);
+            let object = self.chosen(&name).map(|(_, object)| object.clone());
             observations.push(Observation { key, object });
         }
         observations.sort_by(|one, other| one.key.cmp(&other.key));
@@ -195,7 +202,8 @@ fn cluster_fact(object: &Object) -> Option<&ClusterFact> {
 }
 
 fn cluster_name(key: &ObjectKey, fact: &ClusterFact) -> ClusterName {
-    let label = fact.labels.get(CLUSTER_NAME_LABEL).filter(|_| fact.inventory == Some(Inventory::ArgoCd));
+    let is_argocd = fact.inventory == Some(Inventory::ArgoCd);
+    let label = if is_argocd { fact.labels.get(CLUSTER_NAME_LABEL) } else { None };
     label.map_or(&*key.name, String::as_str).into()
 }
 

@@ -1,6 +1,6 @@
 //! The values that sources report and the engine computes with: identities, resources, exports, policies and findings.
 //!
-//! This crate is internal to mcdns and no interface. Other programs use `mcdns-core`.
+//! This crate is internal to mcdns and has no stable interface. Other programs use `mcdns-core`.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 

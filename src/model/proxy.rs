@@ -34,7 +34,8 @@ pub fn select(scheme: &str, host: &str, port: Option<u16>, variable: impl Fn(&st
     };
     let (variable, url) = first(names)?;
     let exceptions = first(["NO_PROXY", "no_proxy"]).unwrap_or_default().1.to_ascii_lowercase();
-    let (host, port) = (host.to_ascii_lowercase(), port.unwrap_or(default_port));
+    let host = host.to_ascii_lowercase();
+    let port = port.unwrap_or(default_port);
     let mut entries = exceptions.split(|one: char| one == ',' || one.is_whitespace());
     if entries.any(|entry| matches(entry, bare(&host), port)) {
         return None;

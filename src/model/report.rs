@@ -14,9 +14,10 @@ use crate::{
     site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
 };
 
-/// The condition of a Domain that tells a server without a report that the site has discovered names.
+/// A condition of a Domain that says that the site has discovered names. A server that has no report relies on it.
 pub const DISCOVERY_CONDITION: &str = "Discovery";
-/// The condition of a Domain that tells a server without the permission to list them that there are policies or drains.
+/// A condition of a Domain that says that TrafficPolicies or Drains exist. A server that may not list them relies on
+/// it.
 pub const TRAFFIC_CONDITION: &str = "TrafficManagement";
 
 /// The kinds whose objects give exports or list clusters, each with its name in a report.
@@ -66,7 +67,7 @@ pub enum UnknownList {
 /// How well a server knows a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ListState {
-    /// It was read completely, and is being followed.
+    /// The list was read completely, and is being watched.
     Current,
     /// It was read completely, perhaps before a restart, but cannot be read now.
     Stale,
@@ -139,10 +140,11 @@ pub struct SiteReport {
     pub site: Option<SiteHeader>,
     /// When a linked site wrote this version, by its own clock.
     pub written: Option<Timestamp>,
-    /// The sequence numbers that the leaders of a linked site have skipped at their starts. If a version had one of them,
-    /// the site has forgotten it, as after a restore.
+    /// The sequence numbers that the leaders of a linked site skipped when they started. If a reader has seen a version
+    /// with such a number, the site has forgotten that version, for example because it was restored from a backup.
     pub skipped: Vec<std::ops::Range<u64>>,
-    /// Objects that do not fit. The report has their last version that did, if there was one.
+    /// The objects that do not fit into the report. The report has the last version of each that did fit, if there was
+    /// one.
     pub withheld: Vec<ObjectKey>,
     /// How entries have left the report of a linked site.
     pub losses: Losses,
@@ -159,7 +161,8 @@ pub struct ScopeReport {
     pub changed: Option<Timestamp>,
     /// The state of each list. The site has no names from a kind that is missing here.
     pub lists: BTreeMap<ResourceKind, ListState>,
-    /// The stale lists that a linked site only repeats, each with the version that its entries are from.
+    /// The stale lists that a linked site carries over from an earlier version of its report, each with the sequence
+    /// number of that version.
     pub repeated: BTreeMap<ResourceKind, u64>,
 }
 
@@ -193,7 +196,7 @@ impl ListId {
         }
     }
 
-    /// Returns the inventory that lists a cluster.
+    /// Returns the list of the inventory that a cluster comes from.
     pub fn of_cluster(cluster: &Object) -> Self {
         let inventory = if let Resource::Cluster(fact) = &cluster.resource { fact.inventory } else { None };
         Self { scope: Scope::Host, kind: inventory.map_or(ResourceKind::Cluster, crate::Inventory::kind) }
@@ -247,7 +250,7 @@ impl ResourceKind {
 
 impl fmt::Display for ListId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = self.kind.reported_name().filter(|_| !self.kind.is_for_records());
+        let name = if self.kind.is_for_records() { None } else { self.kind.reported_name() };
         write!(f, "{} objects", name.unwrap_or(self.kind.as_str()))?;
         if let Scope::Member(cluster) = &self.scope { write!(f, " in member {cluster}") } else { Ok(()) }
     }
@@ -312,7 +315,7 @@ impl Entry {
         } else if matches!(self, Self::Member(networks) if !networks.is_empty()) {
             Some("has networks of clients, which only a server may report")
         } else if exports.iter().any(|(_, export)| !(0..=i64::from(i32::MAX)).contains(&export.ttl)) {
-            // The lowest TTL counts, so this one would invalidate the name for all clusters.
+            // A name uses the lowest TTL of its exports, so an invalid TTL could invalidate the name for all clusters.
             Some("has a TTL that is out of range")
         } else if names.chain([&key.namespace, &key.name]).any(|name| name.len() > MAX_AGENT_NAME) {
             Some("has a name that is too long")
@@ -321,7 +324,8 @@ impl Entry {
         }
     }
 
-    /// Whether the two differ in no more than numbers of endpoints, with the same exports ready.
+    /// Whether two entries are equal except for their numbers of endpoints. A change between no ready endpoint and at
+    /// least one counts as a difference.
     pub fn is_equal_but_for_counts(&self, other: &Self) -> bool {
         if let (Self::Backend(one), Self::Backend(other)) = (self, other) {
             let is_ready = |backend: &Backend| backend.endpoints.map(|count| count.ready > 0);
@@ -334,7 +338,8 @@ impl Entry {
                 forwarding.iter_mut().flat_map(|one| Arc::make_mut(one).services.values_mut()).chain(endpoints)
             });
             for count in counts {
-                (count.ready, count.total) = (count.ready.min(1), 0);
+                count.ready = count.ready.min(1);
+                count.total = 0;
             }
             exporter
         };
@@ -358,7 +363,10 @@ impl SiteReport {
 
     /// Returns the version that the entries of a list are from; `None` if the report does not know them.
     pub fn date(&self, list: &ListId) -> Option<u64> {
-        let scope = self.scopes.get(&list.scope).filter(|_| self.knows(list))?;
+        if !self.knows(list) {
+            return None;
+        }
+        let scope = self.scopes.get(&list.scope)?;
         Some(scope.repeated.get(&list.kind).copied().unwrap_or(scope.sequence))
     }
 

@@ -122,13 +122,14 @@ pub struct Object {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sharing {
-    /// The annotation, which is outdated after an edit. With `site`, the stamp of that site's copy.
+    /// The stamp from the object's annotation, which is outdated after an edit. If `site` is set, this is the stamp of
+    /// that site's copy instead.
     pub stamp: Option<Stamp>,
     /// When the spec was last written, according to the API server.
     pub edited: Option<Timestamp>,
-    /// The other site whose spec the object has.
+    /// The other site that the object's spec comes from, if any.
     pub site: Option<Arc<str>>,
-    /// The copy in this host, if the object has another spec.
+    /// The copy in this host, if the spec of another site's copy applies instead.
     pub displaced: Option<Content>,
 }
 
@@ -150,10 +151,10 @@ pub struct Stamp {
     pub schema: Option<u32>,
 }
 
-/// The copy that another has lost to. Of two accounts of one loss, the greater counts.
+/// The copy that has superseded another copy. If two values describe the same conflict, the greater one applies.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Winner {
-    /// Set by its site once that has no copy.
+    /// Set by the winner's site once that site no longer has a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gone: Option<Departure>,
     /// Its version.
@@ -168,7 +169,7 @@ pub struct Winner {
 pub enum Departure {
     /// Its site no longer has it.
     Deleted,
-    /// The same, as older releases write it after a restore.
+    /// Like `Deleted`. Older releases write this after a restore.
     Undone,
 }
 

@@ -1,5 +1,5 @@
-//! Lets equal values use one allocation, so that an object with many hosts and many addresses costs their sum instead
-//! of their product.
+//! Lets equal values share one allocation. The memory for an object with many hosts and many addresses then grows with
+//! the sum of the two numbers instead of their product.
 //!
 //! Use it for any list that the hosts of one object have in common.
 

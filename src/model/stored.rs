@@ -85,7 +85,7 @@ pub struct StoredObject {
     status_lost: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     gateway_details: Option<Box<GatewayDetails>>,
-    /// For the records of a policy's status, by index.
+    /// The IPv6 tier states of the records in a policy's status, by the index of the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ipv6_tiers: Vec<(usize, Box<TierState>)>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -227,8 +227,17 @@ impl StoredObject {
             }
             other => other,
         };
-        let (uid, origin, views, sharing) = (uid.clone(), origin.clone(), views.clone(), sharing.clone());
-        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, allows_unready, views, sharing })
+        Arc::new(Object {
+            resource,
+            created,
+            object_generation,
+            uid: uid.clone(),
+            origin: origin.clone(),
+            ttl,
+            allows_unready,
+            views: views.clone(),
+            sharing: sharing.clone(),
+        })
     }
 }
 
@@ -320,7 +329,8 @@ impl From<&Object> for StoredObject {
     }
 }
 
-/// The kind of a stored hold. Only the keys in the hold tell the kinds of discovery and traffic apart.
+/// The kind of a stored hold. The stored form has one value for DNSEndpoints, discovered kinds, TrafficPolicies and
+/// Drains, so only the keys in the hold distinguish them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HoldKind(compat::Kind);

@@ -207,8 +207,8 @@ impl Users {
         }
     }
 
-    /// The lane for the work that these users need. What several namespaces share is in a lane such as `blog, shop`,
-    /// so that it waits behind the other work of neither.
+    /// Returns the lane for the work that these users need. Work that several namespaces share gets its own lane, such
+    /// as `blog, shop`, so that it does not wait behind the other work of any of them.
     pub fn lane(&self) -> Lane {
         if let [(only, _)] = &self.0[..] {
             return only.clone();

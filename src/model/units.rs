@@ -37,7 +37,7 @@ pub struct UnitError {
     quantity: &'static str,
 }
 
-/// Reads the words that YAML 1.1 has for true and false, in any case.
+/// Parses the YAML 1.1 spellings of true and false, such as `on` and `no`, ignoring case.
 pub fn parse_switch(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "on" | "yes" | "y" => Some(true),
@@ -70,7 +70,7 @@ fn milliseconds(mut text: &str) -> Option<u64> {
     Some(total)
 }
 
-/// A fraction needs a unit, and is rounded up to whole bytes as in Kubernetes.
+/// Parses a size. A fraction needs a unit, and is rounded up to whole bytes as in Kubernetes.
 fn bytes(text: &str) -> Option<u64> {
     let factor = |unit: &str| scale(1, unit.trim(), &BYTES).or_else(|| scale(1, unit.trim(), &QUANTITIES));
     let (whole, rest) = split_number(text)?;

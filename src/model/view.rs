@@ -30,7 +30,7 @@ pub enum AddressRange {
     Network(IpNet),
     /// The addresses that are not routed on the internet, except those for documentation.
     Private,
-    /// All others.
+    /// All addresses that are not private.
     Public,
 }
 

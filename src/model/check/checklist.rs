@@ -10,7 +10,7 @@ use crate::Timestamp;
 #[doc(hidden)]
 pub const MAX_PROBLEMS: usize = 5;
 
-/// The condition of each Domain that has the leader's verdict as its reason.
+/// The type of a condition that each Domain has. Its reason is the leader's verdict.
 pub const HEALTHY_CONDITION: &str = "Healthy";
 /// Like [`HEALTHY_CONDITION`], without the problems of namespaces.
 pub const INSTALLATION_CONDITION: &str = "InstallationHealthy";
@@ -85,12 +85,12 @@ impl Verdict {
         checks.iter().map(|check| check.verdict).max().unwrap_or_default()
     }
 
-    /// As it is printed.
+    /// Returns the verdict as it is printed.
     pub fn as_str(self) -> &'static str {
         ["ok", "warning", "error"][self as usize]
     }
 
-    /// As the reason of [`HEALTHY_CONDITION`].
+    /// Returns the verdict as the reason of [`HEALTHY_CONDITION`].
     pub fn reason(self) -> &'static str {
         ["Ok", "Warning", "Error"][self as usize]
     }

@@ -74,8 +74,8 @@ pub struct SoaAnswer {
     pub serial: Option<u32>,
 }
 
-/// Compares what was said. Servers are named as they should appear in messages. `unaddressed` are name servers for
-/// which no address was found.
+/// Compares the responses of the parent's servers and of the zone's servers with the zone. Each server comes with the
+/// name that messages use for it. `unaddressed` lists the name servers for which no address was found.
 pub fn compare(
     apex: &OwnerName,
     parents: &[(String, ParentSays)],
@@ -83,20 +83,20 @@ pub fn compare(
     servers: &[(String, ServerSays)],
     unaddressed: &[OwnerName],
 ) -> Vec<Finding> {
-    let mut told: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
+    let mut parents_by_finding: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
     for (name, says) in parents {
-        for finding in of_parent(apex, says, zone) {
-            told.entry(finding).or_default().push(name);
+        for finding in check_parent(apex, says, zone) {
+            parents_by_finding.entry(finding).or_default().push(name);
         }
     }
-    let mut findings: Vec<Finding> = about("parent server", told).collect();
-    let mut told: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
+    let mut findings: Vec<Finding> = with_server_names("parent server", parents_by_finding).collect();
+    let mut servers_by_finding: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
     for (name, says) in servers {
-        for finding in of_server(apex, says, zone) {
-            told.entry(finding).or_default().push(name);
+        for finding in check_server(apex, says, zone) {
+            servers_by_finding.entry(finding).or_default().push(name);
         }
     }
-    findings.extend(about("server", told));
+    findings.extend(with_server_names("server", servers_by_finding));
     findings.extend(unaddressed.iter().map(|name| {
         let help = "give it an address, or remove it from the NS of the zone and of its parent";
         Finding::new(FindingCode::DelegationLame, format!("{name} has no address")).help(help)
@@ -106,14 +106,15 @@ pub fn compare(
     findings
 }
 
-fn about<'a>(what: &'a str, told: BTreeMap<Finding, Vec<&'a str>>) -> impl Iterator<Item = Finding> {
-    told.into_iter().map(move |(finding, names)| {
+/// Sets the object of each finding to the servers that have it, such as `parent servers a, b`.
+fn with_server_names<'a>(what: &'a str, servers: BTreeMap<Finding, Vec<&'a str>>) -> impl Iterator<Item = Finding> {
+    servers.into_iter().map(move |(finding, names)| {
         let plural = if names.len() == 1 { "" } else { "s" };
         finding.about(format!("{what}{plural} {}", names.join(", ")))
     })
 }
 
-fn of_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Finding> {
+fn check_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Finding> {
     let (name_servers, ds) = match says {
         ParentSays::Delegates { name_servers, ds } => (name_servers, *ds),
         ParentSays::Nothing(status) => {
@@ -156,7 +157,7 @@ fn of_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Findin
     findings
 }
 
-fn of_server(apex: &OwnerName, says: &ServerSays, zone: &ZoneSays) -> Vec<Finding> {
+fn check_server(apex: &OwnerName, says: &ServerSays, zone: &ZoneSays) -> Vec<Finding> {
     let lame = |message: String, help: &str| vec![Finding::new(FindingCode::DelegationLame, message).help(help)];
     let answer = match &says.udp {
         Err(reason) => {
@@ -191,7 +192,7 @@ fn of_server(apex: &OwnerName, says: &ServerSays, zone: &ZoneSays) -> Vec<Findin
     findings
 }
 
-/// NS that `theirs` has and the zone does not, and vice versa.
+/// Reports the name servers that `theirs` lists and the zone does not, and vice versa.
 fn differing_names(apex: &OwnerName, theirs: &BTreeSet<OwnerName>, zone: &ZoneSays, who: &str) -> Vec<Finding> {
     let list = |names: Vec<&OwnerName>| names.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let ours = &zone.name_servers;

@@ -1,4 +1,5 @@
-//! Findings with a typed subject and reason. Code reads those; the fields of a [`Finding`] are display text.
+//! Findings with a typed subject and reason. Code should inspect the subject and the reason, because the fields of a
+//! [`Finding`] are display text.
 
 use std::{fmt, ops::Deref, sync::Arc};
 
@@ -27,7 +28,7 @@ pub struct Diagnostic {
     pub watched: Option<Arc<str>>,
     /// The outage that would explain it.
     pub cause: Option<Cause>,
-    /// Whether it leaves data of the server out of date. `/readyz` then has its headline as a `stale` line.
+    /// Whether the problem leaves data of the server out of date. `/readyz` then shows its headline as a `stale` line.
     pub is_stale: bool,
 }
 
@@ -54,8 +55,8 @@ pub enum Retained {
 impl Finding {
     /// Returns the code as the reason of a condition or an Event: `wrong-object` becomes `WrongObject`.
     pub fn reason(&self) -> String {
-        let words = self.code.as_str().split('-').filter_map(|word| word.split_at_checked(1));
-        words.map(|(first, rest)| first.to_ascii_uppercase() + rest).collect()
+        let parts = self.code.as_str().split('-').filter_map(|part| part.split_at_checked(1));
+        parts.map(|(first, rest)| first.to_ascii_uppercase() + rest).collect()
     }
 
     /// Returns the file, object, field and message on one line.
@@ -75,7 +76,8 @@ impl Finding {
 }
 
 impl Diagnostic {
-    /// A diagnostic with the code and the severity of its reason. A code stands for the only reason that it has.
+    /// A diagnostic with the code and the severity of its reason. Pass a [`FindingCode`] if there is no more precise
+    /// reason.
     pub fn new(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         let reason = reason.into();
         Self { reason, ..Finding::new(reason.code(), message).into() }
@@ -125,13 +127,14 @@ impl Diagnostic {
         Self { watched: Some(kind.into()), ..self }
     }
 
-    /// Lists it below the outage of `cause`, while there is one.
+    /// Sets the cause, so that the diagnostic is listed below an outage of that cluster or site while there is one.
     #[must_use]
     pub fn caused_by(self, cause: Cause) -> Self {
         Self { cause: Some(cause), ..self }
     }
 
-    /// Says what stays in effect. Only the source knows that, and not the parser that found the mistake.
+    /// Appends to the message what stays in effect. The source calls this, because the parser that found the mistake
+    /// does not know what is retained.
     pub fn note_retained(&mut self, retained: Retained) {
         self.finding.message += match retained {
             Retained::Object => "; the object stays as it was",
@@ -140,7 +143,7 @@ impl Diagnostic {
         };
     }
 
-    /// Names something that it is about, and that no [`ObjectRef`] identifies.
+    /// Sets the object as text, for a subject that no [`ObjectRef`] can identify.
     #[must_use]
     pub fn about(self, object: impl fmt::Display) -> Self {
         Self { finding: self.finding.about(object), ..self }
@@ -193,7 +196,7 @@ impl Diagnostic {
 
     /// Returns the object that this diagnostic rejects as a whole, if any.
     pub fn refused_key(&self) -> Option<&ObjectKey> {
-        self.key().filter(|_| self.is_refusal())
+        if self.is_refusal() { self.key() } else { None }
     }
 
     /// Whether a whole object was rejected. A warning with the same code concerns a single ignored field.
@@ -252,8 +255,10 @@ pub fn hints<'d>(
     diagnostics: impl IntoIterator<Item = &'d Diagnostic>,
 ) -> Vec<String> {
     let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
-    let (namespace, name) = (label(1), label(0));
-    let (mut matching, mut others) = (Vec::new(), Vec::new());
+    let namespace = label(1);
+    let name = label(0);
+    let mut matching = Vec::new();
+    let mut others = Vec::new();
     for diagnostic in diagnostics.into_iter().filter(|diagnostic| diagnostic.severity == Severity::Error) {
         if diagnostic.is_refusal() {
             let subject = diagnostic.subject.as_ref().and_then(ObjectRef::name);

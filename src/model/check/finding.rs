@@ -1,4 +1,4 @@
-//! The form of a finding and the list of all of them.
+//! The structure of a finding, and the table of all finding codes.
 
 use std::{fmt, sync::Arc};
 

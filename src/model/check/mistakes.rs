@@ -67,17 +67,24 @@ pub fn in_name(text: &str) -> Option<Mistake> {
         let message = format!("the `*` in `{shown}` matches only itself");
         return Some(Mistake::new(message, "a wildcard is a first label that consists of `*` alone"));
     }
-    // `/` occurs in classless reverse zones (RFC 2317). An escape shows that the character is intended.
+    // `/` occurs in classless reverse zones (RFC 2317).
     let is_usual = |letter: char| letter.is_ascii_alphanumeric() || "-_./".contains(letter);
-    let unusual = plain.chars().find(|letter| !is_usual(*letter)).filter(|_| !text.contains('\\'))?;
+    let unusual = plain.chars().find(|letter| !is_usual(*letter))?;
+    // An escape shows that the character is intended.
+    if text.contains('\\') {
+        return None;
+    }
     let help = host_correction(text).unwrap_or_else(|| "remove it, or escape it with a backslash".to_owned());
     Some(Mistake::new(format!("`{shown}` has the character `{unusual}`, which host names cannot have"), help))
 }
 
 /// Recognises a name that repeats the apex of its zone, as in `www.example.com.example.com`.
 pub fn repeated_zone(name: &OwnerName, apex: &OwnerName) -> Option<Mistake> {
-    // One label, as in `test.test`, repeats by chance.
-    let before = name.strip_suffix(apex).filter(|_| apex.label_count() > 1)?;
+    // An apex with a single label can repeat by chance, as in `test.test`.
+    if apex.label_count() <= 1 {
+        return None;
+    }
+    let before = name.strip_suffix(apex)?;
     let intended = OwnerName::root().prepend_wire(before).ok().filter(|intended| intended.is_at_or_below(apex))?;
     Some(Mistake::new(format!("the zone {apex} appears twice in {name}"), format!("did you mean {intended}?")))
 }

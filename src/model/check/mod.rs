@@ -4,8 +4,8 @@ mod columns;
 mod diagnostic;
 mod finding;
 mod limit;
+mod messages;
 mod reason;
-mod words;
 
 pub mod checklist;
 pub mod delegation;
@@ -15,5 +15,5 @@ pub use columns::{EventRule, OutageRank, Topic};
 pub use diagnostic::{Cause, Diagnostic, Retained, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use limit::LimitedFindings;
+pub use messages::{OneLine, causes, escape_invisible, nearest, said, shorten, suggestion};
 pub use reason::Reason;
-pub use words::{OneLine, causes, escape_invisible, nearest, said, shorten, suggestion};

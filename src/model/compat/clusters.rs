@@ -15,7 +15,7 @@ use crate::{
 #[derive(Debug)]
 pub struct Inventories {
     inner: crate::Inventories,
-    // The released forms of what the methods lend out.
+    // Copies in the released form, because the methods return references to them.
     entries: BTreeMap<ObjectKey, ClusterFact>,
     chosen: BTreeMap<ClusterName, (ObjectKey, Arc<Object>)>,
     findings: Vec<Diagnostic>,
@@ -24,8 +24,12 @@ pub struct Inventories {
 impl Inventories {
     /// Inventories without entries.
     pub fn new(system_namespace: &str) -> Self {
-        let (entries, chosen, findings) = Default::default();
-        Self { inner: crate::Inventories::new(system_namespace), entries, chosen, findings }
+        Self {
+            inner: crate::Inventories::new(system_namespace),
+            entries: BTreeMap::new(),
+            chosen: BTreeMap::new(),
+            findings: Vec::new(),
+        }
     }
 
     /// Whether an object lists a cluster.
@@ -100,7 +104,8 @@ impl Inventories {
             self.set(key, object);
         }
         for name in self.refresh() {
-            let (key, object) = (self.cluster_key(&name), self.chosen(&name).map(|(_, object)| object.clone()));
+            let key = self.cluster_key(&name);
+            let object = self.chosen(&name).map(|(_, object)| object.clone());
             others.insert(others.partition_point(|other| other.key < key), Observation { key, object });
         }
         others
@@ -140,10 +145,7 @@ impl Health {
 }
 
 impl Standing {
-    /// Standing at `now` of a cluster that is not cordoned. The grace period of `grace_seconds` starts when the
-    /// condition Ready changed (Offline if there is no Ready), else at `first_unready`, when the cluster was first seen
-    /// unready; never in the future, whatever the clock of the condition's writer said. Without a clock (`now` is
-    /// none), the grace period is over.
+    /// Like [`Standing::from_readiness`], with the readiness that the conditions of `cluster` give.
     pub fn of(
         cluster: &ClusterFact,
         first_unready: Option<Timestamp>,

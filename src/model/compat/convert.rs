@@ -80,7 +80,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             fact.clone();
         let label = labels.get(INVENTORY_LABEL).map(String::as_str);
         let inventory = Inventory::ALL.into_iter().find(|inventory| label == Some(inventory.as_str()));
-        let secret = inventory.filter(|one| *one == Inventory::ArgoCd).and_then(|_| labels.remove(SECRET_LABEL));
+        let secret = if inventory == Some(Inventory::ArgoCd) { labels.remove(SECRET_LABEL) } else { None };
         let secret = secret.as_ref().and_then(|secret| secret.split_once('/'));
         Self {
             secret: secret.map(|(namespace, name)| NamespacedName::new(namespace, name)),
@@ -107,7 +107,9 @@ impl From<&crate::ClusterFact> for ClusterFact {
         let crate::ClusterFact { ready, offline, region, availability_zones, mut labels, cordoned, release, .. } =
             fact.clone();
         labels.remove(TRAFFIC_CONTROL_LABEL);
-        labels.extend(fact.is_under_traffic_control.then(|| (TRAFFIC_CONTROL_LABEL.to_owned(), "true".to_owned())));
+        if fact.is_under_traffic_control {
+            labels.insert(TRAFFIC_CONTROL_LABEL.to_owned(), "true".to_owned());
+        }
         labels.extend(fact.inventory.map(|inventory| (INVENTORY_LABEL.to_owned(), inventory.as_str().to_owned())));
         labels.extend(fact.secret.as_ref().map(|secret| (SECRET_LABEL.to_owned(), secret.to_string())));
         let unreadable = fact.unreadable.iter().map(|(kind, why)| ((*kind).into(), why.clone())).collect();
@@ -162,7 +164,8 @@ impl From<&Resource> for Fact {
 }
 
 impl Fact {
-    /// The key decides whether this is an envelope, so that no DNSEndpoint can pose as one.
+    /// Converts the fact to a [`Resource`]. The key, and not the contents, decides whether the fact is an envelope, so
+    /// that no DNSEndpoint can pose as one.
     pub(crate) fn successor(&self, key: &crate::ObjectKey) -> Resource {
         match self {
             Self::Domain(fact) => Resource::Domain(fact.clone().into()),
@@ -272,8 +275,8 @@ impl From<&crate::Observation> for Observation {
 }
 
 impl From<&HostWord> for InventoryReport {
-    fn from(word: &HostWord) -> Self {
-        Self { reported: word.heard.clone(), unwatched: word.left.clone(), ..Self::default() }
+    fn from(report: &HostWord) -> Self {
+        Self { reported: report.heard.clone(), unwatched: report.left.clone(), ..Self::default() }
     }
 }
 

@@ -152,7 +152,7 @@ pub enum Extension {
     Nacos(Arc<NacosFact>),
     /// For an [`ExtensionKind::ImportedSlice`] that has the cluster IP of a Service instead of its Pods.
     ClusterIpSlice(Arc<ImportedSlice>),
-    /// For the kinds of Istio, OpenShift and Traefik. Its contents are no interface.
+    /// For the kinds of Istio, OpenShift and Traefik. Its contents are not part of the released interface.
     #[doc(hidden)]
     Router(Arc<RouterObject>),
 }

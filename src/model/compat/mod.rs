@@ -1,5 +1,6 @@
-//! The released types that have successors, with their conversions. Only [`stored`](crate::stored) and the `compat`
-//! modules of other crates use them.
+//! Types of the released interface that the program has replaced internally, and the conversions to and from their
+//! replacements, which are called *successors*. Only [`stored`](crate::stored) and the `compat` modules of other crates
+//! use these types.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

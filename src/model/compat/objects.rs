@@ -172,8 +172,8 @@ pub struct Restored {
 }
 
 impl Unreadable {
-    /// The conditions of a KubeFedCluster that report it, by kind. [`Kind::Cluster`] stands for its own connection
-    /// settings: new ones that are of no use, while the connection from before still works.
+    /// The KubeFedCluster condition that reports each unreadable kind. [`Kind::Cluster`] stands for new connection
+    /// settings that are unusable while the previous connection still works.
     pub const CONDITIONS: [(Kind, &str); 6] = [
         (Kind::Cluster, "SettingsUnreadable"),
         (Kind::Service, "ServiceUnreadable"),
@@ -276,9 +276,9 @@ impl ObjectKey {
 
     /// Splits the name of [`ObjectKey::foreign`] into name and family; the family is none for the original API group.
     pub fn plain_name(&self) -> (&str, Option<&str>) {
-        match self.name.split_once('@').filter(|_| self.kind == Kind::ForeignRrsets) {
-            Some((name, family)) => (name, Some(family)),
-            None => (&self.name, None),
+        match self.name.split_once('@') {
+            Some((name, family)) if self.kind == Kind::ForeignRrsets => (name, Some(family)),
+            _ => (&self.name, None),
         }
     }
 

@@ -56,7 +56,7 @@ pub struct TargetRef {
 pub struct Failover {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
-    /// Tiers join until this share of their placed pools is healthy.
+    /// Further tiers become active until this share of the placed pools in the active tiers is healthy.
     pub min_healthy_percent: u8,
     /// How long a preferred tier must be healthy before traffic returns to it.
     pub failback_delay: Duration,
@@ -65,7 +65,7 @@ pub struct Failover {
 /// `spec.healthCheck`, with defaults filled in.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HealthCheck {
-    /// What is spoken.
+    /// The protocol of the probe.
     pub protocol: Protocol,
     /// The port of every address.
     pub port: u16,
@@ -98,7 +98,7 @@ pub struct HealthCheck {
 pub struct ProbeKey {
     /// Where the probe goes.
     pub address: IpAddr,
-    /// What it does there.
+    /// The check that the probe performs.
     pub check: Arc<HealthCheck>,
 }
 

@@ -74,7 +74,7 @@ impl Pool {
         self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
     }
 
-    /// Whether its addresses are probed. A cordoned cluster is, so that it can return at once.
+    /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once.
     pub fn is_probed(&self) -> bool {
         !self.eligibility.is_expired
     }

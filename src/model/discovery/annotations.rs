@@ -19,10 +19,11 @@ pub const HOSTNAME_FIELD: &str = "metadata.annotations[mcdns.io/hostname]";
 /// The annotation that publishes an Ingress or a route although its Services have no ready endpoint.
 pub const UNREADY_ANNOTATION: &str = "mcdns.io/allow-without-endpoints";
 
-/// The prefix since external-dns 0.22, and the one before it.
+/// The annotation prefix of external-dns 0.22 and later, followed by that of earlier versions.
 const PREFIXES: [&str; 2] = ["external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/"];
 
-/// The annotations of an object that have a prefix of external-dns, or else the one in the settings, as written.
+/// The external-dns annotations of an object, as written. Their keys have a standard prefix of external-dns, or else
+/// the custom prefix from the settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotations(pub BTreeMap<String, String>);
 

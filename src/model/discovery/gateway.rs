@@ -28,7 +28,7 @@ pub struct GatewayDetails {
     /// The annotations of a ListenerSet.
     #[serde(skip_serializing_if = "is_default")]
     pub annotations: Annotations,
-    /// The labels that have the key of an annotation.
+    /// Labels whose key is that of an annotation, and which were probably meant to be annotations.
     #[serde(skip_serializing_if = "is_default")]
     pub mislabelled: BTreeMap<String, String>,
     /// Whether the controller of a Gateway reports that none of its proxies is available.
@@ -122,12 +122,12 @@ pub struct Listener {
 /// The namespaces whose routes a listener admits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RouteNamespaces {
-    /// That of the object with the listener.
+    /// Only the namespace of the object that has the listener.
     #[default]
     Same,
-    /// All.
+    /// All namespaces.
     All,
-    /// Those with matching labels.
+    /// The namespaces whose labels match.
     Selected(LabelSelector),
 }
 
@@ -139,7 +139,7 @@ pub struct Route {
     pub rules: RouteRules,
     /// The Gateways and ListenerSets in `spec.parentRefs`.
     pub parents: Vec<Parent>,
-    /// What parents accepted of earlier generations and still serve, because their status is behind.
+    /// Earlier generations of the route that parents accepted and still serve, because their status has not caught up.
     #[serde(skip_serializing_if = "is_default")]
     pub earlier: Vec<EarlierAttachment>,
     /// Its annotations.

@@ -18,7 +18,8 @@ pub struct NacosFact {
     pub label: Option<Arc<str>>,
     /// Its instances, sorted.
     pub instances: Vec<NacosInstance>,
-    /// Since when Nacos reports no instance. `instances` then has the last ones. Only earlier releases store it.
+    /// The time since which Nacos has reported no instance. `instances` then holds the last known ones. Only earlier
+    /// releases store this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_since: Option<Timestamp>,
 }

@@ -21,7 +21,7 @@ pub struct RouterObject {
     /// Its annotations of external-dns.
     #[serde(default, skip_serializing_if = "is_default")]
     pub annotations: Annotations,
-    /// The labels that have the key of such an annotation.
+    /// Labels whose key is that of such an annotation, and which were probably meant to be annotations.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mislabelled: BTreeMap<String, String>,
     /// Whether it has [`UNREADY_ANNOTATION`](super::UNREADY_ANNOTATION).
@@ -108,7 +108,7 @@ pub struct IstioRule {
 pub enum HostMatch {
     /// The whole host.
     Exact(String),
-    /// Its beginning.
+    /// A prefix of the host.
     Prefix(String),
 }
 
@@ -135,7 +135,7 @@ impl VirtualService {
 pub struct IstioGateway {
     /// `spec.selector`.
     pub selector: BTreeMap<String, String>,
-    /// The hosts of its servers, each after the only namespace that may use it.
+    /// The hosts of its servers, as pairs of a namespace and a host. If the namespace is set, only it may use the host.
     pub hosts: BTreeSet<(Option<String>, String)>,
     /// The ports of the servers that list each host.
     #[serde(skip_serializing_if = "is_default")]
@@ -223,7 +223,7 @@ impl From<RouterFact> for RouterObject {
 }
 
 impl RouterFact {
-    /// Whether it asks for names.
+    /// Whether the object is a route, and so requests DNS names.
     pub fn is_route(&self) -> bool {
         !matches!(self, Self::IstioGateway(_) | Self::IstioService(_))
     }

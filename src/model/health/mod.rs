@@ -1,8 +1,8 @@
 //! Whether a cluster's targets may be used: readiness, and the grace after readiness is lost.
 //!
-//! Loss of contact is not death. A cluster that is not Ready keeps its targets for the grace time and then
-//! loses them, unless no other cluster has any (that rule is per record and lives in
-//! [`steering`](crate::steering)).
+//! An unreachable cluster may still serve traffic. A cluster that is not Ready therefore keeps its targets for the
+//! grace period. It then loses them, unless no other cluster has any; [`traffic`](crate::traffic) applies that rule to
+//! each record.
 //!
 //! ```text
 //!            not Ready                 grace over
@@ -59,7 +59,7 @@ impl Health {
         }
     }
 
-    /// For people: `Ready`, `not Ready` or `unknown`.
+    /// Returns the text for messages: `Ready`, `not Ready` or `of unknown readiness`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "Ready",
@@ -70,11 +70,11 @@ impl Health {
 }
 
 impl Standing {
-    /// Like [`Standing::of`], for a cluster of any inventory.
-    /// Standing at `now` of a cluster that is not cordoned. The grace period of `grace_seconds` starts when the
-    /// condition Ready changed (Offline if there is no Ready), else at `first_unready`, when the cluster was first seen
-    /// unready; never in the future, whatever the clock of the condition's writer said. Without a clock (`now` is
-    /// none), the grace period is over.
+    /// Returns the standing at `now` of a cluster that is not cordoned.
+    ///
+    /// The grace period lasts `grace_seconds`. It starts at the earlier of the transition time in `readiness` and
+    /// `first_unready`, the time at which this server first saw the cluster unready. It never starts in the future,
+    /// even if the writer of the condition has a wrong clock. If `now` is `None`, the grace period counts as over.
     pub fn from_readiness(
         readiness: Readiness,
         first_unready: Option<Timestamp>,

@@ -15,14 +15,14 @@ pub enum ProbeOutcome {
     Unauthorized(String),
     /// Its certificate is not trusted, or is for another name or time.
     CertificateRejected(String),
-    /// No answer in time, no connection, or nothing that is HTTP.
+    /// The request timed out, the connection failed, or the response was not HTTP.
     NotReachable(String),
     /// It was not probed: the KubeFedCluster or its Secret is missing or wrong.
     Misconfigured(String),
 }
 
-/// Conditions and locality of a member: what the holder of the lease writes to `status` of the KubeFedCluster if mcdns
-/// maintains that.
+/// The conditions and the locality of a member. If mcdns maintains the status of the KubeFedCluster, the leader writes
+/// them there.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// Condition `Ready`.

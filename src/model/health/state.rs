@@ -1,4 +1,4 @@
-//! From single probes to the readiness of a member: the thresholds.
+//! Derives the readiness of a member from its probe results, by applying the failure and success thresholds.
 //!
 //! ```text
 //!                 failure threshold of results that are not ok, one after another
@@ -35,11 +35,11 @@ pub struct Thresholds {
 #[derive(Debug, Clone)]
 pub struct Monitor {
     thresholds: Thresholds,
-    /// Status of Ready from before the first probe, and since when.
+    /// Whether the Ready condition was true before the first probe, and its transition time.
     written: Option<(bool, Timestamp)>,
     current: Option<Current>,
     /// Number of latest results in a row that contradict the current outcome.
-    against: u32,
+    streak: u32,
     /// The latest of them.
     last: Option<ProbeOutcome>,
     probed: Option<Timestamp>,
@@ -57,7 +57,7 @@ struct Current {
 impl Monitor {
     /// A member that was never probed.
     pub fn new(thresholds: Thresholds) -> Self {
-        Self { thresholds, written: None, current: None, against: 0, last: None, probed: None }
+        Self { thresholds, written: None, current: None, streak: 0, last: None, probed: None }
     }
 
     /// Starts from the conditions in the status, so that a condition which the first probe confirms keeps its time. Has
@@ -67,7 +67,8 @@ impl Monitor {
             cluster.ready.as_ref().and_then(|ready| Some((ready.status == ConditionStatus::True, ready.since?)));
     }
 
-    /// Records the result of a probe that ended at `at`. True if more than the time of the probe changed.
+    /// Records the result of a probe that ended at `at`. Returns whether anything but the time of the last probe
+    /// changed.
     pub fn take(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
         self.probed = Some(at);
         let ok = outcome == ProbeOutcome::Ready;
@@ -79,20 +80,20 @@ impl Monitor {
         };
         let was_ok = current.outcome == ProbeOutcome::Ready;
         if discriminant(&current.outcome) == discriminant(&outcome) {
-            self.against = 0;
+            self.streak = 0;
             self.last = None;
             let changed = current.outcome != outcome;
             current.outcome = outcome;
             return changed;
         }
-        let goes_on = self.last.as_ref().is_some_and(|last| {
+        let continues_streak = self.last.as_ref().is_some_and(|last| {
             // From Ready, failures of all kinds count together; otherwise only results of one kind do.
             (was_ok && !ok) || discriminant(last) == discriminant(&outcome)
         });
-        self.against = if goes_on { self.against.saturating_add(1) } else { 1 };
+        self.streak = if continues_streak { self.streak.saturating_add(1) } else { 1 };
         self.last = Some(outcome.clone());
         let needed = if ok { self.thresholds.success } else { self.thresholds.failure };
-        if self.against < needed.max(1) {
+        if self.streak < needed.max(1) {
             return false;
         }
         if was_ok != ok {
@@ -102,7 +103,7 @@ impl Monitor {
             current.offline_since = at;
         }
         current.outcome = outcome;
-        self.against = 0;
+        self.streak = 0;
         self.last = None;
         true
     }

@@ -55,7 +55,8 @@ impl ResourceKind {
 }
 
 impl ObjectKey {
-    /// Whether it has the backends of an Ingress template in Karmada. Those of other Ingresses are in members.
+    /// Whether the key identifies the backends of an Ingress template in Karmada. The backends of all other Ingresses
+    /// have the scope of a member.
     pub fn is_template_backends(&self) -> bool {
         self.kind == ResourceKind::IngressBackends && self.scope == Scope::Host
     }

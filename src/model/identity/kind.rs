@@ -179,7 +179,8 @@ impl ResourceKind {
         matches!(self, Self::TrafficPolicy | Self::Drain)
     }
 
-    /// Whether it is a second resource of some object, such as its status.
+    /// Whether it is an additional resource that is read from the same Kubernetes object as another, such as its
+    /// status.
     pub fn is_companion(self) -> bool {
         self.is_attached() && !self.is_traffic()
     }

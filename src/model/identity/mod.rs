@@ -32,7 +32,7 @@ pub enum Scope {
     Host,
     /// A member cluster.
     Member(ClusterName),
-    /// Outside any cluster: what resolvers say.
+    /// Outside any cluster. Used for the addresses that host names resolve to.
     World,
 }
 
@@ -66,7 +66,8 @@ impl PartialOrd for NamespacedName {
     }
 }
 
-/// Equal strings mostly share their allocation (see [`crate::Interner`]), and then need not be read.
+/// Compares two strings. Equal strings usually share their allocation (see [`crate::Interner`]), so comparing the
+/// pointers first avoids reading them.
 #[inline]
 fn compare_shared(one: &Arc<str>, other: &Arc<str>) -> Ordering {
     if Arc::ptr_eq(one, other) { Ordering::Equal } else { one.as_bytes().cmp(other.as_bytes()) }

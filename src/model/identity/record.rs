@@ -71,7 +71,7 @@ impl RecordId {
 
     /// Returns the host of a route or a discovered Ingress. A proxy serves these kinds, and can divide a host by path.
     pub fn routed_host(&self) -> Option<&Arc<str>> {
-        self.host().filter(|_| self.workload_kind() != WorkloadKind::Service)
+        if self.workload_kind() == WorkloadKind::Service { None } else { self.host() }
     }
 
     /// Returns the workload that asks for the names; `None` for a record object.
@@ -127,14 +127,14 @@ impl RecordId {
         Some(format!("{}-{}", self.by_object_kind("service", "ingress")?, self.name.name))
     }
 
-    /// Returns the name of its DNSEndpoint in the system namespace. A record object has that one while it exists only at
-    /// other sites.
+    /// Returns the name of the record's DNSEndpoint in the system namespace. A record object uses this name only while
+    /// the object exists only at other sites.
     pub fn system_endpoint_name(&self) -> String {
         super::workload::system_endpoint_name(self.kind_name(), &self.name)
     }
 
-    /// Parses the [`RecordId::system_endpoint_name`] of a record object. A shortened name gives a record that has
-    /// another DNSEndpoint.
+    /// Parses the [`RecordId::system_endpoint_name`] of a record object. If that name was shortened, the result is not
+    /// the original record.
     pub fn of_system_endpoint(endpoint: &str) -> Option<Self> {
         let (kind, rest) = match endpoint.strip_prefix("mcdns.")?.split_once('.')? {
             ("servicednsrecord", rest) => (RecordKind::Service, rest),

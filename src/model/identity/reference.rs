@@ -13,7 +13,7 @@ pub enum ObjectRef {
     Record(RecordId),
     /// All objects of the named resource in the host cluster, such as `Secret`.
     HostResource(Arc<str>),
-    /// The same in the Karmada API server.
+    /// All objects of the named resource in the Karmada API server.
     KarmadaResource(Arc<str>),
     /// An object with a misspelt kind.
     UnknownKind {

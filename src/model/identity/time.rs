@@ -1,4 +1,4 @@
-//! Points in time, handed in from outside.
+//! Timestamps. This crate never reads the clock; callers pass the time as an argument.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -22,7 +22,7 @@ impl Timestamp {
     }
 }
 
-/// A time before 1970 counts as its first millisecond.
+/// A time before 1970 becomes 0.
 impl From<SystemTime> for Timestamp {
     fn from(time: SystemTime) -> Self {
         let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -81,8 +81,8 @@ impl WorkloadRef {
     /// The longest name of an object. Only shortened names have this length, so they cannot collide with others.
     pub const MAX_ENDPOINT_NAME: usize = 253;
 
-    /// Returns the name of the DNSEndpoint that holds all its names. That is in the system namespace, because the host
-    /// may not have the namespace of the workload.
+    /// Returns the name of the DNSEndpoint that holds all names of the workload. The DNSEndpoint is in the system
+    /// namespace, because the host may not have the namespace of the workload.
     pub fn endpoint_name(&self) -> String {
         system_endpoint_name(self.kind.as_str(), &self.name)
     }

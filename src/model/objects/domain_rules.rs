@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DomainRules {
-    /// The valid parts of `namespaceRules`. Leaving one out allows no name that the others do not match.
+    /// The valid parts of `namespaceRules`. Omitting an invalid part is safe, because that never allows an additional
+    /// name.
     pub namespace_rules: Option<Vec<NamespaceRule>>,
     /// `reserveServiceNames`.
     pub reserve_service_names: bool,

@@ -35,22 +35,23 @@ pub struct MemberFacts {
     pub nodes: BTreeMap<Arc<str>, NodeFact>,
 }
 
-/// Region or availability zone as a label: ASCII lower case, never trimmed; none unless it is a label of
-/// letters, digits and inner hyphens (RFC 5890 section 2.3.1) of at most 63 octets.
+/// Converts a region or an availability zone to a DNS label in lower case. Whitespace is not trimmed. Returns `None`
+/// unless the text has only letters, digits and inner hyphens (RFC 5890 section 2.3.1), and at most 63 octets.
 pub fn level_label(written: &str) -> Option<Box<str>> {
     let label = written.to_ascii_lowercase();
     is_ldh_label(label.as_bytes()).then(|| label.into_boxed_str())
 }
 
 impl Locality {
-    /// The region that the labels of a member's nodes give it; with one, they decide.
+    /// Returns the region from the labels of a member's nodes. It takes precedence over the region in the cluster's
+    /// status.
     pub fn region_of_nodes(member: &MemberFacts) -> Option<&Arc<str>> {
         member.nodes.values().find_map(|node| node.region.as_ref().filter(|region| !region.is_empty()))
     }
 
-    /// The nodes decide when any of them carries a region: the first by name gives the region, all nodes of that region
-    /// the availability zones. Otherwise both come from the cluster's status in the host, set by hand or known from
-    /// before.
+    /// Returns the locality of a cluster. Node labels take precedence: the first node, by name, that has a region label
+    /// gives the region, and all nodes of that region give the availability zones. If no node has a region label, both
+    /// come from the cluster's status in the host.
     pub fn of_cluster(cluster: &ClusterFact, member: Option<&MemberFacts>) -> Self {
         let nodes = member.into_iter().flat_map(|member| member.nodes.values());
         let region = member.and_then(Self::region_of_nodes).cloned();

@@ -24,7 +24,7 @@ use crate::{ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Sco
 pub struct DomainFact {
     /// `domain`: the apex, not checked yet.
     pub domain: String,
-    /// An invalid `domain` that was written later, and in spite of which `domain` stays in force.
+    /// The invalid `domain` of a later edit, if there is one. The last valid `domain` then stays in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// `nameServer`: a host name or an address.
@@ -84,7 +84,8 @@ pub struct Readiness {
 impl ClusterFact {
     /// Reads the Ready condition. Without one, a true Offline condition supplies the time.
     pub fn readiness(&self) -> Readiness {
-        // As an outage whose grace is over, a Remedy that hits all clusters leaves their names with addresses.
+        // A Remedy is treated as an outage whose grace period is over. So if it applies to all clusters, their names
+        // still keep their addresses.
         if self.is_under_traffic_control {
             return Readiness { status: ConditionStatus::False, since: Some(Timestamp(0)) };
         }
@@ -109,11 +110,11 @@ impl ClusterFact {
     }
 }
 
-/// Why the objects of a kind cannot be read in a cluster whose health is another matter: a missing permission, or an
-/// answer of the wrong shape. What was read before stays in force.
+/// Why the objects of one kind cannot be read, such as a missing permission or a malformed response. This does not
+/// affect the health of the cluster, and the objects that were read before stay in force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unreadable {
-    /// One CamelCase word.
+    /// The reason of the condition, in CamelCase.
     pub reason: Arc<str>,
     /// What happened, with the next step.
     pub message: Arc<str>,
@@ -252,7 +253,7 @@ pub struct EndpointsFact {
 pub struct Endpoint {
     /// Its address; none for a slice of type FQDN.
     pub address: Option<IpAddr>,
-    /// Unset in a slice counts as ready.
+    /// Whether the endpoint is ready. In an EndpointSlice, an unset condition counts as ready.
     pub ready: bool,
 }
 

@@ -20,7 +20,8 @@ use crate::{
 
 /// The annotation that holds a [`Stamp`].
 pub const STAMP_ANNOTATION: &str = "mcdns.io/version";
-/// The label of a DNSEndpoint that mcdns writes for a record object at another site. Such an object is never input.
+/// The label on the DNSEndpoints that mcdns writes for another site's record objects, so that it does not read them
+/// back.
 pub const REMOTE_RECORD_LABEL: &str = "mcdns.io/remote-record";
 
 /// What a statement is about.
@@ -31,9 +32,10 @@ pub enum Key {
     Object(ObjectKey),
     /// The holds that operators have released.
     Releases,
-    /// The zone of a Domain that exists only at other sites. Only the site's own replicas use it.
+    /// The zone serial of a Domain that exists only at other sites. Only the site's own replicas use it.
     Serial(Arc<str>),
-    /// The leader's verdicts for such a TrafficPolicy, for the same readers.
+    /// The leader's verdicts for a TrafficPolicy that exists only at other sites. Only the site's own replicas use
+    /// them.
     Verdicts(NamespacedName),
 }
 
@@ -57,7 +59,8 @@ pub enum Statement {
 pub struct Verdicts {
     /// The health of each record, sorted.
     pub records: Vec<(RecordId, HealthView)>,
-    /// The same within each view. A shard stores it beside the statements, where older releases ignore it.
+    /// The health of each record within each view. A shard stores this outside the statements, so that older releases
+    /// ignore it.
     #[serde(skip)]
     pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
 }
@@ -68,14 +71,14 @@ pub struct Verdicts {
 pub struct ObjectStatement {
     /// The copy in its host.
     pub copy: Option<SiteCopy>,
-    /// The tombstones of a Drain: the last version that has lost at each site, until that site has a newer one. They
-    /// outlast its link.
+    /// The tombstones of a Drain: for each site, the stamp of its last copy that was superseded. A tombstone stays
+    /// until that site has a newer copy, even if the site is unlinked.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
     /// A policy keeps `failback: Manual` at this site, although its only copies are at sites that lack the field.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keeps_manual_failback: bool,
-    /// The `clientRules` that a policy keeps at this site for the same reason.
+    /// The `clientRules` that a policy keeps at this site, although its only copies are at sites that lack the field.
     #[serde(skip_serializing_if = "ClientRules::is_empty")]
     pub kept_client_rules: ClientRules,
 }
@@ -116,7 +119,7 @@ impl Object {
         Self { views: self.views.clone(), ..Self::new(self.resource.clone()) }
     }
 
-    /// Returns the other site whose spec it has, if any.
+    /// Returns the other site that the object's spec comes from, if any.
     pub fn site(&self) -> Option<&SiteName> {
         self.sharing.as_ref()?.site.as_ref()
     }
@@ -131,7 +134,7 @@ impl Object {
         self.sharing.as_ref()?.stamp.as_ref()
     }
 
-    /// Returns the same object with this annotation.
+    /// Returns a copy of the object with this stamp.
     #[must_use]
     pub fn with_stamp(&self, stamp: Stamp) -> Self {
         let sharing = Sharing { stamp: Some(stamp), ..self.sharing.as_deref().cloned().unwrap_or_default() };
@@ -140,7 +143,8 @@ impl Object {
 }
 
 impl Stamp {
-    /// Returns the lowest version that is newer than all that the stamp names.
+    /// Returns the lowest version that is higher than both the stamp's own version and that of the copy that superseded
+    /// it.
     pub fn next_version(&self) -> i64 {
         self.lost_to.iter().map(|winner| winner.version).fold(self.version, i64::max).saturating_add(1)
     }
@@ -152,15 +156,17 @@ impl Stamp {
 }
 
 impl Content {
-    /// Returns it without what concerns only one host: annotations, and the notes about a refused edit.
+    /// Returns the content without the fields that concern only one host: annotations, and the notes about a refused
+    /// edit.
     #[must_use]
     pub fn normalized(&self) -> Self {
         let mut object = Object { sharing: None, ..Object::clone(&self.object) };
         if let Resource::Domain(domain) = &mut object.resource {
-            (domain.refused, domain.release) = (None, None);
+            domain.refused = None;
+            domain.release = None;
         }
         let rules = self.rules.as_deref().map(|rules| DomainRules {
-            invalid: rules.invalid.clone().filter(|_| !rules.is_previous),
+            invalid: if rules.is_previous { None } else { rules.invalid.clone() },
             is_previous: false,
             ..rules.clone()
         });
@@ -170,7 +176,8 @@ impl Content {
 
     /// Returns the hash of a normalized spec. It follows the stored format, so all releases compute the same.
     ///
-    /// It leaves out `failover.resume`. Ending a pin is no edit, and must not put a superseded copy in force.
+    /// The hash excludes `failover.resume`. Ending a pin must not count as an edit, which could put a superseded copy
+    /// in force.
     pub fn hash(&self) -> Arc<str> {
         let mut spec = self.object.spec();
         if let Resource::TrafficPolicy(policy) = &mut spec.resource
@@ -183,7 +190,7 @@ impl Content {
         data_encoding::HEXLOWER.encode(&digest[..8]).into()
     }
 
-    /// False for a normalized spec that the engine refuses whatever other objects exist.
+    /// Returns false if the engine would refuse this normalized spec regardless of which other objects exist.
     pub fn is_valid(&self) -> bool {
         let is_ttl = |ttl: i64| (0..=i32::MAX.into()).contains(&ttl);
         match &self.object.resource {

@@ -1,4 +1,5 @@
-//! What server sites state about the clusters of others, and about their own name servers.
+//! The statements that servers make about the reports of other sites and about deletions, and the description of a
+//! site's name server and Nacos groups.
 
 use std::{collections::BTreeSet, net::IpAddr, ops::RangeInclusive, sync::Arc};
 
@@ -13,7 +14,7 @@ use crate::{ObjectKey, RecordId, ResourceKind, Timestamp};
 pub struct NameServers {
     /// Its advertised addresses.
     pub addresses: Vec<IpAddr>,
-    /// Whether the site has joined another, which keeps the name `ns1`.
+    /// Whether the site has joined another site. That other site keeps the name `ns1`.
     pub has_joined: bool,
 }
 
@@ -21,10 +22,10 @@ pub struct NameServers {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Losses {
-    /// The sequence number of the last version that lost much at once, or had no predecessor.
+    /// The sequence number of the last version that lost many entries at once, or had no predecessor.
     pub sudden_at: u64,
-    /// The versions that this one descends from, including itself. An entry that it lacks of them was deleted properly,
-    /// unless it has a [`Key::Lost`].
+    /// The sequence numbers of this version and its ancestors. If an ancestor had an entry that this version lacks, the
+    /// entry was deleted normally, unless the report has a [`Key::Lost`] for it.
     pub history: Vec<RangeInclusive<u64>>,
 }
 
@@ -43,7 +44,7 @@ pub type CopyId = (u32, u32);
 pub struct Registry {
     /// The target namespace of its services.
     pub namespace: Arc<str>,
-    /// The beginning of their IDs.
+    /// The common prefix of the IDs of its services.
     pub prefix: Arc<str>,
     /// The operator's name for its Nacos cluster. Equal addresses may mean different servers at different sites.
     pub id: Option<String>,
@@ -66,7 +67,7 @@ pub enum Key {
     Held(SiteName, ObjectKey),
     /// The checksum of a hold.
     Released(String),
-    /// An entry that the own report has lost with many others. The writer of any report states it, also at an agent.
+    /// An entry that vanished from the site's own report together with many others. Agents state this too.
     Lost(ObjectKey),
     /// A part of the last version that a site has forgotten, because it was rebuilt or restored.
     Forgotten(SiteName, u32),
@@ -74,21 +75,22 @@ pub enum Key {
     Removals,
     /// The holds of configuration objects.
     Holds,
-    /// The deletions of own configuration objects that the guard has not judged yet.
+    /// The deletions of the site's own configuration objects that are still within `deletionGuard.settle`, so that the
+    /// guard has not decided about them yet.
     Settling,
 }
 
-/// What a new replica or another server could not derive from the reports.
+/// State that a new replica or another server could not derive from the entries of the reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Statement {
     /// When a server first saw the claim.
     FirstSeen(Timestamp),
-    /// Other servers wait for the verdict on these copies.
+    /// The deleted copies for which other servers wait until the deletion guard has decided.
     Settling(BTreeSet<CopyId>),
     /// The entry stays in effect.
     Held {
-        /// Releases the hold.
+        /// The checksum that releases the hold.
         checksum: String,
         /// The entry, in the format of a shard.
         entry: String,
@@ -99,7 +101,7 @@ pub enum Statement {
     Released,
     /// The version that lost the entry.
     LostAt(u64),
-    /// What the version had.
+    /// A summary of the forgotten version.
     Forgotten {
         /// Its history.
         losses: Losses,

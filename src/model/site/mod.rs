@@ -27,10 +27,10 @@ pub type Statements = BTreeMap<StatementKey, Arc<Statement>>;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum SiteRole {
-    /// Everything.
+    /// The site runs all components.
     #[default]
     Server,
-    /// Only the watches and the report.
+    /// The site only watches its clusters and writes a report.
     Agent,
 }
 
@@ -44,13 +44,14 @@ pub enum CopyMode {
     Own,
 }
 
-/// What a Site object says.
+/// The link to a site, as its Site object describes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Link {
     /// What the site runs.
     pub role: SiteRole,
-    /// Higher than that of every earlier link of any site. Reports of another epoch are ignored.
+    /// The epoch of the link, which is higher than that of every earlier link of any site. Reports with another epoch
+    /// are ignored.
     pub epoch: u64,
     /// The server with the highest term above 0 is the coordinator.
     pub coordinator_term: u64,
@@ -63,7 +64,8 @@ pub struct Link {
     pub namespaces: Option<BTreeSet<Arc<str>>>,
     /// A report of this epoch has been accepted.
     pub has_reported: bool,
-    /// In the own link: the sites that were unlinked at this host, each with its last epoch.
+    /// The sites that were unlinked at this host, each with its last epoch. Set only in the link of the host's own
+    /// site.
     pub unlinked: BTreeMap<SiteName, u64>,
     /// The Site as JSON, without status or credentials. It replaces the object if that is deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,10 +75,10 @@ pub struct Link {
     pub is_deleted: bool,
 }
 
-/// What the settings say about the own site.
+/// The settings that describe this site.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SiteOptions {
-    /// Empty if the settings have none.
+    /// The name of the site; empty if it is not set.
     pub name: SiteName,
     /// What the site runs.
     pub role: SiteRole,
@@ -97,7 +99,7 @@ pub struct SiteOptions {
 #[serde(default, rename_all = "camelCase")]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteHeader {
-    /// The author.
+    /// The site that wrote the report.
     pub name: SiteName,
     /// The epoch of its link.
     pub epoch: u64,
@@ -116,14 +118,16 @@ pub struct SiteHeader {
     pub name_servers: facts::NameServers,
     /// The highest term that it knows, with the coordinator of that term.
     pub coordinator: Option<(u64, SiteName)>,
-    /// The last linked server and agent that it has reports of. A restored host lacks one of them, if any.
+    /// The most recently linked server and agent that the site has reports from, each with its epoch. Another site uses
+    /// them to notice that its host lacks a link, as after a restore.
     pub newest_links: Vec<(SiteName, SiteRole, u64)>,
     /// The links in force at the author. Only the author reads them, to survive the deletion of a Site.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub links: Links,
     /// The sites that were unlinked at any server, each with its last epoch.
     pub unlinked: BTreeMap<SiteName, u64>,
-    /// If false, a missing statement is unread rather than withdrawn.
+    /// Whether the report has all statements of the site. If not, a missing statement has not been read yet, and does
+    /// not count as withdrawn.
     pub is_complete: bool,
     /// How many holds were released there. A loss that comes with a release is not held again.
     pub releases: u64,
@@ -134,7 +138,8 @@ pub struct SiteHeader {
     /// The namespaces that keep contested names there.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
     pub holders: crate::holders::NameHolders,
-    /// The namespaces that may take a name back there; `None` for 660c9e76 and before, which give no name back.
+    /// The namespaces that may take a name back at the site; `None` for release 660c9e76 and earlier, which never give
+    /// a name back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former_holders: Option<crate::holders::FormerNameHolders>,
     /// Its self-check has found that resolvers cannot use its name server.
@@ -164,12 +169,12 @@ pub type ServedTiers = BTreeMap<String, ActiveTiers>;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Contact {
-    /// Both do.
+    /// Heartbeats and reports arrive.
     #[default]
     Heard,
     /// Since this time, heartbeats have arrived but have not confirmed the accepted report.
     Leaderless(Timestamp),
-    /// Since this time, neither has.
+    /// Since this time, neither heartbeats nor reports have arrived.
     Silent(Timestamp),
 }
 
@@ -185,7 +190,8 @@ pub enum StatementKey {
     Operation(operations::Key),
     /// Dynamic records and keys.
     Record(records::Key),
-    /// The delays and the pin of a workload. A shard stores these beside the others, where older releases ignore them.
+    /// The failback delays and the pin of a workload. A shard stores these outside the other statements, so that older
+    /// releases ignore them.
     Failback(RecordId),
 }
 

@@ -16,7 +16,7 @@ use crate::{
     traffic::{Drain, DrainStatus},
 };
 
-/// The prefix of the annotations of a site's own Site that hold new orders.
+/// The prefix of the annotations that hold new orders. They are on the Site object of the site itself.
 const ORDER_PREFIX: &str = "orders.mcdns.io/";
 
 /// New orders, by the key of their annotation.
@@ -26,7 +26,7 @@ pub type Orders = BTreeMap<String, Order>;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Key {
-    /// The newest order.
+    /// The newest order on this subject.
     Order(Subject),
     /// The drain of this name.
     Drain(Arc<str>),
@@ -48,7 +48,7 @@ pub enum Statement {
     Drain(Arc<Progress>),
     /// The newest state that any server has seen.
     Annotation(AnnotationState),
-    /// The newest of them.
+    /// The tombstone of the newest deleted Drain.
     Deletion(Deletion),
     /// Each zone of each publisher.
     Publications(Vec<Publication>),
@@ -62,16 +62,18 @@ pub enum Subject {
     Cordon(ClusterName),
     /// The removal of the Drain with this UID.
     Removal(Arc<str>),
-    /// The removal of the Drain with this name and stamp version, which a restore keeps although it changes the UID.
+    /// The removal of the Drain with this name and stamp version. A restore changes the UID of a Drain, but keeps these
+    /// two.
     Revision(Arc<str>, i64),
 }
 
-/// The last edit of the cordon annotation of an inventory entry. The greater is the newer.
+/// The last edit of the cordon annotation of an inventory entry. Of two states, the greater one is the newer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AnnotationState {
-    /// Its time in milliseconds, raised above that of the previous edit; 0 if its site has seen no edit.
+    /// The time of the edit in milliseconds, raised above the version of the previous edit; 0 if the entry's site has
+    /// seen no edit.
     pub version: i64,
-    /// How often a server has changed `cordoned` since.
+    /// How often a server has changed `cordoned` since that edit.
     pub amendments: u64,
     /// Whether the cluster is cordoned. After a restore, the annotation may differ.
     pub cordoned: bool,
@@ -84,13 +86,14 @@ pub struct AnnotationState {
 pub struct Sighting {
     /// When the object was created.
     pub created: Option<Timestamp>,
-    /// Its resource version; 0 if that is no number.
+    /// Its resource version; 0 if that is not a number.
     pub revision: u64,
     /// The value of [`RESTORE_LABEL`](crate::RESTORE_LABEL).
     pub restore: Option<String>,
     /// Whether its annotation cordons.
     pub cordoned: bool,
-    /// The Unix time in its managed fields: that of the cordon or, without one, the latest that the entry has had.
+    /// A Unix time from the entry's managed fields: when the cordon was written or, without a cordon, the latest time
+    /// that the entry has had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written: Option<i64>,
 }
@@ -98,9 +101,9 @@ pub struct Sighting {
 /// The tombstone of a Drain, and of all earlier ones with its name in its host.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Deletion {
-    /// None of them was created later.
+    /// The latest creation time of the deleted Drains.
     pub created: Option<Timestamp>,
-    /// None had a higher stamp version.
+    /// The highest stamp version of the deleted Drains.
     pub version: i64,
 }
 
@@ -114,7 +117,8 @@ pub struct Order {
     pub version: i64,
     /// The reason of a cordon, which may be empty; `None` for an uncordon or a removal.
     pub reason: Option<String>,
-    /// The cluster's annotation has been changed, and decides again.
+    /// Whether the order has been applied to the cluster's annotation. From then on, the annotation decides whether the
+    /// cluster is cordoned.
     #[serde(default)]
     pub is_settled: bool,
 }
@@ -134,16 +138,17 @@ pub struct Schedule {
     pub revisions: BTreeSet<i64>,
     /// The spec that the status follows from.
     pub spec: Arc<Drain>,
-    /// Its generation counts the specs, whichever copy had them.
+    /// The status. Its generation rises with each change of the spec, in whichever copy the change was made.
     pub status: DrainStatus,
 }
 
-/// How far one site is with a drain.
+/// The progress of a drain at one site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The newest schedule that it knows.
     pub schedule: Schedule,
-    /// Set while the schedule waits for a confirmation and the site answers by it.
+    /// The state of the site's publishers. Set only while the schedule waits for a confirmation and the site's answers
+    /// follow that schedule.
     pub deliveries: Option<Vec<Delivery>>,
 }
 
@@ -155,7 +160,8 @@ pub struct Delivery {
     pub publisher: String,
     /// The apex of the zone.
     pub zone: OwnerName,
-    /// Once this site has published them, the TTL that it cannot lower, or 0.
+    /// `None` until this site has published the names. Then the TTL that the publisher cannot lower, or 0 if there is
+    /// none.
     pub fixed_ttl: Option<Ttl>,
 }
 
@@ -181,7 +187,8 @@ impl Order {
     }
 }
 
-/// Returns the orders among the annotations of a Site. Those of a newer release are left for a leader that knows them.
+/// Returns the orders among the annotations of a Site. Orders that this release cannot parse are skipped, and remain
+/// for the leader of a newer release.
 pub fn orders(annotations: &BTreeMap<String, String>) -> Orders {
     let own = annotations.iter().filter(|(key, _)| key.starts_with(ORDER_PREFIX));
     own.filter_map(|(key, value)| Some((key.clone(), serde_json::from_str(value).ok()?))).collect()

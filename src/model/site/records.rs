@@ -64,9 +64,9 @@ pub struct KeyHistory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum KeyState {
-    /// It has keys, or has not found out yet.
+    /// The site has keys, or has not checked yet.
     Held,
-    /// It had keys.
+    /// The site had keys, and no longer has them.
     Lost,
 }
 
@@ -81,7 +81,7 @@ pub type Origin = u64;
 pub struct Progress {
     /// The link under which the site has stored versions; 0 if it has none.
     pub link: Origin,
-    /// The links whose imported records the site has completely.
+    /// The links for which the site has all imported records.
     pub imported: BTreeSet<Origin>,
     /// The highest version of a forgotten deletion.
     pub horizon: u64,
@@ -114,7 +114,8 @@ pub struct Content {
 }
 
 impl Content {
-    /// The identity at all sites, which is also stored. That of a TXT record does not depend on its TTL.
+    /// Returns the ID, which is the same at all sites and is also stored. The ID of a TXT record does not depend on its
+    /// TTL.
     pub fn id(&self) -> EntryId {
         let Rrset { record_type, ttl, .. } = self.rrset;
         let mut hasher = Sha256::new();

@@ -51,10 +51,10 @@ impl Choice {
 /// The terms in which messages describe the backends of a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Terms {
-    /// Those of a record object, which reads the objects that match `memberSelector`.
+    /// The terms for a record object, which reads the objects that match `memberSelector`.
     #[default]
     RecordObject,
-    /// Those of a discovered workload.
+    /// The terms for a discovered workload.
     Workload,
 }
 

@@ -111,7 +111,8 @@ pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> Loa
             read.map_err(|problem| result.problems.push(problem)).ok()
         });
         // One item can show one address and one host name; two of a kind become two items.
-        let (mut address, mut host_name) = (None, None);
+        let mut address = None;
+        let mut host_name = None;
         let mut spilled = Vec::new();
         for target in targets.by_ref() {
             match &target {
@@ -142,7 +143,7 @@ fn read(text: &Arc<str>, loopback: Loopback) -> Result<Target, TargetProblem> {
     }
     let unreadable = || TargetProblem::Unreadable(text.clone());
     let host = OwnerName::parse_host(text, false).map_err(|_| unreadable())?;
-    // This was meant to be an address.
+    // A name such as `203.0.113.999` is a mistyped address.
     if ends_in_number(&host) {
         return Err(unreadable());
     }

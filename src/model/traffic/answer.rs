@@ -1,4 +1,4 @@
-//! What a query chooses from.
+//! The precomputed pools of a steered name, from which the server picks the answer to each query.
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc};
 
@@ -15,8 +15,8 @@ pub struct SteeredName {
     /// The alternatives that a drain moves traffic between; otherwise there is one. Their shares add up to 100. The
     /// most drained comes first, so a client with a fixed position among the shares moves only once.
     pub stages: Vec<Stage>,
-    /// The answers that the clients in some clusters get instead; no data if they have no stage. A name that has such
-    /// answers has no affinity.
+    /// The answers for the clients in particular clusters, which replace `stages`. An entry without a stage gives a
+    /// NODATA response. A name that has such answers has no affinity.
     pub by_cluster: BTreeMap<ClusterName, Arc<Self>>,
 }
 

@@ -28,7 +28,7 @@ const NAT64: [u16; 6] = [0x64, 0xff9b, 0, 0, 0, 0];
 /// `spec.healthCheck`, with defaults filled in.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckPolicy {
-    /// What is spoken.
+    /// The protocol of the probe.
     pub protocol: Protocol,
     /// The port of every address.
     pub port: u16,
@@ -75,9 +75,9 @@ pub enum Protocol {
 /// One probe. Records with the same check of the same address share it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Probe {
-    /// Where the probe goes.
+    /// The address that is probed.
     pub address: IpAddr,
-    /// What it does there.
+    /// The check that the probe performs.
     pub check: Arc<CheckPolicy>,
 }
 
@@ -105,7 +105,8 @@ pub struct ProbeResult {
     pub votes: Vec<Vote>,
 }
 
-/// What a batch of [`ProbeResult`]s says beside their verdicts. A probe of the batch that is not in a set has lost that flag.
+/// The flags that accompany a batch of [`ProbeResult`]s. If a probe is in the batch but not in one of these sets, that
+/// flag is cleared for the probe.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ProbeFlags {
@@ -126,7 +127,7 @@ pub struct Vote {
     pub healthy: bool,
 }
 
-/// Where the settings let probes go.
+/// The settings that limit which addresses and ports may be probed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProbeLimits {
     /// `allowLoopbackTargets`: loopback addresses may be published and probed.

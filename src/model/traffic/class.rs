@@ -1,8 +1,8 @@
 //! Ranks pools by how likely they are to serve. A workload uses its best class of pools, and tiers, weights and
 //! proximity choose within that class.
 //!
-//! Even the last class is better than a denial, which resolvers cache: Route 53's for 900 seconds by default. A class
-//! depends on no history, so servers with equal inputs agree.
+//! Even the worst class is better than a negative answer, which resolvers cache (for 900 seconds with the defaults of
+//! Route 53). A class does not depend on history, so servers with equal inputs agree.
 
 use super::{Exclusion, Pool, Removal};
 use crate::{health::Standing, steering::Choice};
@@ -80,8 +80,10 @@ impl BestCluster {
         pools.into_iter().map(state).min().unwrap_or_default()
     }
 
-    /// Whether the last known state of a cluster still counts. If no cluster is ready, the fault is probably ours, and
-    /// the order in which they were lost means nothing. All clusters then count until the last grace period is over.
+    /// Whether the last known state of a cluster still counts.
+    ///
+    /// If no cluster is ready, the fault is probably in this server's connectivity, and the order in which the clusters
+    /// became unready means nothing. All clusters then count until the last grace period is over.
     pub(super) fn trusts(self, cluster: Standing) -> bool {
         cluster != Standing::Withdrawn || self == Self::InGrace
     }
@@ -118,7 +120,8 @@ impl Class {
         }
     }
 
-    /// Returns the class without regard to the number of endpoints, which counts only after drains and weight 0.
+    /// Merges the classes that differ only in their number of endpoints. That number is considered in a later step,
+    /// after drains.
     pub(super) fn coarse(self) -> Self {
         match self {
             Self::Scarce => Self::Healthy,

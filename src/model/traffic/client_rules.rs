@@ -1,7 +1,8 @@
 //! `spec.clientRules`: which pools the clients of some countries and networks may get.
 //!
-//! A rule narrows the pools, and the rest of the policy then runs on those. It cannot filter the finished decision,
-//! in which a healthy pool outside the rule has already displaced the rule's failing ones.
+//! A rule narrows the pools, and the rest of the policy then runs on the remaining ones. Filtering the finished
+//! decision would not work: in that decision, a healthy pool outside the rule has already displaced the rule's failing
+//! pools.
 
 use std::{collections::BTreeSet, ops::Deref, sync::Arc};
 
@@ -49,10 +50,10 @@ pub struct ClientMatch {
 /// What the clients of a rule get while none of its pools can serve.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WhenDown {
-    /// Their next less specific rule, and finally all pools.
+    /// The clients fall back to the next less specific rule that matches them, and finally to all pools.
     #[default]
     Leave,
-    /// Never another pool.
+    /// The clients never get a pool outside the rule.
     Stay,
 }
 
@@ -84,9 +85,9 @@ pub enum RuleAnswer<Pools = Arc<SteeredName>> {
         /// The share of the answers that a drain has moved out of the rule. They come first among the stages.
         leaving_percent: u8,
     },
-    /// The answer of their next less specific rule.
+    /// The answer of the next less specific rule that matches the client.
     Leave,
-    /// No address, because the rule has no pool and they must stay.
+    /// No address, because the rule has no pool and its clients must not leave it.
     NoData,
     /// A server failure, because the rule's pools may be in a cluster that has not been read.
     Unread,

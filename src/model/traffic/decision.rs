@@ -1,4 +1,5 @@
-//! The steps that do not depend on the client. They run for each address family.
+//! Decides which pools of a record answer. These are the steps of traffic management that do not depend on the client,
+//! and they run for each address family.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -119,7 +120,7 @@ impl<'a> Decider<'a> {
     /// Decides which pools answer, given a server's view of their health and the drains that apply.
     pub fn decide(&self, view: &HealthView, drains: &[&Drain]) -> Decision {
         let mut families = self.keep_best_class(view);
-        // In order, so that a later drain never gives traffic back to the cluster of an earlier one.
+        // Drains are applied in order, so that a later drain never moves traffic back to the cluster of an earlier one.
         let drains = drains.iter().map(|drain| apply_drain(&mut families, self.pools, drain)).collect();
         prefer_more_endpoints(&mut families, self.pools);
         for one in &mut families {
@@ -181,8 +182,9 @@ impl Decision {
     }
 }
 
-/// Removes the pools that fail their check, because an unknown pool may pass it. Beside a healthy family they stay, or
-/// the name would be answered without the failed family.
+/// Removes the pools that fail their check instead of failing open, because a member that has not been read may have a
+/// pool that passes. If one address family is healthy, the failing pools stay; otherwise the name would be answered
+/// without the failed family.
 fn remove_failing_pools(families: &mut [FamilyDecision], view: &HealthView) {
     if families.iter().any(FamilyDecision::is_healthy) {
         return;
@@ -197,18 +199,22 @@ fn remove_failing_pools(families: &mut [FamilyDecision], view: &HealthView) {
     }
 }
 
+/// Keeps the healthy pools. A family without a healthy pool falls back to the best pools that are left. Returns the
+/// families that the record has.
 fn keep_best_class(mut families: [FamilyDecision; 2], pools: &[Pool]) -> Vec<FamilyDecision> {
     let best_of = |index| families.iter().filter_map(|one| one.pool(index)?.class).min().map(Class::coarse);
     let classes: Vec<_> = (0..pools.len()).map(best_of).collect();
     let [ipv4, ipv6] = &mut families;
     match classes.iter().flatten().min() {
-        // Only checks differ by family, so a family without a healthy pool uses those that fail nothing else.
+        // Only health checks differ by family. So a family without a healthy pool falls back to the pools whose only
+        // problem is their check.
         Some(Class::Healthy) => {
             let is_up = |index: usize| {
                 matches!(classes[index], Some(Class::Healthy | Class::Failing)) && !pools[index].backends.are_down()
             };
             ipv4.fall_back(pools, is_up);
-            // Dual-stack clients prefer IPv6 (RFC 6724), so it would undo a failover of IPv4.
+            // Dual-stack clients prefer IPv6 (RFC 6724). If IPv6 fell back to a pool that IPv4 has left, it would undo
+            // the failover of IPv4.
             let has_left = |index| ipv4.is_healthy() && ipv4.pool(index).is_some_and(|pool| !pool.is_live());
             ipv6.fall_back(pools, |index| is_up(index) && !has_left(index));
         }
@@ -220,7 +226,8 @@ fn keep_best_class(mut families: [FamilyDecision; 2], pools: &[Pool]) -> Vec<Fam
     families.into_iter().zip([has_ipv4 || !has_ipv6, has_ipv6]).filter_map(|(one, has)| has.then_some(one)).collect()
 }
 
-/// Removes the pools that have too few endpoints for the best class. That gives no traffic to a pool of weight 0.
+/// Removes the pools that have too few endpoints to be in the best class. Their traffic never moves to a pool of weight
+/// 0.
 fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
     // As in `keep_best_class`, IPv6 leaves the pools that IPv4 has left.
     let mut removed = BTreeSet::new();
@@ -249,13 +256,15 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
 
 /// Returns what the check says about the addresses that a pool has in one family.
 fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
-    let Some(view) = view.filter(|_| pool.is_probed()) else {
-        return if pool.is_expired { Check::Expired } else { Check::None };
+    let view = match view {
+        Some(view) if pool.is_probed() => view,
+        _ if pool.is_expired => return Check::Expired,
+        _ => return Check::None,
     };
     let addresses = pool.targets.iter().flat_map(|target| &target.addresses);
     let verdicts = addresses.map(|address| (family.contains(*address), view.verdict(*address)));
     let own = |verdict| verdicts.clone().any(|one| one == (true, verdict));
-    // A family that cannot be probed from here follows the pool's other one.
+    // If this server cannot probe the family, the verdicts of the pool's other family count too.
     let follows = own(AddressVerdict::Unknown) && !own(AddressVerdict::Failing);
     let any = |verdict| own(verdict) || follows && verdicts.clone().any(|one| one == (false, verdict));
     if any(AddressVerdict::Passing) {
@@ -269,7 +278,7 @@ fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
     }
 }
 
-/// Moves the traffic of all families, or of none.
+/// Applies a drain. It moves the traffic of all address families, or of none.
 fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -> DrainEffect {
     let position = |name: &ClusterName| pools.iter().position(|pool| pool.name == *name);
     let Some(source) = position(&drain.cluster) else { return DrainEffect::Idle };
@@ -323,7 +332,8 @@ impl FamilyDecision {
         !self.failed_open && self.has_answer()
     }
 
-    /// Takes the pools of the earlier tiers out of the classes, so that they do not answer even if all others fail.
+    /// Removes the pools of the tiers before `tier`, and clears their class, so that they do not answer even if all
+    /// other pools fail.
     fn remove_tiers_before(&mut self, tier: usize) {
         for pool in self.pools.iter_mut().flatten().filter(|pool| pool.tier < tier) {
             pool.class = None;
@@ -331,7 +341,7 @@ impl FamilyDecision {
         }
     }
 
-    /// Returns the health of each tier that has a pool. While the check is ignored, it says nothing about any.
+    /// Returns the health of each tier that has a pool. While the family has failed open, every tier is undecided.
     pub(super) fn tier_health(&self) -> BTreeMap<usize, TierHealth> {
         let mut tiers = BTreeMap::new();
         for (_, pool) in self.pools() {
@@ -374,15 +384,21 @@ impl FamilyDecision {
     fn drain(&mut self, pools: &[Pool], source: usize, destination: Option<usize>) {
         let Some(drained) = &mut self.pools[source] else { return };
         drained.removal = Some(Removal::Drained(destination.map(|index| pools[index].name.clone())));
-        let (tier, replaced) = (drained.tier, std::mem::take(&mut drained.replaces));
+        let tier = drained.tier;
+        let replaced = std::mem::take(&mut drained.replaces);
         if let Some(destination) = destination.and_then(|index| self.pools[index].as_mut()) {
             destination.tier = destination.tier.min(tier);
             destination.replaces.extend(replaced.into_iter().chain([source]));
         }
     }
 
+    /// Chooses the active tiers, and removes the pools of all other tiers.
+    ///
+    /// The first active tier is the first one that has a live pool and no failback delay. If all such tiers have a
+    /// delay, the delays are ignored. Later tiers are added until `minHealthyPercent` of the pools are live.
     pub(super) fn fail_over(&mut self, failover: &FailoverPolicy, delays: &Delays) {
-        // Healthy and placed pools by tier. A pool that was drained to another one lives on in that.
+        // The numbers of healthy and of placed pools, by tier. A pool that was drained to another pool is not counted,
+        // because its destination represents it.
         let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
         {
@@ -393,9 +409,13 @@ impl FamilyDecision {
         let healthy_tiers = || tiers.iter().filter(|(_, (healthy, _))| *healthy > 0).map(|(tier, _)| *tier);
         let undelayed = healthy_tiers().find(|tier| !delays.contains_key(tier));
         let Some(first) = undelayed.or_else(|| healthy_tiers().next()) else { return };
-        let (mut last, mut healthy, mut placed) = (first, 0, 0);
+        let mut last = first;
+        let mut healthy = 0;
+        let mut placed = 0;
         for (tier, counts) in tiers.range(first..) {
-            (last, healthy, placed) = (*tier, healthy + counts.0, placed + counts.1);
+            last = *tier;
+            healthy += counts.0;
+            placed += counts.1;
             if healthy * 100 >= placed * usize::from(failover.min_healthy_percent) {
                 break;
             }
@@ -477,7 +497,8 @@ impl PoolDecision {
 }
 
 impl HealthView {
-    /// Lets addresses that are held down after flapping pass, if their family has no healthy pool without them.
+    /// Marks the addresses that are held down after flapping as passing, if their family has no healthy pool without
+    /// them.
     pub fn lift_hold_downs(&mut self, decider: Decider<'_>, held_down: &[IpAddr]) {
         for family in Family::ALL {
             let held: Vec<_> = held_down.iter().filter(|address| family.contains(**address)).collect();

@@ -18,7 +18,7 @@ use crate::{ClusterName, RecordId, Timestamp, WorkloadKind};
 
 /// The share moves in steps of this many percent.
 const STEP_PERCENT: u8 = 10;
-/// Seconds for replicas to see a change, and for requests that have just resolved a name.
+/// Extra seconds to wait after a TTL, for replicas to see a change and for clients that have just resolved a name.
 const MARGIN: i64 = 1;
 /// Most names that a status lists.
 const MAX_LISTED: usize = 100;
@@ -75,7 +75,7 @@ pub struct DrainStatus {
     pub move_start: Timestamp,
     /// When all of it has moved.
     pub move_end: Timestamp,
-    /// When answers with the previous TTL have expired; `None` until the publishers have the lower one.
+    /// When answers with the previous TTL have expired; `None` until the publishers have published the lower TTL.
     pub ttl_expiry: Option<Timestamp>,
     /// When answers with the cluster have expired; `None` until the publishers have withdrawn it.
     pub answer_expiry: Option<Timestamp>,
@@ -83,7 +83,7 @@ pub struct DrainStatus {
     pub blocked: Vec<String>,
 }
 
-/// The publishers' word that they hold the content of a drain's current phase.
+/// The confirmation that the publishers have published the content of a drain's current phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Confirmation {
     /// A TTL that the publishers cannot lower, such as that of a load-balancer alias; otherwise 0.
@@ -113,8 +113,14 @@ impl Drain {
 
     /// A drain of all records with the default timing.
     pub fn new(cluster: ClusterName) -> Self {
-        let (namespaces, records) = (Vec::new(), Vec::new());
-        Self { cluster, to: None, namespaces, records, over: Self::DEFAULT_OVER, ttl: Self::DEFAULT_TTL }
+        Self {
+            cluster,
+            to: None,
+            namespaces: Vec::new(),
+            records: Vec::new(),
+            over: Self::DEFAULT_OVER,
+            ttl: Self::DEFAULT_TTL,
+        }
     }
 
     /// Whether the drain applies to a record.
@@ -131,7 +137,8 @@ impl Drain {
             && kind.is_none_or(|kind| kind == record.workload_kind())
     }
 
-    /// Splits an entry of `records` into kind, namespace and name. Only a kind has capitals.
+    /// Splits an entry of `records` into kind, namespace and name. `Service/web` and `shop/web` are not ambiguous,
+    /// because only a kind has capital letters.
     pub fn split_entry(entry: &str) -> (Option<WorkloadKind>, Option<&str>, &str) {
         let with_kind = entry.split_once('/').and_then(|(kind, rest)| Some((Some(WorkloadKind::parse(kind)?), rest)));
         let (kind, rest) = with_kind.unwrap_or((None, entry));
@@ -152,7 +159,9 @@ impl Drain {
         };
         let mut next = self.edited(generation, current);
         next.blocked = facts.blocked.iter().take(MAX_LISTED).cloned().collect();
-        if let Some((confirmation, at)) = facts.confirmation.filter(|_| generation == current.observed_generation) {
+        if generation == current.observed_generation
+            && let Some((confirmation, at)) = facts.confirmation
+        {
             let expiry = |ttl: Ttl| at.plus_seconds(i64::from(ttl.max(confirmation.fixed_ttl)) + MARGIN);
             next.ttl_expiry.get_or_insert(expiry(facts.longest_ttl));
             if current.phase == DrainPhase::Waiting {
@@ -187,12 +196,13 @@ impl Drain {
         next
     }
 
-    /// Returns the status for a generation of the spec. An edit keeps the schedule, because the cluster may have been
-    /// stopped, but waits again for caches: it may cover further records.
+    /// Returns the status for a generation of the spec. An edit does not restart the schedule, because the cluster may
+    /// already have been stopped. The drain does wait for caches again, because the edit may cover further records.
     pub fn edited(&self, generation: i64, current: &DrainStatus) -> DrainStatus {
         let mut next = DrainStatus { observed_generation: generation, ..current.clone() };
         if generation != current.observed_generation {
-            (next.ttl_expiry, next.answer_expiry) = (None, None);
+            next.ttl_expiry = None;
+            next.answer_expiry = None;
             if current.phase.is_withdrawn() {
                 next.phase = DrainPhase::Waiting;
             } else {
@@ -287,7 +297,8 @@ impl DrainStatus {
 
     /// The time of each step; the last is `move_end`.
     fn steps(&self) -> impl Iterator<Item = Timestamp> {
-        let (count, length) = (i64::from(100 / STEP_PERCENT), self.move_end.0.saturating_sub(self.move_start.0).max(0));
+        let count = i64::from(100 / STEP_PERCENT);
+        let length = self.move_end.0.saturating_sub(self.move_start.0).max(0);
         (0..count).rev().map(move |left| Timestamp(self.move_end.0.saturating_sub(length / count * left)))
     }
 }

@@ -10,15 +10,15 @@
 //! [`Decider::decide`] runs the steps of a change, also for a record without a policy. Each [`ClientRule`] repeats
 //! all steps on the pools that it selects.
 //!
+//! Each record is decided twice. The decision with this server's own [`HealthView`] determines its answers to queries.
+//! The decision with the leader's published `HealthView` determines the content of the zone, and so its serial, its
+//! transfers and what publishers write.
 //! `minEndpoints` also applies to the destination of a drain: if that has too few endpoints, the traffic goes to the
 //! pools that have enough. If all checks fail, the minimum has no effect.
 //!
 //! If a dual-stack primary fails completely or lacks endpoints, and the standby has only IPv4, the AAAA answer is
 //! empty. Both families leave a client rule together, and the `to` of a drain applies among the pools that the rule's
 //! clients then get.
-//!
-//! Each record is decided twice. This server's own [`HealthView`] gives its query answers. The view that the leader has
-//! published gives the zone's content, and so its serial, transfers and publishers.
 
 mod answer;
 mod check;

@@ -92,7 +92,7 @@ pub enum WhenNone {
 pub struct FailoverPolicy {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
-    /// Tiers join until this share of their placed pools is healthy.
+    /// Further tiers become active until this share of the placed pools in the active tiers is healthy.
     pub min_healthy_percent: u8,
     /// How long a preferred tier must be healthy before traffic returns to it.
     pub failback_delay: Duration,
@@ -164,7 +164,7 @@ pub struct ExternalTarget {
 pub struct PolicyStatus {
     /// One entry for each record that the policy governs.
     pub records: Vec<RecordHealth>,
-    /// The same within each of `serve.views`, by name.
+    /// The entries within each of `serve.views`, by the name of the view.
     pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
     /// The pins of its workloads, sorted by workload.
     pub pins: Vec<PinStatus>,
@@ -193,7 +193,7 @@ impl Policy {
     /// Counts the releases that have added fields to the spec since 660c9e76. Linked sites compare it.
     pub const SCHEMA: u32 = 1;
 
-    /// Returns it with the version in its status.
+    /// Returns a copy whose `last_valid` is the given version from the policy's status.
     #[must_use]
     pub fn with_last_valid(&self, policy: Arc<Self>, generation: Option<i64>) -> Self {
         Self { last_valid: Some((policy, generation)), ..self.clone() }

@@ -78,9 +78,9 @@ pub enum Exclusion {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReadyEndpoints {
-    /// Those of a Service.
+    /// The number of ready endpoints of a Service.
     pub total: Option<u32>,
-    /// Those of the Services behind each host of an Ingress, by host in normal form.
+    /// The number of ready endpoints of the Services behind each host of an Ingress, by host in normal form.
     pub by_host: BTreeMap<String, u32>,
 }
 
@@ -158,8 +158,8 @@ impl Pool {
         self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
     }
 
-    /// Whether its addresses are probed. A cordoned cluster is, so that it can return at once. Backends that are down
-    /// are not, because a restart would then count as flapping.
+    /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once. A
+    /// pool whose backends are down is not probed, because a restart would then count as flapping.
     pub fn is_probed(&self) -> bool {
         !self.is_expired && !self.backends.are_down()
     }

@@ -29,7 +29,7 @@ impl TierState {
         Self { failed, recovering, active }
     }
 
-    /// Returns the delays. Older releases also list failed tiers after the active one, which have none.
+    /// Returns the delays. Older releases also list failed tiers after the active one; those tiers have no delay.
     pub fn delays(&self) -> Delays {
         let failed = self.failed.iter().filter(|tier| self.active.is_none_or(|(first, _)| **tier < first));
         let recovering = self.recovering.iter().map(|(tier, end)| (*tier, Some(*end)));

@@ -55,7 +55,7 @@ impl HealthView {
             || self.rules.values().any(Self::has_delays)
     }
 
-    /// Moves the ends of all delays along with a step of the clock.
+    /// Shifts the ends of all delays, after the clock has jumped by `millis`.
     pub fn shift_delays(&mut self, millis: i64) {
         let tiers = self.ipv6.as_deref_mut().into_iter().chain([&mut self.tiers]);
         for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()) {
@@ -66,7 +66,8 @@ impl HealthView {
         }
     }
 
-    /// Returns the verdict of an address. One that is not in the view is new, unless nothing has been probed yet.
+    /// Returns the verdict of an address. An address that is not listed is new, and so `Pending`. If no listed address
+    /// has passed or failed yet, it is `Unknown` instead.
     pub fn verdict(&self, address: IpAddr) -> AddressVerdict {
         Self::verdict_in(&self.addresses, address)
     }
@@ -80,7 +81,10 @@ impl HealthView {
 
     /// Returns the state of the tiers for a family.
     pub fn tiers_of(&self, family: Family) -> &TierState {
-        self.ipv6.as_deref().filter(|_| family == Family::V6).unwrap_or(&self.tiers)
+        match self.ipv6.as_deref() {
+            Some(ipv6) if family == Family::V6 => ipv6,
+            _ => &self.tiers,
+        }
     }
 
     /// Returns the states for all families.

@@ -24,11 +24,11 @@ pub type Delays = BTreeMap<usize, Option<Timestamp>>;
 /// What is known about the pools of a tier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TierHealth {
-    /// None has been read or probed yet, or an operator has taken them out.
+    /// No pool has been read or probed yet, or an operator has taken the pools out.
     Undecided,
-    /// One has failed, and none is healthy.
+    /// At least one pool has failed, and none is healthy.
     Failed,
-    /// One is healthy.
+    /// At least one pool is healthy.
     Healthy,
 }
 
@@ -95,7 +95,8 @@ impl DelayInputs<'_> {
         (delays, deadline)
     }
 
-    /// Only a tier that served gets a delay, so a first start, a corrected check and the end of failing open start none.
+    /// Starts a delay for each failed tier that this server was serving. Other tiers get none, so no delay follows the
+    /// first start of a server, the correction of a check or the end of failing open.
     fn start(&self, delays: &mut Delays) {
         let failed = self.shared.served_here.iter().filter(|tier| self.health(**tier) == TierHealth::Failed);
         delays.extend(failed.map(|tier| (*tier, None)));
@@ -118,7 +119,7 @@ impl DelayInputs<'_> {
         }
     }
 
-    /// A delay begins to run when its tier is healthy, and begins anew after each failure.
+    /// Returns the new end of a delay. A delay starts to run when its tier is healthy, and restarts after each failure.
     fn next_end(&self, tier: usize, end: Option<Timestamp>) -> Option<Timestamp> {
         let latest = after(self.now, self.failover.failback_delay);
         match (self.health(tier), end) {
@@ -143,7 +144,8 @@ impl DelayInputs<'_> {
         by_policy.into_iter().chain(by_leader).min()
     }
 
-    /// A delay lasts only while a later tier has the traffic. Two tiers that fail together thus get none.
+    /// Ends the delays for which no later tier can keep the traffic. For example, if both tiers of a record fail
+    /// together, neither gets a delay.
     fn end_without_later_tier(&self, delays: &mut Delays) {
         if self.health.is_empty() {
             // The pools have not been read.

@@ -1,9 +1,10 @@
 //! When traffic returns to a preferred tier.
 //!
-//! A tier *serves* while one of its pools is in the answer and healthy. Traffic leaves a tier at once, at each server
-//! on its own. Two kinds of memory keep it from returning, and servers share both:
+//! A tier *serves* while one of its pools is in the answer and healthy. When a tier fails, each server moves traffic
+//! away from it at once, without coordination. Two kinds of state keep the traffic from returning, and servers share
+//! both:
 //!
-//! | Memory | Belongs to | Ends | Rules |
+//! | State | Belongs to | Ends | Rules |
 //! |---|---|---|---|
 //! | delay | one tier of a record, in one view and address family | after `failbackDelay` | [`DelayInputs::advance`] |
 //! | [`Pin`] | a workload with `failback: Manual` | when a person names its ID in `resume` | [`PinInputs::advance`] |

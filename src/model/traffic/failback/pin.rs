@@ -22,8 +22,8 @@ use crate::{
 
 /// The shortest failover that pins a workload.
 const PIN_DELAY: Duration = Duration::from_secs(30);
-/// A site that began to serve a tier less than this before another site's pin takes the pin. Their reports have
-/// crossed, or their clocks differ.
+/// A site takes another site's pin if it began to serve an earlier tier less than this long before the pin was created.
+/// In that case the reports of the two sites have crossed, or their clocks differ.
 const CROSSING_TIME: Duration = Duration::from_secs(10);
 /// How long a pin outlives its policy, which a sync from Git may delete and create again.
 const ORPHAN_TIME: Duration = Duration::from_hours(1);
@@ -31,10 +31,11 @@ const ORPHAN_TIME: Duration = Duration::from_hours(1);
 /// The ID of a [`Pin`], such as `f3a9c7`.
 pub type PinId = Arc<str>;
 
-/// Keeps a workload's traffic from the tiers before those of some pools.
+/// Keeps a workload on the pools that it has failed over to, by excluding all tiers before theirs.
 ///
-/// Of all pins of a workload, only the greatest counts: the newest, and its ended version if there is one. Servers
-/// thus agree in whatever order they learn of pins, and an old report or state directory restores none.
+/// Of all pins of a workload, only the greatest counts. That is the newest pin, and an ended pin is greater than the
+/// same pin before it ended. Servers thus agree in whatever order they learn of pins, and an old report or state
+/// directory cannot revive one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pin {
@@ -48,11 +49,11 @@ pub struct Pin {
     pub since: Timestamp,
     /// The pools that served then.
     pub pools: BTreeSet<ClusterName>,
-    /// Their tier then. It counts only if they have all been removed since.
+    /// The tier of those pools at that time. It is used only if all of them have since been removed.
     pub tier: usize,
 }
 
-/// The part that a server has in the pins of one workload.
+/// The role of a server in deciding about the pins of one workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PinRole {
     /// The policy is a file, so the server has pins of its own.
@@ -102,7 +103,7 @@ pub struct PinState {
     pub unpinned: Option<ServedSince>,
     /// Since when no policy has referred to the workload.
     pub orphaned_since: Option<Timestamp>,
-    /// When the state changes without any input.
+    /// The time at which the state changes even if no input does.
     pub deadline: Option<Timestamp>,
 }
 
@@ -115,7 +116,7 @@ pub struct PinInputs<'a> {
     pub policy: Option<&'a Policy>,
     /// The IDs in `resume` of the copy in force and of the local one.
     pub resumed: &'a BTreeSet<PinId>,
-    /// The part of this server.
+    /// The role of this server.
     pub role: PinRole,
     /// The greatest pin in the policy's status and in this site's report.
     pub stored: Option<&'a Pin>,
@@ -125,7 +126,7 @@ pub struct PinInputs<'a> {
     pub served_by_site: Option<ServedSince>,
     /// The tier that serves at this server.
     pub serving_tier: Option<usize>,
-    /// Set if that is not the first.
+    /// Set if the serving tier is not the first tier.
     pub failover: Option<&'a Failover>,
     /// Returns the tier of a pin's pools in the present policy.
     pub tier_of: &'a dyn Fn(&Pin) -> usize,
@@ -134,8 +135,8 @@ pub struct PinInputs<'a> {
 }
 
 impl Pin {
-    /// Returns the best tier that one of its pools has now. `tiers` has the pools that the workload has, and `listed`
-    /// finds any other that a tier selects.
+    /// Returns the best tier that any of the pin's pools is in now. `tiers` has the tiers of the workload's current
+    /// pools. For any other pool, `listed` returns the tier that selects it.
     pub fn tier_among(
         &self,
         tiers: &BTreeMap<ClusterName, usize>,
@@ -151,7 +152,7 @@ impl Pin {
 }
 
 impl Failover {
-    /// Returns the failover to the later tier. Two to the same tier unite.
+    /// Returns the failover with the later tier. If both have the same tier, their pools are combined.
     #[must_use]
     pub fn merge(mut self, other: Self) -> Self {
         if self.tier != other.tier {
@@ -174,7 +175,7 @@ impl PinState {
         self.proposed.as_ref().or(self.taken.as_ref())
     }
 
-    /// Moves the times that this server has measured along with a step of its clock.
+    /// Shifts the times that this server has measured, after its clock has jumped by `millis`.
     pub fn shift(&mut self, millis: i64) {
         let tiers = self.served.iter_mut().chain(&mut self.unpinned);
         for time in tiers.map(|served| &mut served.since).chain(&mut self.orphaned_since) {
@@ -240,8 +241,8 @@ impl PinInputs<'_> {
         state.taken = state.taken.take().max(ended);
     }
 
-    /// A site takes another's pin unless it has served an earlier tier at all times since. In that case one of the
-    /// two was cut off, and neither can know which.
+    /// A site takes another site's pin, unless it has served an earlier tier continuously since before the pin was
+    /// created. In that case one of the two sites was cut off, and neither can know which.
     fn consider_foreign_pin(&self, state: &mut PinState) {
         let Some(pin) = self.foreign.filter(|pin| Some(*pin) > state.taken.as_ref()) else { return };
         let tier = (self.tier_of)(pin);

@@ -15,7 +15,8 @@ use crate::{ClusterName, RecordId, Timestamp};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct FailbackReport {
-    /// The workload's records by view and by host. The name is empty for all views together, and for no host.
+    /// The workload's records, by view and then by host. The empty view stands for all views together, and the empty
+    /// host for the record without a host.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub records: BTreeMap<Arc<str>, BTreeMap<Arc<str>, RecordReport>>,
     /// The newest pin that the site has taken, which may have ended.
@@ -42,7 +43,7 @@ pub struct FamilyReport {
     /// The pools whose tier has a delay, with its end as in [`Delays`](super::Delays).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub delayed: BTreeMap<ClusterName, Option<Timestamp>>,
-    /// The same within each client rule, by name.
+    /// The serving and delayed pools within each client rule, by the name of the rule.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub rules: BTreeMap<Arc<str>, Self>,
 }
@@ -68,7 +69,7 @@ pub enum PinEffect {
     Active,
     /// Its pools are in the first tier now, so it removes nothing.
     Void,
-    /// It is another site's, and this site keeps serving an earlier tier.
+    /// The pin comes from another site, and this site keeps serving an earlier tier.
     Refused,
     /// A person has ended it.
     Ended,

@@ -1,25 +1,27 @@
-//! Words of others in our messages: values of objects, answers of servers, errors of libraries.
+//! Prepares untrusted text for messages: field values of objects, responses of servers and errors of libraries. Also
+//! suggests corrections for misspelt names.
 
 use std::{borrow::Cow, error::Error, fmt};
 
-/// Longest value that a message repeats, in characters.
+/// The maximum length of a value that a message quotes, in characters.
 const LONGEST_VALUE: usize = 120;
 
-/// Longest words of a server or a library in a message, in characters.
-const LONGEST_SPEECH: usize = 600;
+/// The maximum length of a server's response or a library's error that a message quotes, in characters.
+const LONGEST_ERROR: usize = 600;
 
-/// What kube and hyper put before the cause of a failed request. It only names their layers.
+/// The prefixes that kube and hyper put before the cause of a failed request. They only name layers of the client.
 const CLIENT_LAYERS: [&str; 3] = ["ServiceError: ", "client error (Connect): ", "client error (SendRequest): "];
 
-/// An error that rustls has no message for, and ours. Go clients such as kubectl accept these certificates.
+/// A rustls error that has no readable message, and the message that replaces it. Go clients such as kubectl accept
+/// these certificates.
 const CA_AS_SERVER: (&str, &str) = (
     "Other(OtherError(CaUsedAsEndEntity))",
     "it is a CA certificate (basicConstraints CA:TRUE), which cannot identify a server; give the server a certificate \
      with CA:FALSE, which that CA can sign",
 );
 
-/// Prints a text on one line, with its control and invisible characters escaped: what comes from objects and files must
-/// not end a line, reorder it or control a terminal.
+/// Displays text on one line, with control and invisible characters escaped. Text from objects and files must not be
+/// able to end a line, reorder it or control a terminal.
 #[derive(Debug, Clone, Copy)]
 pub struct OneLine<'a>(pub &'a str);
 
@@ -63,17 +65,18 @@ pub fn escape_invisible(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// A value that somebody wrote into an object or a file, cut if it is too long to be repeated.
+/// Truncates a value from an object or a file, so that a message can quote it.
 pub fn shorten(text: &str) -> String {
     cut(text, LONGEST_VALUE)
 }
 
-/// What a server or a library said, on one line, and cut if it is too long for a message.
+/// Puts a server's response or a library's error on one line, and truncates it so that a message can quote it.
 pub fn said(text: &str) -> String {
-    cut(&text.trim().replace(is_unprintable, " "), LONGEST_SPEECH)
+    cut(&text.trim().replace(is_unprintable, " "), LONGEST_ERROR)
 }
 
-/// An error with its causes, as [`said`]. Many errors repeat their cause in their own words; it is not told twice.
+/// Formats an error with its chain of causes, and applies [`said`]. Many errors include the message of their cause,
+/// which is then not repeated.
 pub fn causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
@@ -95,7 +98,7 @@ fn cut(text: &str, longest: usize) -> String {
     }
 }
 
-/// The known word that is most like a misspelt one, if any is.
+/// Returns the known name that is most similar to a misspelt one, if any is similar enough.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let likeness = |candidate: &str| strsim::jaro_winkler(&word.to_ascii_lowercase(), &candidate.to_ascii_lowercase());
     let best = known.into_iter().map(|candidate| (likeness(candidate), candidate));
@@ -105,7 +108,8 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
         .map(|(_, candidate)| candidate)
 }
 
-/// Help for a word that is none of the known ones: the one that was most likely meant, else `known KINDS: …` with all.
+/// Returns the help for an unknown name. It suggests the most similar known name, or else lists all as
+/// `known KINDS: …`.
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>, kinds: &str) -> String {
     let known: Vec<&str> = known.into_iter().collect();
     match nearest(word, known.iter().copied()) {
