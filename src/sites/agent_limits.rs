@@ -20,7 +20,10 @@ impl Peer {
     /// The names in an agent's Site that match nothing in its report, such as `namespace shpo`.
     pub fn unmatched_limits(&self) -> Vec<String> {
         let is_known = self.link.role == SiteRole::Agent && self.header().is_some_and(|header| header.is_complete);
-        let Some(report) = self.report.as_ref().filter(|_| is_known) else { return Vec::new() };
+        if !is_known {
+            return Vec::new();
+        }
+        let Some(report) = &self.report else { return Vec::new() };
         if report.scopes.values().flat_map(|scope| scope.lists.values()).any(|state| *state == ListState::Unread) {
             return Vec::new();
         }
@@ -36,13 +39,17 @@ impl Peer {
 pub(crate) fn describe(site: &str, link: &Link) -> String {
     let list = |names: &BTreeSet<Arc<str>>| names.iter().map(|name| &**name).collect::<Vec<_>>().join(", ");
     let namespaces = link.namespaces.as_ref().map(|names| format!(" and spec.namespaces [{}]", list(names)));
-    let (clusters, namespaces) = (list(&link.clusters), namespaces.unwrap_or_default());
+    let clusters = list(&link.clusters);
+    let namespaces = namespaces.unwrap_or_default();
     format!("Site {site} excludes everything outside spec.clusters [{clusters}]{namespaces}")
 }
 
 /// Returns the finding about [`Peer::unmatched_limits`], if there are any.
 pub(crate) fn finding(site: &str, peer: &Peer) -> Option<Diagnostic> {
-    let unmatched = Some(peer.unmatched_limits().join(", ")).filter(|text| !text.is_empty())?;
+    let unmatched = peer.unmatched_limits().join(", ");
+    if unmatched.is_empty() {
+        return None;
+    }
     let message = format!("{}; the agent reports nothing in {unmatched}", describe(site, &peer.link));
     let finding = Diagnostic::new(Reason::OutsideSite, message).about(format!("Site {site}"));
     Some(finding.with_severity(Severity::Warning).help(REMEDY))

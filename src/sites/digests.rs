@@ -44,9 +44,10 @@ impl Digests {
     }
 
     pub(crate) fn set(&mut self, site: &SiteName, key: &StatementKey, statement: Option<&Statement>) {
-        let (digest, part) =
-            (self.0.entry(site.clone()).or_default(), statement.and_then(|statement| hash_and_version(key, statement)));
-        let (before, (hash, version)) = (digest.parts.remove(key).unwrap_or_default().0, part.unwrap_or_default());
+        let digest = self.0.entry(site.clone()).or_default();
+        let part = statement.and_then(|statement| hash_and_version(key, statement));
+        let before = digest.parts.remove(key).unwrap_or_default().0;
+        let (hash, version) = part.unwrap_or_default();
         let sum = if matches!(key, StatementKey::Record(_)) { &mut digest.records } else { &mut digest.objects };
         *sum = sum.wrapping_sub(before).wrapping_add(hash);
         digest.newest_policy = digest.newest_policy.max(version);

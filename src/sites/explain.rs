@@ -16,19 +16,21 @@ const MAX_AGENTS: usize = 3;
 
 impl Sites {
     /// Adds hints to an explanation of the engine.
-    pub fn explain(&self, view: &Inspector<'_>, mut explanation: Explanation) -> Explanation {
-        let record = explanation
-            .record
-            .as_ref()
-            .and_then(|_| name_and_wildcards(&explanation.name).find_map(|owner| view.owner_of(&owner)));
+    pub fn explain(&self, inspector: &Inspector<'_>, mut explanation: Explanation) -> Explanation {
+        let record = if explanation.record.is_some() {
+            name_and_wildcards(&explanation.name).find_map(|owner| inspector.owner_of(&owner))
+        } else {
+            None
+        };
         for (key, conflict) in self.config.conflicts() {
             let spec = self.config.spec_at(key, &conflict.site);
             if spec.is_some_and(|spec| may_affect(key, spec, &explanation, record.as_ref())) {
-                let (kind, name) = (key.kind.as_str(), key.namespaced_name());
+                let kind = key.kind.as_str();
+                let name = key.namespaced_name();
                 explanation.hints.push(format!("{kind} {name}: {conflict}; {}", conflict.remedy()));
             }
         }
-        if let Some(policy) = record.as_ref().and_then(|record| view.traffic().governing_policy(record)) {
+        if let Some(policy) = record.as_ref().and_then(|record| inspector.traffic().governing_policy(record)) {
             let refused =
                 self.edits.findings().filter(|one| one.key().is_some_and(|key| key.namespaced_name() == *policy));
             explanation

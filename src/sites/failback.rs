@@ -1,4 +1,5 @@
-//! Carries the statements about delays and pins between the engine and the reports. The engine has the rules.
+//! Passes statements about failback delays and pins between the engine and the site reports. The rules for failback are
+//! in the engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +12,7 @@ use mcdns_model::{RecordId, site::SiteName, traffic::failback::FailbackReport};
 
 use crate::{EngineChanges, Roster};
 
-/// This site's statements, and those of any site that the engine has not received yet.
+/// This site's failback statements, and the statements from reports that the engine has not received yet.
 #[derive(Debug, Default)]
 pub struct SharedFailbacks {
     own: BTreeMap<RecordId, Arc<FailbackReport>>,
@@ -35,14 +36,15 @@ impl SharedFailbacks {
         self.received.push((site.clone(), workload.clone(), report.cloned()));
     }
 
-    /// Adds the received statements to `changes`, and which reports are current.
+    /// Adds the received statements and the set of sites with current reports to `changes`.
     pub(crate) fn resolve(&mut self, roster: &Roster, changes: &mut EngineChanges) {
         changes.failbacks = take(&mut self.received);
         let mut contacts =
             SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };
         for (site, peer) in roster.servers() {
             let Some(header) = peer.header() else { continue };
-            // After a rollback, the shards that the older release has not rewritten still have these statements.
+            // A site that was rolled back to an older release may still have failback statements in the shards that it
+            // has not rewritten. It therefore counts as outdated, not as in contact.
             if header.policy_schema.is_none() {
                 contacts.outdated.insert(site.clone());
             } else if peer.is_in_contact() && header.is_complete {

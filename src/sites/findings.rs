@@ -9,8 +9,8 @@ use mcdns_model::{
 
 use crate::{Roster, agent_limits, facts::near_limit};
 
-/// Returns the finding for a site whose merge has reached the limit of rounds.
-pub(crate) fn unsettled(site: &str) -> Diagnostic {
+/// Returns the finding for a site whose merge did not converge within the maximum number of rounds.
+pub(crate) fn not_converged(site: &str) -> Diagnostic {
     let message = "merging the reports of linked sites did not settle, so answers may lag behind those reports";
     Diagnostic::new(Reason::SitesUnsettled, message)
         .about(format!("Site {site}"))
@@ -46,7 +46,8 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         let cause = is_outage.then(|| Cause::Site(site.into()));
         findings.push(Diagnostic { cause, ..finding.with_severity(severity).help(help) });
     };
-    let (own, coordinator) = (roster.name(), roster.coordinator());
+    let own = roster.name();
+    let coordinator = roster.coordinator();
     if roster.is_known() && roster.awaits_link() {
         add(
             own,

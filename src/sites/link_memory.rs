@@ -53,7 +53,8 @@ impl LinkMemory {
         true
     }
 
-    /// Returns the links in force, given those whose Sites exist.
+    /// Returns the links that apply. `links` has those whose Site objects exist; this adds the remembered links whose
+    /// Site was deleted without `mcdns unlink`.
     pub fn complete(&mut self, own: &str, mut links: Links) -> Links {
         let Some(own_link) = links.get(own).or(self.known.get(own)).cloned() else { return links };
         self.note_ended(&own_link.unlinked);

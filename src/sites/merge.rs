@@ -35,7 +35,7 @@ use crate::{
 pub enum SiteEvent {
     /// The name with which this site is linked. The settings may omit or misspell it.
     Name(SiteName),
-    /// The links in force; see [`LinkMemory`](crate::LinkMemory).
+    /// The links that currently apply; see [`LinkMemory`](crate::LinkMemory).
     Links(Links),
     /// A report of another site that has passed validation. It clears an earlier [`SiteEvent::Refused`].
     Report(SiteName, Version),
@@ -103,10 +103,10 @@ struct SelfCheck {
 /// Whether the rounds of [`Sites::resolve`] and engine steps reach a stable result.
 #[derive(Debug, Default)]
 struct Convergence {
-    /// Work remained after the last round of the latest input.
-    is_unsettled: bool,
-    /// The number of such inputs since the process started.
-    unsettled_inputs: u64,
+    /// The latest input did not converge: work remained after its last round.
+    has_work_left: bool,
+    /// The number of inputs that did not converge since the process started.
+    unconverged_inputs: u64,
 }
 
 impl Sites {
@@ -117,7 +117,7 @@ impl Sites {
         this
     }
 
-    /// Starts from a single reading of the host, as commands do.
+    /// Builds the state from one snapshot of the host. CLI commands use this, because they do not watch the host.
     pub fn from_events(options: SiteOptions, own_report: Option<Arc<SiteReport>>, events: Vec<SiteEvent>) -> Self {
         let mut this = Self::new(options);
         this.roster.own_report = own_report;
@@ -213,7 +213,8 @@ impl Sites {
 
     /// Merges new `local` observations with the reports of all sites, and returns the input for the engine's next step.
     pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
-        let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
+        let roster = &self.roster;
+        let is_dirty = take(&mut self.is_dirty);
         self.operations.observe_drains(&engine.facts().options().system_namespace, &local);
         self.edits.filter(engine, &mut local);
         self.config.observe(roster, engine, &mut local, now);
@@ -275,16 +276,17 @@ impl Sites {
             || has_edits
     }
 
-    /// Records whether the rounds for one input ended with no work left. Returns true if that changes the findings.
-    pub fn record_settled(&mut self, is_settled: bool) -> bool {
-        let is_unsettled = !is_settled;
-        self.convergence.unsettled_inputs += u64::from(is_unsettled);
-        std::mem::replace(&mut self.convergence.is_unsettled, is_unsettled) != is_unsettled
+    /// Records whether the rounds for one input converged, that is, ended with no work left. Returns true if that
+    /// changes the findings.
+    pub fn record_settled(&mut self, has_converged: bool) -> bool {
+        let has_work_left = !has_converged;
+        self.convergence.unconverged_inputs += u64::from(has_work_left);
+        std::mem::replace(&mut self.convergence.has_work_left, has_work_left) != has_work_left
     }
 
     /// The number of inputs since the process started that still had work left after the last round.
     pub fn unsettled_inputs(&self) -> u64 {
-        self.convergence.unsettled_inputs
+        self.convergence.unconverged_inputs
     }
 
     /// Returns the header for this site's report, or `None` if the site is not linked.
@@ -392,7 +394,9 @@ impl Sites {
         .concat();
         all.extend(findings::about_withheld(roster));
         all.extend(self.edits.findings().cloned());
-        all.extend(self.convergence.is_unsettled.then(|| findings::unsettled(roster.name())));
+        if self.convergence.has_work_left {
+            all.push(findings::not_converged(roster.name()));
+        }
         all
     }
 
@@ -423,11 +427,12 @@ impl Sites {
         let report = match self.roster.peers.get(site).filter(|peer| peer.link.role == SiteRole::Server) {
             Some(peer) if peer.report.is_none() => return,
             Some(peer) => peer.report.as_ref(),
-            None => self.roster.own_report().filter(|_| is_own),
+            None if is_own => self.roster.own_report(),
+            None => None,
         };
-        let changes = match report.filter(|_| self.roster.is_server()) {
-            Some(report) => self.received.entry(site.clone()).or_default().replace(report),
-            None => self.received.remove(site).unwrap_or_default().replace(&SiteReport::default()),
+        let changes = match report {
+            Some(report) if self.roster.is_server() => self.received.entry(site.clone()).or_default().replace(report),
+            _ => self.received.remove(site).unwrap_or_default().replace(&SiteReport::default()),
         };
         self.facts.config_deletions.receive(site, is_own, &changes);
         for (key, statement) in &changes {

@@ -40,7 +40,8 @@ pub struct Peer {
     pub report: Option<Arc<SiteReport>>,
     /// Whether its heartbeats arrive.
     pub contact: Contact,
-    /// Its report has been current since this process started, or the site was silent even before.
+    /// This replica need not wait for a newer report of the site. Either the site's report has been current at some
+    /// time since this process started, or the state directory shows that the site was already silent or leaderless.
     is_accounted_for: bool,
     /// The reason why a newer report was refused, if one was.
     pub refusal: Option<String>,
@@ -66,7 +67,8 @@ impl Peer {
         self.report.as_ref()?.site.as_ref()
     }
 
-    /// Whether its cluster runs, but invalid tokens keep its reports away. It may have names that this site lacks.
+    /// Whether the peer's API server is up but rejects this site's token, and no current report of the peer arrives.
+    /// The peer may then have names that this site lacks.
     pub fn needs_tokens(&self) -> bool {
         self.rejects_token && self.contact != Contact::Heard
     }
@@ -92,7 +94,8 @@ impl Peer {
         if has_epoch_of(&self.link, &report)
             && self.report.as_ref().is_none_or(|known| known.sequence <= report.sequence)
         {
-            (self.report, self.refusal) = (Some(report), None);
+            self.report = Some(report);
+            self.refusal = None;
         }
     }
 }
@@ -173,8 +176,8 @@ impl Roster {
         })
     }
 
-    /// Whether another server may have changed its report while this whole site was down. A replica that starts beside
-    /// a running one learns what matters from its own site.
+    /// Whether another server may have changed its report while this whole site was down. This is false while this site
+    /// has a running leader that has finished starting, because a new replica can then rely on that leader's report.
     pub fn may_have_old_reports(&self) -> bool {
         let has_ready_leader = self.is_running && self.own_header().is_some_and(|header| !header.is_starting);
         !has_ready_leader && self.servers().any(|(_, peer)| !peer.is_accounted_for)
@@ -198,7 +201,7 @@ impl Roster {
     /// The groups of settings in which another server differs from this site. It compares the two reports, because a
     /// command or a host-only server does not run with the settings of its site.
     pub fn differences<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a str> {
-        let own = self.own_header().filter(|_| peer.link.role == SiteRole::Server);
+        let own = if peer.link.role == SiteRole::Server { self.own_header() } else { None };
         own.zip(peer.header()).into_iter().flat_map(|(own, other)| {
             (own.settings.iter())
                 .filter_map(|(topic, digest)| (other.settings.get(topic)? != digest).then_some(&**topic))
@@ -216,27 +219,33 @@ impl Roster {
 
     /// The highest coordinator term in any server's Site object or report, and the site that holds it.
     pub fn highest_term(&self) -> Option<(u64, &SiteName)> {
-        let own = self.own_link().filter(|_| self.is_server()).map(|link| (link.coordinator_term, self.name()));
+        let own = self
+            .own_link()
+            .filter(|link| link.role == SiteRole::Server)
+            .map(|link| (link.coordinator_term, self.name()));
         let linked = self.servers().map(|(name, peer)| (peer.link.coordinator_term, name)).chain(own);
         let headers = self.servers().filter_map(|(_, peer)| peer.header()).chain(self.own_header());
         let reported = headers.filter_map(|header| header.coordinator.as_ref()).map(|(term, name)| (*term, name));
         linked.chain(reported).filter(|(term, _)| *term > 0).max()
     }
 
-    /// The links in force, including that of this site.
+    /// The links that currently apply, including this site's own link.
     pub(crate) fn links(&self) -> impl Iterator<Item = (&SiteName, &Link)> {
         self.peers.iter().map(|(name, peer)| (name, &peer.link)).chain(self.own_link().map(|link| (self.name(), link)))
     }
 
     /// Replaces the links. A peer keeps its report only if its epoch and role are unchanged.
     pub(crate) fn set_links(&mut self, mut links: Links) {
-        (self.is_known, self.own_link) = (true, links.remove(self.name()));
+        self.is_known = true;
+        self.own_link = links.remove(self.name());
         self.ignored.clear();
         if !self.is_linked() {
             self.unlinked.clear();
+            self.peers.clear();
+            return;
         }
         let mut before = std::mem::take(&mut self.peers);
-        for (name, link) in links.into_iter().filter(|_| self.own_link.is_some()) {
+        for (name, link) in links {
             let known =
                 before.remove(&name).filter(|peer| (peer.link.epoch, peer.link.role) == (link.epoch, link.role));
             self.peers.insert(name, Peer { link, ..known.unwrap_or_default() });

@@ -14,7 +14,7 @@ use mcdns_model::{
 
 use crate::{Roster, digests::stable_hash};
 
-/// A report has at most this many records: those with the lowest keys. It must be the same in all releases.
+/// A report lists at most this many records, those with the lowest keys. The limit must be the same in all releases.
 const MAX_RECORDS: usize = 256;
 
 /// Returns the tiers for this site's report.
@@ -29,7 +29,7 @@ fn key(view: &str, record: &RecordId) -> String {
     format!("{:08x}", stable_hash(format!("{view}/{record}").as_bytes()))
 }
 
-/// Since when each record has differed from each other server.
+/// For each other server, the time at which each record began to differ from this site.
 #[derive(Debug, Default)]
 pub struct Differences(BTreeMap<SiteName, BTreeMap<String, Duration>>);
 
@@ -44,7 +44,8 @@ impl Differences {
         now: Duration,
         delay: Duration,
     ) -> Vec<Diagnostic> {
-        let (mut before, mut findings) = (std::mem::take(&mut self.0), Vec::new());
+        let mut before = std::mem::take(&mut self.0);
+        let mut findings = Vec::new();
         for (site, peer) in roster.servers().filter(|(_, peer)| peer.contact == Contact::Heard) {
             let Some(theirs) = peer.header().and_then(|header| header.tiers.as_ref()) else { continue };
             let since = differing(own, theirs, &before.remove(site).unwrap_or_default(), now);
@@ -58,7 +59,8 @@ impl Differences {
     }
 }
 
-/// Returns the keys that differ, each with the time since when. Keys beyond the end of a full list are unknown.
+/// Returns the keys whose tiers differ, each with the time at which the difference began. A list with [`MAX_RECORDS`]
+/// entries may be truncated, so keys after its last one are not compared.
 fn differing(
     own: &ServedTiers,
     theirs: &ServedTiers,
@@ -74,7 +76,8 @@ fn differing(
 fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&String) -> bool) -> Option<Diagnostic> {
     let inspector = engine.inspect();
     let due = inspector.active_tiers().filter(|(view, record, _)| is_due(&key(view, record)));
-    // A dispute about a pin has its own finding, and no firewall is to blame.
+    // Skip records whose pin the sites disagree about. They have their own finding, and the hint about a firewall would
+    // be wrong.
     let mut records = due.filter(|(_, record, _)| !inspector.has_disputed_pin(record));
     let (view, record, own) = records.next()?;
     let theirs = theirs.get(&key(view, record)).copied().unwrap_or_default();

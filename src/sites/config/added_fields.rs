@@ -46,7 +46,8 @@ impl AddedFields {
         (self != Self::default()).then_some(self)
     }
 
-    /// Returns a copy with these fields, and without those that `failback: Manual` excludes.
+    /// Returns `copy` with these fields set. `failback: Manual` cannot be combined with a failback delay or a minimum
+    /// healthy percentage, so it resets both to zero.
     pub(super) fn add_to(&self, copy: &SiteCopy) -> SiteCopy {
         let mut copy = copy.clone();
         if let Resource::TrafficPolicy(policy) = &mut Arc::make_mut(&mut copy.content.object).resource {

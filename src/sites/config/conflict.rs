@@ -8,7 +8,8 @@ use mcdns_model::{
     site::SiteName,
 };
 
-/// How long a fallback has a finding. The deletion may be intended, so the finding must end without a command.
+/// How long the finding about a fallback is shown. The deletion may be intended, so the finding must end without a
+/// command.
 const FALLBACK_SECONDS: i64 = 3600;
 
 /// A copy that differs from the newest.
@@ -16,7 +17,7 @@ const FALLBACK_SECONDS: i64 = 3600;
 pub struct Conflict {
     /// The site of the copy.
     pub site: SiteName,
-    /// The site of the newest copy. That of a Drain may have been deleted since.
+    /// The site of the newest copy. For a Drain, that copy may have been deleted since it won.
     pub winner: SiteName,
     pub(super) cause: Cause,
 }
@@ -25,14 +26,14 @@ pub struct Conflict {
 pub(super) enum Cause {
     Older,
     Invalid,
-    /// It is older, but applies at its site because of `site.copies: own`.
+    /// The copy is older, but applies at its site because of `site.copies: own`.
     Preferred,
-    /// It is a Drain, and the copy that superseded it is gone.
+    /// The object is a Drain, and the copy that superseded this one has been deleted.
     DrainEnded,
 }
 
 impl Conflict {
-    /// Whether the copy is out of force at its own site.
+    /// Whether the copy has no effect, even at its own site.
     pub fn is_superseded(&self) -> bool {
         self.cause != Cause::Preferred
     }

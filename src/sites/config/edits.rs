@@ -1,4 +1,5 @@
-//! Refuses an edit of a TrafficPolicy that adds a reference without a match, and displaces a pool or a target.
+//! Refuses an edit of a TrafficPolicy that adds a reference that matches nothing, if the policy also loses a pool or a
+//! target through that edit.
 //!
 //! Such an edit is usually a typo, and would move traffic. The previous version replaces it before copies are merged, so
 //! the engine, the state directory and other sites see only accepted versions. That also applies at a site without links.
@@ -51,8 +52,8 @@ impl PolicyEdits {
             let edit = Edit { before, after, object: object.clone() };
             if let Some(refusal) = edit.refusal(engine, key, self.has_all_clusters) {
                 let object = Arc::make_mut(object);
-                (object.resource, object.object_generation) =
-                    (Resource::TrafficPolicy(edit.before.clone()), generation);
+                object.resource = Resource::TrafficPolicy(edit.before.clone());
+                object.object_generation = generation;
                 self.refused.insert(key.clone(), (edit, refusal));
             }
         }
@@ -80,7 +81,8 @@ impl PolicyEdits {
 impl Edit {
     fn refusal(&self, engine: &Engine, key: &ObjectKey, has_all_clusters: bool) -> Option<Diagnostic> {
         let origin = self.object.origin.as_ref();
-        // A directory has no initial sync, and the other objects were saved together with a file's previous version.
+        // An edit from a file need not wait for the clusters: a directory has no initial sync, and the objects that the
+        // policy refers to were saved together with the file's previous version.
         let are_read = has_all_clusters || origin.is_some();
         let mut refusal = engine.inspect().refusal_of_edit(&self.before, &self.after, are_read)?;
         refusal.note_retained(Retained::LastValidVersion);

@@ -135,7 +135,8 @@ impl SharedConfig {
         if (self.context.is_synced, self.context.leads) != (is_synced, leads) {
             self.dirty.extend(self.conflicts.keys().map(|key| (key.clone(), LocalChange::Unobserved)));
         }
-        (self.context.is_synced, self.context.leads) = (is_synced, leads);
+        self.context.is_synced = is_synced;
+        self.context.leads = leads;
         self.awaits_host &= !is_synced;
     }
 
@@ -305,6 +306,7 @@ impl SharedConfig {
                 let rules = Object::new(Resource::DomainRules(rules.clone()?));
                 Some(Arc::new(Object { uid: object.uid.clone(), origin: object.origin.clone(), ..rules }))
             });
+            // The engine receives the rules of a Domain as a separate object.
             let rules = rules_key(&key).map(|key| Observation { key, object: rules });
             let both = [Observation { key, object: effective.map(|content| content.object) }].into_iter().chain(rules);
             observations.extend(both.filter(|observation| {

@@ -126,9 +126,11 @@ impl SharedObject {
         engine: &Engine,
         now: Timestamp,
     ) -> Decision {
-        let (links, current) = (&context.links, engine.guard().existing_object(key));
+        let links = &context.links;
+        let current = engine.guard().existing_object(key);
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
-        // Only the leader remembers tombstones, because those of a follower would never reach a report.
+        // Only the leader keeps the tombstones from its last decision, because a follower's tombstones would never
+        // reach a report.
         let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
         let mut tombstones = tombstones::merge(statements);
         // An object from a file overrides all copies, but only at this server.
@@ -198,7 +200,8 @@ impl SharedObject {
         tombstones::apply(key, &mut copies, &mut tombstones);
         let superseded = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
         let winner = precedence::newest(&copies, &BTreeSet::new());
-        // Tombstones outlive this process, so they wait until the winner's version is stored for the next leader.
+        // Tombstones outlive this process. If the local copy wins, add them only once its version is stored, so that
+        // the next leader sees the same winner.
         if let Some(winner) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
             tombstones::add(&copies, winner, &mut tombstones);
         }
@@ -234,8 +237,8 @@ impl SharedObject {
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
     }
 
-    /// Returns the fields that the copy which applies lacks only because its release did not know them, with the site
-    /// that they come from. `current` is the object that the engine has.
+    /// If the winning copy comes from a release that does not know the [`AddedFields`], returns the values to add to it
+    /// and the site that they come from. `current` is the object that the engine has.
     fn missing_fields<'a>(
         &self,
         (site, copy): (&'a SiteName, &SiteCopy),
@@ -249,7 +252,8 @@ impl SharedObject {
         if let Some((source, copy)) = newest_with_fields(copies) {
             return Some((source, AddedFields::of(&copy.content.object.resource)?));
         }
-        // The only site with a copy was rolled back.
+        // No copy has the fields. Keep their last known values only if the winner's site runs an older release, as
+        // after a rollback.
         if !links.precedence.outdated.contains(site) {
             return None;
         }
@@ -265,7 +269,8 @@ impl SharedObject {
         self.local.is_none() && (*is_synced && *leads || statements.any(|statement| statement.copy.is_some()))
     }
 
-    /// Records the copy that applies. Returns a fallback if a deletion has put it in force, now or at the `earlier` one.
+    /// Records the copy that applies. Returns a fallback if that copy applies because the previous winner was deleted.
+    /// `earlier` is the fallback from the last decision, which continues while the stamp is unchanged.
     fn track_fallback(
         &mut self,
         applied: Option<(&SiteName, &SiteCopy)>,
@@ -283,7 +288,7 @@ impl SharedObject {
             let is_edit = after.version > before.version && !was_preferred;
             (before.hash != after.hash && !is_edit).then(|| Fallback::new(from, to, now))
         };
-        // The copies of an unlinked site leave on purpose.
+        // Unlinking a site removes its copies on purpose, so that needs no finding.
         fallback.filter(|Fallback { from, .. }| !copies.contains_key(from) && links.has_server(from))
     }
 
@@ -342,8 +347,8 @@ fn saved_copy(key: &ObjectKey, engine: &Engine) -> Option<(SiteName, SiteCopy)> 
     Some((site, SiteCopy { content: content.normalized(), stamp }))
 }
 
-/// Estimates the version of a change that no server has observed. The current time would let an old spec win. An
-/// unstamped copy that `yields` loses to the existing copies.
+/// Estimates the version of a change that no server has observed. The current time would let an old spec win. If
+/// `yields` is set, a copy without a stamp gets a version that loses to the existing copies.
 fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, now: Timestamp) -> i64 {
     let edited = local.sharing.as_ref().and_then(|sharing| sharing.edited);
     match earlier.map(|copy| &copy.stamp).into_iter().chain(local.stamp()).map(Stamp::next_version).max() {
@@ -357,12 +362,14 @@ fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, no
 /// Builds the object for the engine: the winner's spec with the UID and generation of the local copy, which receives
 /// the status. `site` is `None` if the local copy has the winning spec.
 fn effective_content(winner: &SiteCopy, site: Option<&SiteName>, local: Option<Content>) -> Content {
-    let (mut object, mut rules) = (winner.content.object.spec(), winner.content.rules.clone());
+    let mut object = winner.content.object.spec();
+    let mut rules = winner.content.rules.clone();
     if let Some(local) = &local {
         if site.is_none() && local.is_valid() == winner.content.is_valid() {
             return local.clone();
         }
-        (object.uid, object.object_generation) = (local.object.uid.clone(), local.object.object_generation);
+        object.uid.clone_from(&local.object.uid);
+        object.object_generation = local.object.object_generation;
         if let (Resource::Domain(domain), Resource::Domain(written)) = (&mut object.resource, &local.object.resource) {
             let is_refused = winner.content.is_valid() && OwnerName::parse_host(&written.domain, false).is_err();
             domain.refused = is_refused.then(|| written.domain.clone());
@@ -370,7 +377,8 @@ fn effective_content(winner: &SiteCopy, site: Option<&SiteName>, local: Option<C
         }
         if let Some(invalid) = local.rules.as_ref().and_then(|rules| rules.invalid.clone()) {
             let rules = Arc::make_mut(rules.get_or_insert_default());
-            (rules.invalid, rules.is_previous) = (Some(invalid), true);
+            rules.invalid = Some(invalid);
+            rules.is_previous = true;
         }
     }
     let stamp = Some(Stamp { lost_to: None, ..winner.stamp.clone() });

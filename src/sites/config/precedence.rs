@@ -47,9 +47,15 @@ impl Precedence {
     pub(super) fn of<'a>(headers: impl Iterator<Item = (&'a SiteName, &'a SiteHeader)>) -> Self {
         let mut this = Self::default();
         for (site, header) in headers {
-            this.read.extend(header.is_complete.then(|| site.clone()));
-            this.prefer_own.extend(header.prefers_own_copies.then(|| site.clone()));
-            this.outdated.extend(header.policy_schema.is_none().then(|| site.clone()));
+            if header.is_complete {
+                this.read.insert(site.clone());
+            }
+            if header.prefers_own_copies {
+                this.prefer_own.insert(site.clone());
+            }
+            if header.policy_schema.is_none() {
+                this.outdated.insert(site.clone());
+            }
         }
         this
     }

@@ -40,8 +40,8 @@ impl ReportedStatus {
 
     /// Adds a new serial to the report. Returns false if the Domain is in the host, and must be annotated instead.
     pub fn publish_serial(&mut self, engine: &Engine, domain: &str, serial: Serial, digest: u128) -> bool {
-        let (key, is_remote) =
-            (Key::Serial(domain.into()), engine.facts().is_remote_object(&domain_key(engine, domain)));
+        let key = Key::Serial(domain.into());
+        let is_remote = engine.facts().is_remote_object(&domain_key(engine, domain));
         // A pending report already assigns this serial to earlier content, and a serial must not be reused.
         if matches!(self.current().get(&key), Some(Statement::Serial(desired, _)) if serial <= *desired) {
             return true;
@@ -74,7 +74,7 @@ impl ReportedStatus {
                 && engine.facts().host_resource(ResourceKind::PolicyStatus, &name).is_none();
             let object = engine.facts().policy_object(&name).filter(|object| object.is_remote() || awaits_status);
             let status = object.and_then(|_| engine.inspect().policy_health(&name)).filter(|status| !status.is_empty());
-            // The pins are in the workloads' own statements.
+            // Omit the pins: the report has them in a separate failback statement for each workload.
             let verdicts = status.map(|PolicyStatus { records, views, .. }| {
                 Arc::new(Verdicts {
                     records: records.into_iter().map(|health| (health.record, health.view)).collect(),

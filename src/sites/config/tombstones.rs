@@ -25,9 +25,10 @@ fn stamp_order(stamp: &Stamp) -> (i64, &Arc<str>) {
     (stamp.version, &stamp.hash)
 }
 
-/// Returns a stored stamp without its loss, unless the object is a Drain.
+/// Returns a stored stamp. Only Drains stay superseded, so `lost_to` is cleared for all other kinds.
 pub(super) fn read_stamp(key: &ObjectKey, stamp: &Stamp) -> Stamp {
-    Stamp { lost_to: stamp.lost_to.clone().filter(|_| key.kind == ResourceKind::Drain), ..stamp.clone() }
+    let lost_to = if key.kind == ResourceKind::Drain { stamp.lost_to.clone() } else { None };
+    Stamp { lost_to, ..stamp.clone() }
 }
 
 /// Merges the tombstones of several statements. All servers must get the same result, or they would keep rewriting
@@ -39,7 +40,8 @@ pub(super) fn merge<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement
 }
 
 /// Marks a Drain as superseded if it is not newer than its site's tombstone, as after a restore. A newer copy removes
-/// the tombstone, or replaces it if that copy is superseded too. Other kinds lose their marks and tombstones.
+/// the tombstone, or replaces it if that copy is superseded too. For other kinds, this clears `lost_to` and all
+/// tombstones.
 pub(super) fn apply(key: &ObjectKey, copies: &mut Copies, tombstones: &mut Tombstones) {
     if key.kind != ResourceKind::Drain {
         tombstones.clear();
@@ -75,7 +77,7 @@ pub(super) fn record_deletion(site: &SiteName, tombstones: &mut Tombstones) {
     }
 }
 
-/// Whether a Drain is out of force because it has lost.
+/// Whether a copy of a Drain no longer applies because another copy has superseded it.
 ///
 /// A tombstone can arrive through a third site before the winner does. If the winner's site is among the `awaited`,
 /// the drain therefore continues until that site reports its copy or the deletion.

@@ -62,7 +62,8 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
 pub(crate) fn near_limit(role: SiteRole, report: &SiteReport) -> Option<String> {
     let check = |used: usize, limit: usize, unit| (used * 5 >= limit * 4).then(|| format!("{limit} {unit}"));
     let sizes = report.shards.iter().map(|shard| shard.len()).chain(report.statements.iter().map(|shard| shard.len()));
-    let of_agent = report.shards.iter().filter(|_| role == SiteRole::Agent).flat_map(|shard| shard.values());
+    let agent_shards = if role == SiteRole::Agent { &report.shards[..] } else { &[] };
+    let agent_entries = agent_shards.iter().flat_map(|shard| shard.values());
     check(sizes.sum(), shard_limit(role) * ENTRIES_PER_SHARD, "entries")
-        .or_else(|| check(of_agent.map(|entry| export_count(entry)).sum(), MAX_AGENT_EXPORTS, "names and objects"))
+        .or_else(|| check(agent_entries.map(|entry| export_count(entry)).sum(), MAX_AGENT_EXPORTS, "names and objects"))
 }

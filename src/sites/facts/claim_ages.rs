@@ -51,7 +51,7 @@ impl ClaimAges {
         after: Option<&Arc<Entry>>,
         now: Timestamp,
     ) {
-        let before = before.filter(|_| self.by_agent.contains_key(site));
+        let before = if self.by_agent.contains_key(site) { before } else { None };
         let [before, after] =
             [before, after].map(|entry| entry.into_iter().flat_map(|entry| records(entry)).collect::<BTreeSet<_>>());
         for record in before.difference(&after) {
@@ -89,7 +89,7 @@ impl ClaimAges {
     /// Returns the time for this site's report. While the agent's report `is_unread`, no claim counts as ended.
     pub(super) fn first_seen(&self, agent: &SiteName, record: &RecordId, is_unread: bool) -> Option<Timestamp> {
         let claim = self.by_agent.get(agent)?.get(record)?;
-        claim.earliest.filter(|_| is_unread || !claim.entries.is_empty())
+        if is_unread || !claim.entries.is_empty() { claim.earliest } else { None }
     }
 
     /// Returns the effective creation time of each export in an entry.

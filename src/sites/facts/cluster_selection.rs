@@ -85,7 +85,8 @@ pub(super) fn select_clusters(
     for reading in others.flatten().chain(own_readings) {
         by_name.entry(reading.name).or_default().push(reading);
     }
-    let (mut remote, mut findings) = (Remote::default(), Vec::new());
+    let mut remote = Remote::default();
+    let mut findings = Vec::new();
     let mut groups: Vec<Vec<Reading<'_>>> = by_name.into_values().collect();
     for group in &mut groups {
         findings.extend(resolve_name_collision(group));
@@ -122,11 +123,15 @@ pub(super) fn select_clusters(
             remote.clusters.insert(best.name.clone(), remote_cluster(best));
         }
         for other in group.iter().filter(|reading| !reading.is_agent && group.len() > 1) {
-            remote.cordoned.extend(other.fact.cordoned.then(|| other.name.clone()));
+            if other.fact.cordoned {
+                remote.cordoned.insert(other.name.clone());
+            }
             // Unlike a cordon, a Karmada Remedy ends by itself. A silent site could not report that end.
             let has_remedy =
                 other.fact.is_under_traffic_control && roster.peers().get(other.site).is_none_or(is_reporting);
-            remote.under_traffic_control.extend(has_remedy.then(|| other.name.clone()));
+            if has_remedy {
+                remote.under_traffic_control.insert(other.name.clone());
+            }
         }
     }
     (remote, findings)
@@ -164,11 +169,9 @@ fn peer_readings<'a>(
         };
         // A cluster that was already unready keeps its condition, so that its grace period does not restart.
         let was_ready = reading.fact.ready.as_ref().is_some_and(|ready| ready.status == ConditionStatus::True);
-        reading.outage = outage.filter(|_| was_ready).map(|(since, reason)| Condition {
-            status: ConditionStatus::Unknown,
-            since,
-            reason: Some(reason.into()),
-        });
+        if was_ready && let Some((since, reason)) = outage {
+            reading.outage = Some(Condition { status: ConditionStatus::Unknown, since, reason: Some(reason.into()) });
+        }
         reading.is_agent = entries.is_agent();
         reading.is_partial |= reading.is_agent && peer.link.namespaces.is_some();
         Some(reading)

@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | final | the guard at the copy's own site accepted the deletion, or its hold ended | delete the object |
 //! | held | the server holds the deletion | hold it too |
-//! | settling | the guard at the copy's own site has not decided yet | wait |
+//! | settling | the guard at the copy's own site has not decided yet (`deletionGuard.settle`) | wait |
 //!
 //! All servers repeat the final deletions in their reports, because a rebuilt site would forget them.
 
@@ -43,14 +43,15 @@ pub(crate) struct ConfigDeletions {
     copies: BTreeMap<ObjectKey, Vec<KnownCopy>>,
     /// The objects of which a copy was deleted since the last [`ConfigDeletions::resolve`].
     with_deleted_copy: BTreeSet<ObjectKey>,
-    /// The UID hash by key hash of the copies that this site's report lists as held. A new Pod has no other source for
-    /// them.
+    /// The copies that this site's report lists as held, as a map from the hash of the object's key to the hash of the
+    /// copy's UID. A new Pod has no other source for these UIDs.
     recovered: BTreeMap<u32, u32>,
     /// Increases with each change of the final deletions.
     revision: u64,
     /// The newest final deletions, oldest first.
     final_deletions: Arc<Vec<CopyId>>,
-    /// Deletions that only this server accepted. It may have seen only part of a loss that another server holds.
+    /// Deletions that only this server accepted. They are not final, because this server may have seen only part of a
+    /// loss that another server holds.
     unconfirmed: Vec<CopyId>,
     holds: Holds,
     /// The engine's revision of holds that `holds` was computed from; `None` if it must be computed again.
@@ -163,11 +164,14 @@ impl ConfigDeletions {
     /// Updates this server's three lists after a step of the engine.
     pub(super) fn review(&mut self, engine: &Engine, update: &Update) {
         let namespace = &engine.facts().options().system_namespace;
-        let (mut removed, mut existing) = (Vec::new(), BTreeSet::new());
+        let mut removed = Vec::new();
+        let mut existing = BTreeSet::new();
         for observation in update.accepted.iter().filter(|observation| observation.key.is_shared(namespace)) {
             if engine.guard().existing_object(&observation.key).is_some() {
                 existing.insert(hash(&observation.key));
-            } else if let Some(id) = self.copy_id(&observation.key).filter(|_| observation.object.is_none()) {
+            } else if observation.object.is_none()
+                && let Some(id) = self.copy_id(&observation.key)
+            {
                 self.recovered.remove(&id.0);
                 let copies = self.copies.remove(&observation.key).unwrap_or_default();
                 let ids: BTreeSet<_> = copies.iter().map(|copy| (id.0, copy.uid_hash)).chain([id]).collect();
@@ -203,7 +207,8 @@ impl ConfigDeletions {
     }
 
     pub(super) fn final_statement(&self) -> Option<facts::Statement> {
-        let (revision, recent) = (self.revision, Arc::clone(&self.final_deletions));
+        let revision = self.revision;
+        let recent = Arc::clone(&self.final_deletions);
         (revision > 0).then_some(facts::Statement::Removals { revision, recent })
     }
 
@@ -215,7 +220,8 @@ impl ConfigDeletions {
     fn recover(&mut self, statement: &facts::Statement) {
         match statement {
             facts::Statement::Removals { revision, recent } if *revision > self.revision => {
-                (self.revision, self.final_deletions) = (*revision, Arc::clone(recent));
+                self.revision = *revision;
+                self.final_deletions = Arc::clone(recent);
                 self.changed.insert(Key::Removals);
             }
             facts::Statement::Settling(ids) if *ids != self.settling => _ = self.changed.insert(Key::Settling),

@@ -31,7 +31,7 @@ const MAX_HELD_ENTRY_BYTES: usize = 64 << 10;
 #[derive(Debug, Default)]
 pub(super) struct SiteEntries {
     link: Link,
-    /// The site had not reported yet when this process first saw its link.
+    /// The other site had not reported yet when this process first saw its link.
     is_new: bool,
     report: Option<Arc<SiteReport>>,
     /// The entries of the report, the held entries, and the last known entries of unread lists.
@@ -117,7 +117,8 @@ impl SiteEntries {
     }
 
     pub(super) fn hold(&self, site: &str) -> Option<RemoteHold> {
-        let (checksum, keys) = (self.checksum()?.to_owned(), Arc::clone(&self.hold.keys));
+        let checksum = self.checksum()?.to_owned();
+        let keys = Arc::clone(&self.hold.keys);
         let end =
             self.hold.until.map(|_| format!(" until nothing has returned for {RETURN_SECONDS} s")).unwrap_or_default();
         let message =
@@ -134,7 +135,8 @@ impl SiteEntries {
         if !self.hold.keys.contains(key) {
             return self.held_by_leader.get(key).cloned();
         }
-        let (entry, seen) = (encode_entry(key, self.get(key)?), self.last_seen_in.get(key).copied());
+        let entry = encode_entry(key, self.get(key)?);
+        let seen = self.last_seen_in.get(key).copied();
         (entry.len() <= MAX_HELD_ENTRY_BYTES).then(|| Statement::Held {
             checksum: self.hold.checksum.clone(),
             entry,
@@ -162,11 +164,12 @@ impl SiteEntries {
         is_released: impl Fn(&str) -> bool,
         now: Timestamp,
     ) -> EntryChanges {
-        let (mut changes, before) = (EntryChanges::default(), self.hold.clone());
+        let mut changes = EntryChanges::default();
+        let before = self.hold.clone();
         for (key, _) in self.pending_removals.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>() {
             self.drop_held(key, &mut changes);
         }
-        let peer = roster.peers().get(site).filter(|_| roster.is_server());
+        let peer = if roster.is_server() { roster.peers().get(site) } else { None };
         let Some((link, report)) = peer.and_then(|peer| Some((&peer.link, peer.report.as_ref()?))) else {
             // A site that was linked again keeps its entries until its next report.
             if peer.is_none() {
@@ -176,7 +179,8 @@ impl SiteEntries {
                     .entries
                     .extend(std::mem::take(&mut self.in_effect).into_iter().map(|(key, entry)| (key, Some(entry))));
             }
-            // A deadline that stayed due would make the server run steps without a pause.
+            // A hold cannot end without a report. Postpone an expired deadline, or the server would run engine steps in
+            // a busy loop.
             self.hold.until = self.hold.until.map(|until| if until <= now { return_deadline(now) } else { until });
             return changes;
         };
@@ -255,7 +259,8 @@ impl SiteEntries {
 
         let previous = previous.unwrap_or_default();
         if !previous.losses.history.is_empty() && !report.losses.descends_from(previous.sequence) {
-            (self.forgotten, changes.forgotten) = (loss_evidence::summarize_forgotten(&previous), true);
+            self.forgotten = loss_evidence::summarize_forgotten(&previous);
+            changes.forgotten = true;
         }
         let mut keys: BTreeSet<ObjectKey> =
             changed_keys(report, &previous).chain(changed_keys(&previous, report)).cloned().collect();
@@ -315,7 +320,8 @@ impl SiteEntries {
         let released = losses
             .filter(|at| report_checksums(evidence.site, *at).take(1).any(|checksum| is_released(&checksum)))
             .max();
-        let (mut held, mut unknown) = (Vec::new(), BTreeSet::new());
+        let mut held = Vec::new();
+        let mut unknown = BTreeSet::new();
         for (cause, key) in causes {
             match cause {
                 RemovalCause::Lost(at) if Some(at) > released => held.push(key),

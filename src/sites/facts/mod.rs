@@ -61,7 +61,7 @@ pub struct Facts {
     host_lists: HostLists,
     /// This site's clusters at the last [`Facts::resolve`], to detect a change.
     own_readings: BTreeMap<ClusterName, OwnReading>,
-    /// This site's name server addresses at the same time.
+    /// This site's name server addresses at the last [`Facts::resolve`].
     own_addresses: Vec<IpAddr>,
     findings: Vec<Diagnostic>,
     changed: BTreeSet<Key>,
@@ -111,9 +111,8 @@ impl Facts {
         let selected_sites: BTreeMap<_, _> =
             remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.site.clone())).collect();
         for (cluster, site) in self.selected_sites.iter().chain(&selected_sites) {
-            if let Some(entries) =
-                self.sites.get(site).filter(|_| self.selected_sites.get(cluster) != selected_sites.get(cluster))
-            {
+            let has_changed_site = self.selected_sites.get(cluster) != selected_sites.get(cluster);
+            if has_changed_site && let Some(entries) = self.sites.get(site) {
                 keys.extend(entries.keys_in(Scope::Member(cluster.clone())).cloned());
             }
         }
@@ -121,7 +120,9 @@ impl Facts {
         if host_lists != self.host_lists {
             keys.extend(self.sites.values().flat_map(|entries| entries.keys_in(Scope::Host)).cloned());
         }
-        (self.selected_sites, self.host_lists, self.findings) = (selected_sites, host_lists, findings);
+        self.selected_sites = selected_sites;
+        self.host_lists = host_lists;
+        self.findings = findings;
         if is_server {
             self.findings.extend(registries::findings(roster));
             self.add_site_state(roster, engine, &mut remote);
@@ -245,19 +246,24 @@ impl Facts {
         }
         let mut keys = BTreeSet::new();
         self.sites.retain(|site, entries| {
-            let (peer, had_report) = (roster.peers().get(site).filter(|_| self.is_server), entries.has_report());
+            let peer = if self.is_server { roster.peers().get(site) } else { None };
+            let had_report = entries.has_report();
             let is_released =
                 |checksum: &str| self.released.contains(checksum) || pending.is_released(engine, checksum);
             let changes = entries.update(site, roster, engine.guard().deletion_guard().threshold(), is_released, now);
-            self.changed.extend(forgotten_keys(site, entries).filter(|_| changes.forgotten));
+            if changes.forgotten {
+                self.changed.extend(forgotten_keys(site, entries));
+            }
             // Report an expired hold as released, so that a server that returns later does not start it again.
-            if let Some(ended) = changes.ended.filter(|_| entries.checksum().is_none()) {
+            if entries.checksum().is_none()
+                && let Some(ended) = changes.ended
+            {
                 self.changed.insert(Key::Released(ended.clone()));
                 self.released.insert(ended);
             }
             self.changed.extend(changes.held.into_iter().map(|key| Key::Held(site.clone(), key)));
             for (key, before) in changes.entries {
-                let after = entries.get(&key).filter(|_| entries.is_agent());
+                let after = if entries.is_agent() { entries.get(&key) } else { None };
                 self.claims.replace(site, &key, before.as_ref(), after, now);
                 keys.insert(key);
             }
@@ -277,7 +283,8 @@ impl Facts {
         for (site, entries) in &self.sites {
             let is_relevant = |list: &&ListId| match &list.scope {
                 Scope::Member(cluster) => self.selected_sites.get(cluster) == Some(site),
-                // An agent must not cause SERVFAIL with such a list, because no cordon could end that.
+                // An agent's unknown list that belongs to no cluster must not cause SERVFAIL, because there is no
+                // cluster that an operator could cordon to end the failures.
                 Scope::Host | Scope::World => !entries.is_agent(),
             };
             remote.unknown.extend(entries.unknown_lists().filter(is_relevant).cloned().map(UnknownList::One));
@@ -302,8 +309,9 @@ impl Facts {
             let of_host = report.lists().take_while(|(list, _)| list.scope == Scope::Host);
             for (list, _) in of_host.filter(|(_, state)| *state == ListState::Current) {
                 lists.sites.insert((list.kind, site.clone()));
-                let clusters = report.clusters().filter(|_| peer.link.role == SiteRole::Server);
-                lists.clusters.extend(clusters.map(|(cluster, _)| (list.kind, cluster.clone())));
+                if peer.link.role == SiteRole::Server {
+                    lists.clusters.extend(report.clusters().map(|(cluster, _)| (list.kind, cluster.clone())));
+                }
             }
         }
         lists.displaced =

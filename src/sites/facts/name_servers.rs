@@ -12,7 +12,7 @@ use crate::Roster;
 
 /// Returns this site's name server addresses for the header of its report.
 pub fn own_name_servers(roster: &Roster, engine: &Engine) -> NameServers {
-    // Links of older releases mark no first server. It is then the one without `site.join`.
+    // Links that older releases created do not set `is_first`. The first server is then the one without `site.join`.
     let has_joined = !roster.own_link().is_some_and(|link| link.is_first)
         && (roster.options().join || roster.servers().any(|(_, peer)| peer.link.is_first));
     NameServers { addresses: engine.facts().options().advertise.clone(), has_joined }

@@ -10,7 +10,8 @@
 //! A change counts as a restore if the entry has a new value of `velero.io/restore-name`, unless `managedFields` show a
 //! cordon that was added afterwards. Any other change that a watch delivers is an edit. A change that no watch saw is a
 //! restore if the resource version or the host's report has gone back, or if `managedFields` date the cordon before the
-//! last uncordon. These signs miss a snapshot that restores only Karmada's API server and raises its revisions.
+//! last uncordon. These checks do not detect a snapshot that restores only Karmada's API server and raises its
+//! revisions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -81,7 +82,8 @@ impl CordonAnnotations {
     }
 
     pub(super) fn note_rollback(&mut self, backup: CordonEdits) {
-        (self.backup, self.is_dirty) = (backup, true);
+        self.backup = backup;
+        self.is_dirty = true;
     }
 
     /// Computes this site's edits from its inventory `entries`. A follower always starts from the leader's report.
@@ -93,7 +95,8 @@ impl CordonAnnotations {
         leads: bool,
         now: Timestamp,
     ) -> CordonEdits {
-        let (newly_read, report) = (take(&mut self.newly_read), roster.own_report());
+        let newly_read = take(&mut self.newly_read);
+        let report = roster.own_report();
         let Some(link) = roster.own_link() else { return CordonEdits::new() };
         // Versions exceed the report's sequence number, so they keep rising after a restore even with a wrong clock.
         let sequence = report.and_then(|report| i64::try_from(report.sequence).ok()).unwrap_or_default();
@@ -102,7 +105,8 @@ impl CordonAnnotations {
         let mut edits = CordonEdits::new();
         for name in names.into_iter().filter(|name| link.role == SiteRole::Server || link.clusters.contains(*name)) {
             let reported = report.and_then(|report| edit_in(report, name));
-            let last = reported.into_iter().chain(self.own.get(name).filter(|_| leads)).max_by_key(|edit| edit.version);
+            let own = if leads { self.own.get(name) } else { None };
+            let last = reported.into_iter().chain(own).max_by_key(|edit| edit.version);
             let fact = entries.get(name).filter(|entry| entry.origin.is_none()).and_then(|entry| fact_of(entry));
             let sighting = fact.and_then(|fact| {
                 let key =
@@ -157,15 +161,8 @@ impl Operations {
         let namespace = &engine.facts().options().system_namespace;
         let known = engine.facts().own_readings().into_iter().map(|(name, reading)| {
             let key = ObjectKey::host(ResourceKind::Cluster, namespace, &name);
-            (
-                name,
-                engine
-                    .guard()
-                    .existing_object(&key)
-                    .filter(|object| object.origin.is_some())
-                    .cloned()
-                    .unwrap_or(reading.object),
-            )
+            let from_file = engine.guard().existing_object(&key).filter(|object| object.origin.is_some());
+            (name, from_file.cloned().unwrap_or(reading.object))
         });
         let observed = observations.iter().filter(|observation| {
             observation.key.kind == ResourceKind::Cluster && observation.key.namespace == *namespace
@@ -254,7 +251,8 @@ impl Operations {
         for (key, edit) in reverted.extract_if(.., |(_, name), edit| name == cluster && edit.cordoned != cordoned) {
             self.changed.insert(Key::Annotation(key.0.clone(), key.1.clone()));
             newest.insert(key, AnnotationState { amendments: edit.amendments.saturating_add(1), cordoned, ..edit });
-            (*is_dirty, self.is_dirty) = (true, true);
+            *is_dirty = true;
+            self.is_dirty = true;
         }
         reverted.len() < before
     }
@@ -279,19 +277,22 @@ fn next_state(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidenc
     let Some(last) = last else {
         return AnnotationState { version: if evidence == Evidence::Found { 0 } else { version }, ..next };
     };
-    let (is_new, has_changed) = (seen.created != last.seen.created, seen.cordoned != last.seen.cordoned);
+    let is_new = seen.created != last.seen.created;
+    let has_changed = seen.cordoned != last.seen.cordoned;
     let is_edit = match evidence {
         Evidence::Watched => has_changed || is_new,
         Evidence::AfterRestore if seen.created > last.seen.created => true,
         _ => (has_changed || is_new) && follows_without_restore(seen, &last.seen),
     };
     if !is_edit {
-        (next.version, next.cordoned) = (last.version, last.cordoned);
+        next.version = last.version;
+        next.cordoned = last.cordoned;
     }
     if !is_new {
         // Remember the restore label, because `kubectl replace` can remove it and bring it back.
         next.seen.restore = seen.restore.clone().or_else(|| last.seen.restore.clone());
-        next.seen.written = seen.written.filter(|_| has_changed || seen.cordoned).max(last.seen.written);
+        let written = if has_changed || seen.cordoned { seen.written } else { None };
+        next.seen.written = written.max(last.seen.written);
         if !has_changed {
             next.seen.revision = seen.revision.min(last.seen.revision);
         }

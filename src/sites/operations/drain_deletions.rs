@@ -118,8 +118,8 @@ impl Operations {
 
     /// Writes the tombstones that are due, if this replica is the leader.
     pub(super) fn review_deletions(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
-        let (own, DrainDeletions { local, last, has_checked_report, tombstones }) =
-            (&self.context.own, &mut self.deletions);
+        let own = &self.context.own;
+        let DrainDeletions { local, last, has_checked_report, tombstones } = &mut self.deletions;
         if self.is_synced && !std::mem::replace(has_checked_report, true) {
             for entry in self.received.get(own).into_iter().flatten() {
                 if let (Key::Drain(name), Statement::Drain(progress)) = entry
@@ -151,7 +151,8 @@ impl Operations {
             if copy.due.is_none_or(|due| due > now) {
                 return !is_missing || known < Some(copy.tombstone);
             }
-            let (Deletion { created, version }, known) = (copy.tombstone, known.unwrap_or_default());
+            let Deletion { created, version } = copy.tombstone;
+            let known = known.unwrap_or_default();
             tombstones
                 .insert(key, Deletion { created: created.max(known.created), version: version.max(known.version) });
             deleted.push((Key::Deletion(own.clone(), name.clone()), copy.uid.clone()));

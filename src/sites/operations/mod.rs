@@ -66,7 +66,7 @@ pub enum Task {
 /// The orders, schedules and publishers of all servers.
 #[derive(Debug, Default)]
 pub struct Operations {
-    /// The statements in each server's report, including that of this site.
+    /// The statements in each server's report, including this site's report.
     received: BTreeMap<SiteName, BTreeMap<Key, Statement>>,
     /// The orders in the annotations of this site's Site object.
     annotated_orders: Orders,
@@ -168,7 +168,8 @@ impl Operations {
     /// Records whether the initial sync of the host is complete, and whether this replica is the leader.
     pub(crate) fn set_progress(&mut self, is_synced: bool, leads: bool) {
         self.is_dirty |= self.is_synced != is_synced;
-        (self.is_synced, self.leads) = (is_synced, leads);
+        self.is_synced = is_synced;
+        self.leads = leads;
     }
 
     /// Records a changed statement in the report of a server, which may be this site.
@@ -191,7 +192,8 @@ impl Operations {
     ) {
         let context = SiteContext::of(roster, config, &engine.facts().options().system_namespace);
         if std::mem::take(&mut self.is_dirty) || context != self.context {
-            (self.context, self.reviewed) = (context, None);
+            self.context = context;
+            self.reviewed = None;
             self.merge_deletions();
             if roster.is_linked() {
                 self.merge_orders();
@@ -243,7 +245,8 @@ impl Operations {
 
     /// The keys of this site's statements.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
-        let (orders, drains) = (self.orders.keys().cloned(), self.progress.keys().cloned());
+        let orders = self.orders.keys().cloned();
+        let drains = self.progress.keys().cloned();
         let annotations = self.annotations.newest.keys().cloned().map(|(site, cluster)| Key::Annotation(site, cluster));
         let deletions = self.deletions.tombstones.keys().cloned().map(|(site, drain)| Key::Deletion(site, drain));
         let publications = self.publications.iter().map(|_| Key::Publications);

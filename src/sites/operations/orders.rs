@@ -1,8 +1,8 @@
 //! Applies the orders that `mcdns cordon`, `uncordon` and `undrain` write.
 //!
 //! The object that a command concerns may be at another site. A cordon or uncordon order therefore overrides the
-//! cluster's annotations until the servers report that the annotations match it. The order is then *settled*: the
-//! annotations decide again, and it remains only to override older orders.
+//! cluster's annotations until the servers report that the annotations match it. The order then counts as applied
+//! ([`Order::is_settled`]): the annotations decide again, and the order remains only to override older orders.
 //!
 //! An order to remove a Drain names UIDs and stamp versions. It thus applies to a restored Drain, but not to a new one
 //! with the same name.
@@ -33,20 +33,22 @@ impl Operations {
     pub fn cordon_order(&self, cluster: &str, reason: Option<&str>, now: Timestamp) -> Order {
         let subject = Subject::Cordon(cluster.into());
         let version = self.orders.get(&subject).map_or(now.0, |last| now.0.max(last.version.saturating_add(1)));
-        let reason = reason.map(|new| self.cordon_reason(cluster).filter(|_| new.is_empty()).unwrap_or(new));
+        // Cordoning again without a reason keeps the reason of the pending order.
+        let reason = reason.map(|new| if new.is_empty() { self.cordon_reason(cluster).unwrap_or(new) } else { new });
         // As in the annotation, `false` means no cordon.
         let reason = reason.filter(|reason| *reason != "false").map(str::to_owned);
         Order { subject, version, reason, is_settled: false }
     }
 
-    /// Returns the reason of a cordon whose order is not settled yet.
+    /// Returns the reason of a cordon whose order is still pending.
     pub fn cordon_reason(&self, cluster: &str) -> Option<&str> {
         self.orders.get(&Subject::Cordon(cluster.into())).filter(|order| !order.is_settled)?.reason.as_deref()
     }
 
     /// Returns the orders that remove all known copies of a drain.
     pub fn removal_orders(&self, drain: &str, now: Timestamp) -> Vec<Order> {
-        let (drain, copies) = (Arc::from(drain), self.live_copies(drain));
+        let copies = self.live_copies(drain);
+        let drain = Arc::from(drain);
         let revisions = self.revisions(&drain).into_iter().map(|revision| Subject::Revision(drain.clone(), revision));
         let subjects = copies.into_values().map(Subject::Removal).chain(revisions);
         subjects.map(|subject| Order { subject, version: now.0, reason: None, is_settled: false }).collect()
@@ -117,13 +119,14 @@ impl Operations {
         self.annotations.overrides.clone().into_iter().chain(ordered).collect()
     }
 
-    /// At the leader, compares the pending orders with the annotations. Settles those that match everywhere, and plans
-    /// the writes to this host.
+    /// At the leader, compares the pending orders with the annotations. Marks an order as applied once the annotations
+    /// match it at all servers, and plans the writes to this host.
     pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool) {
         let mut fulfilled = BTreeMap::new();
         let mut tasks = if leads { self.annotation_tasks(engine) } else { BTreeMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
-        for (cluster, order) in pending.filter(|_| leads).collect::<Vec<_>>() {
+        let pending: Vec<_> = if leads { pending.collect() } else { Vec::new() };
+        for (cluster, order) in pending {
             let is_cordon = order.reason.is_some();
             if self.accept_restored(&cluster, is_cordon) {
                 tasks.remove(&cluster);
@@ -140,13 +143,18 @@ impl Operations {
             }
         }
         self.changed.extend(replace(&mut self.fulfilled, fulfilled).into_iter().map(Key::Order));
-        self.tasks = tasks.into_values().chain(self.cleanup_tasks().filter(|_| leads)).collect();
+        let mut tasks: Vec<_> = tasks.into_values().collect();
+        if leads {
+            tasks.extend(self.cleanup_tasks());
+        }
+        self.tasks = tasks;
     }
 
     /// Whether all servers report that their annotations match an order. A silent or leaderless server is awaited only
     /// if it has the cluster, because it must then still change its annotation.
     fn is_fulfilled_everywhere(&self, roster: &Roster, cluster: &ClusterName, order: &Order) -> bool {
-        let (key, fulfilled) = (Key::Order(order.subject.clone()), Statement::Order(order.clone(), true));
+        let key = Key::Order(order.subject.clone());
+        let fulfilled = Statement::Order(order.clone(), true);
         let has_cluster = |site: &str| {
             let report = roster.peers().get(site).and_then(|peer| peer.report.as_ref());
             report.is_some_and(|report| report.clusters().any(|(name, _)| name == cluster))

@@ -54,16 +54,18 @@ impl Operations {
 
     /// Updates this site's progress with each drain. The leader also issues the schedules that are due.
     pub(super) fn review_drains(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
-        let (mut progress, mut known) = (BTreeMap::new(), std::mem::take(&mut self.deliveries));
+        let mut progress = BTreeMap::new();
+        let mut known = std::mem::take(&mut self.deliveries);
         for drain in engine.traffic().shared_drains() {
             let delivered = known.remove(drain.name).filter(|(at, _)| Some(at) == drain.checkpoint.as_ref());
-            if let Some(schedule) = leads.then(|| self.next_schedule(engine, &drain, now)).flatten() {
+            if leads && let Some(schedule) = self.next_schedule(engine, &drain, now) {
                 progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries: None }));
                 self.is_dirty = true;
             } else if let Some(schedule) = self.schedule(drain.name).cloned() {
                 let deliveries = delivered.as_ref().map(|(_, deliveries)| deliveries.clone());
                 let deliveries = deliveries.or_else(|| (!engine.traffic().awaits_publishers()).then(Vec::new));
-                let deliveries = deliveries.filter(|_| drain.checkpoint.is_some() && schedule.spec == *drain.spec);
+                let can_confirm = drain.checkpoint.is_some() && schedule.spec == *drain.spec;
+                let deliveries = if can_confirm { deliveries } else { None };
                 progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries }));
             }
             self.deliveries.extend(delivered.map(|delivered| (drain.name.clone(), delivered)));
@@ -109,8 +111,12 @@ impl Operations {
 
     /// Returns the schedule that this site's leader issues now, if any.
     fn next_schedule(&self, engine: &Engine, drain: &AppliedDrain<'_>, now: Timestamp) -> Option<Schedule> {
-        let copies = Some(self.live_copies(drain.name)).filter(|copies| !copies.is_empty())?;
-        let (last, revisions) = (self.schedule(drain.name), self.revisions(drain.name));
+        let copies = self.live_copies(drain.name);
+        if copies.is_empty() {
+            return None;
+        }
+        let last = self.schedule(drain.name);
+        let revisions = self.revisions(drain.name);
         let current = last.filter(|last| last.status.cluster == drain.spec.cluster);
         let status = match drain.status {
             // Only this host has the status, so the drain began before the link.
@@ -150,10 +156,13 @@ impl Operations {
     }
 
     /// Confirms a schedule once every server that is not silent has applied it, and so have their publishers. Otherwise
-    /// returns what is missing. Even this site is judged by its report, because its other replicas follow that.
+    /// returns what is missing. This site's own progress is also read from its report, because the report is what its
+    /// other replicas follow.
     fn confirmation(&self, name: &Arc<str>, schedule: &Schedule) -> Result<Confirmation, Vec<String>> {
         let servers = self.context.servers.iter().filter(|(_, contact)| !matches!(contact, Contact::Silent(_)));
-        let (mut confirmed, mut awaited, mut fixed_ttl) = (BTreeMap::new(), BTreeSet::new(), 0);
+        let mut confirmed = BTreeMap::new();
+        let mut awaited = BTreeSet::new();
+        let mut fixed_ttl = 0;
         for (site, contact) in servers {
             let progress = self.progress_at(site, name).filter(|progress| progress.schedule == *schedule);
             if let Some(deliveries) = progress.and_then(|progress| progress.deliveries.as_ref()) {

@@ -170,15 +170,15 @@ impl Ledger {
         *last_write = LastWrite { origin, version };
     }
 
-    /// Returns those of `records` that have no entry in this ledger. After a merge, they are the ones that only a
-    /// backup had.
+    /// Returns the subset of `records` that has no entry in this ledger. After a merge, these are the records that
+    /// existed only in a backup.
     pub fn omitted(&self, records: &DynamicRecords) -> DynamicRecords {
         let omitted = split_into_entries(records).filter(|(id, _)| !self.entries.contains_key(id));
         let entries = omitted.map(|(id, content)| (id, Entry { content: Some(content), ..Entry::default() }));
         Self { entries: entries.collect(), ..Self::default() }.records()
     }
 
-    /// True if it has neither a record nor a deletion.
+    /// True if the ledger has neither a record nor a deletion.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

@@ -39,7 +39,7 @@ pub enum Event {
     Stored(OwnerName, Document),
     /// Whether the site has DNSSEC keys; `None` if it never had any.
     Keys(OwnerName, Option<KeyState>),
-    /// The site has read its keys, and which keys it has replaced.
+    /// The site has read its DNSSEC keys. The history lists the keys that it has replaced.
     KeyHistory(OwnerName, Arc<KeyHistory>),
     /// Whether this process has compared its keys with those of the other servers.
     KeysCompared(OwnerName, bool),
@@ -79,7 +79,9 @@ impl SharedRecords {
     pub fn handle(&mut self, event: Event) {
         match event {
             Event::Opened(apex, document) => {
-                self.changed.extend(self.is_linked().then(|| Key::Progress(apex.clone())));
+                if self.is_linked() {
+                    self.changed.insert(Key::Progress(apex.clone()));
+                }
                 self.zones.entry(apex.clone()).or_default().served = Arc::clone(&document.records);
                 self.handle(Event::Stored(apex, document));
             }
@@ -88,11 +90,15 @@ impl SharedRecords {
                 self.outdated.insert(apex);
             }
             Event::Keys(apex, state) => {
-                self.changed.extend(self.is_linked().then(|| Key::Keys(apex.clone())));
+                if self.is_linked() {
+                    self.changed.insert(Key::Keys(apex.clone()));
+                }
                 set(&mut self.key_states, apex, state);
             }
             Event::KeyHistory(apex, history) => {
-                self.changed.extend(self.is_linked().then(|| Key::KeyHistory(apex.clone())));
+                if self.is_linked() {
+                    self.changed.insert(Key::KeyHistory(apex.clone()));
+                }
                 self.key_histories.insert(apex, history);
             }
             Event::KeysCompared(apex, is_compared) => _ = self.keys_compared.insert(apex, is_compared),
@@ -121,7 +127,8 @@ impl SharedRecords {
                 let entry = if let Some(Statement::Entry(entry)) = statement { Some(entry) } else { None };
                 let invalid =
                     entry.and_then(|entry| entry.content.clone()).filter(|content| !is_valid(content, apex, *id));
-                set(&mut self.peer_ledger_mut(site, apex).entries, *id, entry.filter(|_| invalid.is_none()).cloned());
+                let valid = if invalid.is_none() { entry.cloned() } else { None };
+                set(&mut self.peer_ledger_mut(site, apex).entries, *id, valid);
                 set(&mut self.invalid, (Arc::clone(site), key.clone()), invalid);
             }
             Key::Progress(apex) => {
@@ -157,7 +164,8 @@ impl SharedRecords {
             let keys: Vec<_> = self.zone_keys().collect();
             self.changed.extend(keys);
         }
-        let (is_linked, mut results) = (self.is_linked(), Vec::new());
+        let is_linked = self.is_linked();
+        let mut results = Vec::new();
         for apex in std::mem::take(&mut self.outdated) {
             let others = self.peer_ledgers(&apex);
             let Some(zone) = self.zones.get_mut(&apex) else { continue };
@@ -171,7 +179,9 @@ impl SharedRecords {
             let ids = own.entries.keys().chain(zone.reported.entries.keys());
             let changed = ids.filter(|id| own.entries.get(*id) != zone.reported.entries.get(*id));
             self.changed.extend(changed.map(|id| Key::Entry(apex.clone(), *id)));
-            self.changed.extend((own.progress != zone.reported.progress).then(|| Key::Progress(apex.clone())));
+            if own.progress != zone.reported.progress {
+                self.changed.insert(Key::Progress(apex.clone()));
+            }
             zone.reported = own;
             if zone.served != records {
                 zone.served = Arc::clone(&records);
@@ -237,7 +247,8 @@ impl SharedRecords {
     /// One finding for each invalid record of another server.
     pub fn findings(&self) -> Vec<Diagnostic> {
         let finding = |((site, _), content): (&(SiteName, Key), &Arc<Content>)| {
-            let (name, record_type) = (&content.name, content.rrset.record_type);
+            let name = &content.name;
+            let record_type = content.rrset.record_type;
             let message = format!("site {site} reports an invalid dynamic record {name} {record_type}; it is ignored");
             Diagnostic::new(Reason::ZoneStoreDamaged, message)
                 .help("run the same release at all sites, or delete the record at that site")
@@ -246,7 +257,8 @@ impl SharedRecords {
     }
 }
 
-/// Whether a dynamic update could have added this entry. Storing any other would make the whole document unreadable.
+/// Whether a dynamic update could have added this entry. Storing any other entry would make the whole document
+/// unreadable.
 fn is_valid(content: &Content, apex: &OwnerName, id: EntryId) -> bool {
     let Content { name, rrset } = content;
     let record_type = rrset.record_type;

@@ -97,7 +97,9 @@ impl ReportCopies {
         }
         let mut copies: Vec<_> = self.by_server.iter().collect();
         copies.sort_by_key(|(_, (sequence, _))| Reverse(*sequence));
-        let (mut version, mut failure, mut has_valid_copy) = (None, None, false);
+        let mut version = None;
+        let mut failure = None;
+        let mut has_valid_copy = false;
         for (server, (sequence, copy)) in copies {
             let result = match copy {
                 Ok(copy) if Some(*sequence) > self.sequence() => self.validate(copy, self.accepted.clone()),
@@ -108,7 +110,11 @@ impl ReportCopies {
                 Err(reason) => Err(reason.clone()),
             };
             match result {
-                Ok((accepted, new)) => (self.accepted, version, has_valid_copy) = (accepted, Some(new), true),
+                Ok((accepted, new)) => {
+                    self.accepted = accepted;
+                    version = Some(new);
+                    has_valid_copy = true;
+                }
                 Err(reason) => {
                     failure = failure.or_else(|| Some((*sequence, format!("{reason} (the copy at {server})"))));
                 }
@@ -126,7 +132,8 @@ impl ReportCopies {
             refusal = admit(&self.link, report).err();
             version = refusal.is_none().then(|| Version { report: Arc::clone(report), objects: Vec::new() });
         }
-        let new_refusal = refusal.clone().filter(|_| version.is_some() || refusal != self.refusal);
+        // A report event clears the refusal, so an unchanged refusal must be repeated after one.
+        let new_refusal = if version.is_some() || refusal != self.refusal { refusal.clone() } else { None };
         events.extend(version.map(|version| SiteEvent::Report(self.author.clone(), version)));
         events.extend(new_refusal.map(|reason| SiteEvent::Refused(self.author.clone(), reason)));
         self.refusal = refusal;

@@ -16,7 +16,8 @@ use mcdns_model::{
 
 use super::{Heartbeat, SILENCE};
 
-/// Renewals that arrive closer together than this may be the backlog of a watch, so their arrival does not date them.
+/// Renewals that arrive closer together than this may be the backlog of a watch, so their arrival time does not show
+/// when they were written.
 const BACKLOG_MILLIS: i64 = 1000;
 /// How long a new replica waits for a renewal from a site whose status is Ready. It exceeds one heartbeat period.
 const FIRST_RENEWAL_WAIT_MILLIS: i64 = 12_000;
@@ -83,7 +84,8 @@ impl Liveness {
     /// Restarts the timeouts of a site that was running when this replica lost its watches.
     pub(super) fn restart_timeouts(&mut self, now: Clocks) {
         if self.contact == Some(Contact::Heard) {
-            (self.renewed, self.reported) = (Some(now.monotonic), Some(now.monotonic));
+            self.renewed = Some(now.monotonic);
+            self.reported = Some(now.monotonic);
         }
     }
 
@@ -93,7 +95,8 @@ impl Liveness {
         self.reported = self.reported.max(confirmed.map(|(_, (_, at))| at).max());
         let first = *self.first_update.get_or_insert(now.monotonic);
         let overdue = |at: Option<i64>| now.monotonic.saturating_sub(at.unwrap_or(first)) - millis(SILENCE);
-        let (silent_for, leaderless_for) = (overdue(self.renewed), overdue(self.reported));
+        let silent_for = overdue(self.renewed);
+        let leaderless_for = overdue(self.reported);
         let since = match self.contact {
             Some(Contact::Silent(since) | Contact::Leaderless(since)) => since,
             _ => Timestamp(now.wall.saturating_sub(silent_for.max(leaderless_for))),

@@ -79,7 +79,8 @@ impl Collector {
     /// Sets which sites exist. The copies and heartbeats of a new or relinked site must be set afterwards.
     pub fn set_links(&mut self, own: &str, links: &Links) {
         self.own = links.get_key_value(own).map(|(name, link)| (name.clone(), link.epoch));
-        let (mut before, mut saved) = (std::mem::take(&mut self.authors), std::mem::take(&mut self.saved));
+        let mut before = std::mem::take(&mut self.authors);
+        let mut saved = std::mem::take(&mut self.saved);
         for (name, link) in links.iter().filter(|(name, _)| ***name != *own && links.contains_key(own)) {
             let known = before.remove(name).filter(|(copies, _)| copies.epoch() == link.epoch);
             let new = || (ReportCopies::new(name, link, saved.remove(name).unwrap_or_default()), Liveness::default());
@@ -115,7 +116,7 @@ impl Collector {
     /// Returns a running server that may have newer entries of this site's report than this replica has read. Call it
     /// after [`Collector::poll`], once the host and all servers have been tried.
     pub fn server_ahead(&mut self) -> Option<SiteName> {
-        let own = self.own.as_ref().filter(|_| !self.own_report.is_confirmed).map(|(name, _)| name);
+        let own = if self.own_report.is_confirmed { None } else { self.own.as_ref().map(|(name, _)| name) };
         let ahead = self.authors.iter().find(|(name, (copies, liveness))| {
             let heartbeat = own.and_then(|own| self.heartbeats.get(&(own.clone(), SiteName::clone(name))));
             let seen =
@@ -154,7 +155,8 @@ impl Collector {
 
     /// Returns what has changed. Call it after any input, and once a second.
     pub fn poll(&mut self, now: Timestamp, elapsed: Duration) -> Vec<SiteEvent> {
-        let (mut events, is_isolated) = (Vec::new(), self.is_isolated(elapsed));
+        let mut events = Vec::new();
+        let is_isolated = self.is_isolated(elapsed);
         for (name, (copies, liveness)) in &mut self.authors {
             copies.select_newest(&mut events);
             if !is_isolated && let Some(contact) = liveness.update(copies.sequence(), Clocks::new(now, elapsed)) {
@@ -182,7 +184,8 @@ impl Collector {
         self.authors.values().any(|(_, liveness)| liveness.awaits_renewal(elapsed))
     }
 
-    /// Whether no heartbeat has changed for [`ISOLATION`]. The fault is then probably here, so no site becomes silent.
+    /// Whether no heartbeat has changed for [`ISOLATION`]. This replica's own watches have then probably failed, so it
+    /// declares no site silent.
     fn is_isolated(&self, elapsed: Duration) -> bool {
         self.changed_at.is_none_or(|at| elapsed > at + ISOLATION)
     }

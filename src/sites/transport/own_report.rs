@@ -23,8 +23,8 @@ pub struct ReceivedVersion {
 pub(super) struct OwnReport {
     /// The highest sequence number that was read.
     pub(super) sequence: u64,
-    /// The last version that changed a cluster whose entries are repeated from an earlier version instead of being
-    /// read.
+    /// A report may repeat the entries of a stale list from an earlier version. This is the sequence number of the last
+    /// version that changed a scope with such entries.
     repeats_since: u64,
     /// The servers whose copy has been read.
     pub(super) servers_read: BTreeSet<SiteName>,
@@ -48,7 +48,8 @@ impl OwnReport {
         }
     }
 
-    /// Whether a server may have newer entries: it says so, or it has not compared its entries with the repeated ones.
+    /// Whether a server whose copy is unread may have newer entries than this replica. That is so if its heartbeat sets
+    /// `keeps_entries`, or if its version is before `repeats_since` or after `sequence`.
     pub(super) fn may_be_behind(&self, server: &SiteName, seen: ReceivedVersion) -> bool {
         let is_compared = (self.repeats_since..=self.sequence).contains(&seen.sequence);
         !self.servers_read.contains(server) && (seen.keeps_entries || !is_compared)
