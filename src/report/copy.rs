@@ -78,7 +78,8 @@ impl Encoded {
         if !is_behind || existing.site?.epoch != self.header()?.epoch {
             return None;
         }
-        let (mut reader, mut objects) = (Reader::new(COPY_NAME), target.clone());
+        let mut reader = Reader::new(COPY_NAME);
+        let mut objects = target.clone();
         reader.read(&objects).ok()?;
         objects.extend(self.plan_copy(target).ok()?);
         Some(reader.read(&objects).ok()??.report)
@@ -92,20 +93,25 @@ impl Encoded {
     /// not older.
     pub fn plan_copy(&self, target: &Objects) -> Result<Vec<(String, SiteReportSpec)>, u64> {
         let existing = Index::read(target, COPY_NAME).ok();
-        let (mut index, mut writes) = (self.index.clone(), Vec::new());
+        let mut index = self.index.clone();
+        let mut writes = Vec::new();
         for (number, (slot, shard)) in index.shards.iter_mut().zip(&self.shards).enumerate() {
             let in_use = existing.as_ref().and_then(|(_, existing)| existing.shards.get(number)).map(|slot| slot.slot);
             let (used, free) = if in_use == Some('a') { ('a', 'b') } else { ('b', 'a') };
             let sequence = slot.sequence;
             let name = |slot| Slot { slot, sequence }.object_name(COPY_NAME, number);
             let present = [used, free].into_iter().find(|slot| target.get(&name(*slot)) == Some(shard));
-            writes.extend(present.is_none().then(|| (name(free), shard.clone())));
+            if present.is_none() {
+                writes.push((name(free), shard.clone()));
+            }
             slot.slot = present.unwrap_or(free);
         }
         // Different slots compress differently, so an index at the size limit may no longer fit. An empty object is
         // written then, which readers report as damaged.
         let spec = encode(&index, self.sequence, self.summary.clone()).unwrap_or_default();
-        writes.extend((target.get(COPY_NAME) != Some(&spec)).then(|| (COPY_NAME.to_owned(), spec)));
+        if target.get(COPY_NAME) != Some(&spec) {
+            writes.push((COPY_NAME.to_owned(), spec));
+        }
         let epoch = |index: &Index| index.site.as_ref().map(|header| header.epoch);
         match existing.filter(|(_, existing)| !writes.is_empty() && epoch(existing) == epoch(&index)) {
             Some((sequence, _)) if (self.sequence..=MAX_SEQUENCE).contains(&sequence) => Err(sequence),

@@ -19,7 +19,8 @@ pub fn take_large_loss<'a>(
         return Vec::new();
     }
     let before: Vec<&ObjectKey> = before.collect();
-    let (total, mut groups) = (count_by_kind(before.iter().copied()), count_by_kind(lost.iter()));
+    let total = count_by_kind(before.iter().copied());
+    let mut groups = count_by_kind(lost.iter());
     groups.retain(|group, deleted| {
         threshold.is_many(*deleted) && threshold.is_most(*deleted, total.get(group).copied().unwrap_or(0))
     });

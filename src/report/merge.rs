@@ -36,8 +36,8 @@ pub fn has_kept_entries(report: &SiteReport) -> bool {
 pub(crate) fn newer_lists(report: &SiteReport, other: &SiteReport) -> ListVersions {
     let newer_version = |(list, state): (ListId, ListState)| {
         let may_be_outdated = state == ListState::Unread || state == ListState::Stale && report.site.is_some();
-        let date = other.date(&list).filter(|date| may_be_outdated && Some(*date) > report.date(&list))?;
-        Some((list, date))
+        let version = other.date(&list).filter(|version| may_be_outdated && Some(*version) > report.date(&list))?;
+        Some((list, version))
     };
     report.lists().filter_map(newer_version).collect()
 }
@@ -49,9 +49,11 @@ pub(crate) fn adopt_newer_lists(report: &mut SiteReport, other: &SiteReport) -> 
         return lists;
     }
     let is_replaced = |key: &ObjectKey, entry: &Entry| lists.contains_key(&ListId::of_entry(key, entry));
-    for shard in report.shards.iter_mut().filter(|_| report.site.is_some()) {
-        if shard.iter().any(|(key, entry)| is_replaced(key, entry)) {
-            Arc::make_mut(shard).retain(|key, entry| !is_replaced(key, entry));
+    if report.site.is_some() {
+        for shard in &mut report.shards {
+            if shard.iter().any(|(key, entry)| is_replaced(key, entry)) {
+                Arc::make_mut(shard).retain(|key, entry| !is_replaced(key, entry));
+            }
         }
     }
     let earlier = if has_kept_entries(report) { report.shards.pop() } else { None };
@@ -59,10 +61,12 @@ pub(crate) fn adopt_newer_lists(report: &mut SiteReport, other: &SiteReport) -> 
     let entries = other.shards.iter().flat_map(|shard| shard.iter()).filter(|(key, entry)| is_replaced(key, entry));
     kept.extend(entries.map(|(key, entry)| (key.clone(), Arc::clone(entry))));
     report.shards.push(Arc::new(kept));
-    for (ListId { scope, kind }, date) in &lists {
+    for (ListId { scope, kind }, version) in &lists {
         let scope = report.scopes.entry(scope.clone()).or_default();
         scope.lists.insert(*kind, ListState::Stale);
-        scope.repeated.extend(report.site.is_some().then_some((*kind, *date)));
+        if report.site.is_some() {
+            scope.repeated.insert(*kind, *version);
+        }
     }
     lists
 }

@@ -1,4 +1,7 @@
-//! Decides which objects the leader writes, and when.
+//! Decides which SiteReport objects the leader writes, and when.
+//!
+//! The caller sets the desired entries, statements and header. [`Planner::plan`] compares them with the stored report,
+//! and returns the changed shards followed by the index.
 
 mod fit;
 
@@ -35,9 +38,11 @@ use crate::{
 
 /// The number of shards doubles when they have more entries than this on average.
 pub const ENTRIES_PER_SHARD: usize = 1000;
-/// The same in a report of up to [`MAX_SMALL_SHARDS`]. A change rewrites its whole shard, so small shards save traffic.
+/// Replaces [`ENTRIES_PER_SHARD`] until the report has [`MAX_SMALL_SHARDS`] shards. A change rewrites its whole shard,
+/// so small shards save traffic.
 const ENTRIES_PER_SMALL_SHARD: usize = 125;
-/// A failover may change every shard, and the leader writes this many within two seconds.
+/// The maximum number of small shards. A failover may change every shard, and the leader can write this many within two
+/// seconds.
 const MAX_SMALL_SHARDS: usize = 32;
 /// The minimum time between two writes of a shard in which only endpoint counts have changed.
 const COUNT_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
@@ -74,7 +79,7 @@ pub struct Planner {
     shards: Vec<ShardState>,
     /// The slots that the stored index refers to.
     slots: Vec<Slot>,
-    /// With fewer shards, one was too large for an object.
+    /// The minimum number of shards. It is raised when a shard turns out to be too large for one object.
     min_shards: usize,
     role: SiteRole,
     entry_count: usize,
@@ -153,7 +158,8 @@ impl Planner {
         }
     }
 
-    /// Frees the planner's own copy of everything that is equal in a version that was read. It changes no plan.
+    /// Saves memory: wherever the planner's data equals the data in `report`, it uses the allocation of `report`. This
+    /// does not affect what is written.
     pub fn share(&mut self, report: &SiteReport) {
         for (number, shard) in self.shards.iter_mut().enumerate() {
             shard.share(report, number);
@@ -167,7 +173,8 @@ impl Planner {
 
     /// Sets the Domain of three-level names, and the state of all lists.
     pub fn set_lists(&mut self, domain: Arc<str>, lists: impl IntoIterator<Item = (ListId, ListState)>) {
-        (self.domain, self.lists) = (domain, BTreeMap::new());
+        self.domain = domain;
+        self.lists = BTreeMap::new();
         for (ListId { scope, kind }, state) in lists {
             self.lists.entry(scope).or_default().insert(kind, state);
         }
@@ -185,12 +192,11 @@ impl Planner {
             .iter()
             .flat_map(|shard| shard.desired.entries.keys().take_while(|key| key.kind == ResourceKind::Cluster));
         let removed: Vec<ObjectKey> = known.filter(|key| !clusters.contains_key(key)).cloned().collect();
-        for (key, entry) in removed
-            .into_iter()
-            .map(|key| (key, None))
-            .chain(clusters.into_iter().map(|(key, entry)| (key, Some(entry))))
-        {
-            self.set(key, entry);
+        for key in removed {
+            self.set(key, None);
+        }
+        for (key, entry) in clusters {
+            self.set(key, Some(entry));
         }
     }
 
@@ -203,6 +209,7 @@ impl Planner {
         let due = match (before, &entry) {
             _ if before == entry.as_ref() => return,
             (Some(before), Some(entry)) if before.is_equal_but_for_counts(entry) => {
+                // Zero would mark the change as urgent, so the earliest time for a count update is one nanosecond.
                 shard.written_at.map_or(Duration::from_nanos(1), |at| at + COUNT_UPDATE_INTERVAL)
             }
             _ => Duration::ZERO,
@@ -263,14 +270,17 @@ impl Planner {
                 self.shards[number].due = Some(Duration::ZERO);
             }
         };
-        let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
+        let mut objects = Vec::new();
+        let mut changed = BTreeSet::new();
         // Every added shard is in `specs`, and so starts in slot `a`.
         self.slots.resize(self.shards.len(), Slot { slot: 'b', sequence });
         for (number, spec) in specs {
             let shard = &mut self.shards[number];
             changed.extend(shard.changed_scopes().unwrap_or_else(|| self.lists.keys().cloned().collect()));
             let slot = Slot { slot: if self.slots[number].slot == 'a' { 'b' } else { 'a' }, sequence };
-            (self.slots[number], shard.written, shard.written_at) = (slot, Some(shard.desired.clone()), Some(elapsed));
+            self.slots[number] = slot;
+            shard.written = Some(shard.desired.clone());
+            shard.written_at = Some(elapsed);
             shard.is_compact = spec.format == COMPACT_FORMAT;
             objects.push((slot.object_name(&self.name, number), spec));
         }
@@ -297,7 +307,8 @@ impl Planner {
         }
         let origin = *self.origin.get_or_insert(sequence);
         let mut index = Index::new(origin, desired.0.clone(), &desired.1, self.slots.clone());
-        (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
+        index.site.clone_from(&self.header);
+        index.written = self.header.is_some().then_some(now);
         index.losses = self.extend_history(sequence);
         if std::mem::take(&mut self.is_first_plan) {
             self.skipped.push(self.sequence.saturating_add(1)..sequence);
@@ -310,8 +321,10 @@ impl Planner {
         self.written_withheld = withheld;
         let summary = format!("index of {} entries in {} shards", self.entry_count, self.shards.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
-        (self.sequence, self.written, self.is_outdated, self.is_header_written) =
-            (sequence, Some(desired), false, true);
+        self.sequence = sequence;
+        self.written = Some(desired);
+        self.is_outdated = false;
+        self.is_header_written = true;
         Ok(objects)
     }
 
@@ -325,7 +338,9 @@ impl Planner {
         let mut marks = Vec::new();
         if let Some(header) = &self.header {
             let losses = self.losses.get_or_insert(Losses { sudden_at: sequence, history: Vec::new() });
-            for shard in self.shards.iter().filter(|_| self.is_first_plan) {
+            // A new planner takes over the marks in the stored shards.
+            let inherited = if self.is_first_plan { &self.shards[..] } else { &[] };
+            for shard in inherited {
                 let Some(written) = &shard.written else {
                     losses.history.clear();
                     continue;
@@ -380,7 +395,8 @@ impl Planner {
         let mut due: Vec<_> =
             self.shards.iter().zip(0..).filter_map(|(shard, number)| Some((shard.due?, number))).collect();
         due.sort_unstable();
-        let (mut numbers, mut count_updates) = (Vec::new(), 0);
+        let mut numbers = Vec::new();
+        let mut count_updates = 0;
         for (at, number) in due {
             if !at.is_zero() && (at > elapsed || count_updates == MAX_COUNT_UPDATES) {
                 break;
@@ -402,7 +418,7 @@ impl Planner {
     fn reshard(&mut self) {
         let needed = |per_shard| self.entry_count.div_ceil(per_shard).next_power_of_two();
         let preferred = needed(ENTRIES_PER_SMALL_SHARD).min(MAX_SMALL_SHARDS).max(self.shards.len());
-        // Other sites would refuse more shards, so those of a linked site get larger instead.
+        // Other sites refuse a report with more shards than the limit, so a linked site's shards grow instead.
         let limit = if self.header.is_some() { shard_limit(self.role) } else { MAX_SHARDS };
         let count =
             preferred.min(shard_limit(self.role)).max(needed(ENTRIES_PER_SHARD)).max(self.min_shards).min(limit);

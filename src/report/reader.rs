@@ -75,7 +75,9 @@ impl Reader {
             return Ok(None);
         }
         let (sequence, index) = Index::read(objects, &self.name)?;
-        let (mut shards, mut statements, mut changed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut shards = Vec::new();
+        let mut statements = Vec::new();
+        let mut changed = Vec::new();
         for (number, slot) in index.shards.iter().enumerate() {
             let name = slot.object_name(&self.name, number);
             let is_reusable = |cached: &&(String, SiteReportSpec)| {
@@ -118,7 +120,8 @@ impl Reader {
         let mut objects = Vec::new();
         // The kept lists are stored again when they change. Their versions matter only at a linked site.
         if !lists.keys().eq(self.kept.keys()) || report.site.is_some() && lists != self.kept {
-            (objects, self.kept) = (merge::encode_kept_lists(&report, &lists, &self.kept_report_name()), lists);
+            objects = merge::encode_kept_lists(&report, &lists, &self.kept_report_name());
+            self.kept = lists;
         }
         for (number, name, spec) in changed {
             self.shards[number] = (name.clone(), spec.clone());

@@ -53,7 +53,7 @@ impl ShardState {
         }
     }
 
-    /// Replaces the contents that are equal in shard `number` of a report with references to those.
+    /// Saves memory: wherever this shard equals shard `number` of `report`, it uses the allocation of `report`.
     pub(crate) fn share(&mut self, report: &SiteReport, number: usize) {
         let Some((entries, statements)) = report.shards.get(number).zip(report.statements.get(number)) else { return };
         if std::mem::replace(&mut self.shared, Arc::downgrade(entries)).ptr_eq(&self.shared) {
@@ -69,9 +69,10 @@ impl ShardState {
         self.written.iter().flat_map(|written| written.entries.keys())
     }
 
-    /// The clusters whose entries differ from the written ones; `None` if those are unknown.
+    /// The clusters whose entries differ from the written ones; `None` if the written entries are unknown.
     pub(crate) fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
-        let (written, desired) = (&self.written.as_ref()?.entries, &self.desired.entries);
+        let written = &self.written.as_ref()?.entries;
+        let desired = &self.desired.entries;
         let pairs = [(written, desired), (desired, written)].into_iter();
         let changed = pairs.flat_map(|(one, other)| one.iter().filter(|(key, entry)| other.get(key) != Some(entry)));
         Some(changed.map(|(key, _)| key.scope.clone()).collect())

@@ -187,7 +187,8 @@ struct WireObject {
     lists: Vec<AddressLists>,
 }
 
-/// The addresses of an export, those in the status, and the blocked ones.
+/// The three address lists of an export: its own addresses, the addresses of its load balancers, and the blocked
+/// addresses.
 type AddressLists = (Shared<Vec<LoadBalancerItem>>, AddressSet, AddressSet);
 type AddressSet = Shared<BTreeSet<LoadBalancerItem>>;
 
@@ -437,8 +438,9 @@ pub fn decode_entry(key: &ObjectKey, text: &str) -> Option<Arc<Entry>> {
 }
 
 impl WireShard {
-    /// Converts the objects that do not fit into a shard by themselves, and returns whether there are any. All others
-    /// keep format 1, because nothing tells whether a host-only server or a command of an older release reads them.
+    /// Converts to the compact form each object that is too large even for a shard of its own, and returns whether
+    /// there are any. All other objects keep format 1, because the writer cannot know whether a host-only server or a
+    /// command of an older release reads them.
     fn compact_oversized(&mut self) -> bool {
         let mut has_any = false;
         for object in self.objects.iter_mut().chain(&mut self.routes) {
@@ -658,7 +660,7 @@ impl WireExport {
         }
     }
 
-    /// Returns the previous lists.
+    /// Replaces the address lists of this export, and returns the previous ones.
     fn replace_lists(&mut self, mut lists: AddressLists) -> AddressLists {
         swap(&mut self.addresses, &mut lists.0);
         if let Some(forwarding) = &mut self.forwarding {

@@ -1,4 +1,5 @@
-//! Keeps a report within its limits at the cost of the objects that exceed them, so that the rest is still reported.
+//! Keeps a report within its size limits by leaving out the objects that exceed them, so that the rest is still
+//! reported.
 //!
 //! An object that does not fit is *withheld*: the report repeats its last stored version, or omits it if there is none.
 
@@ -23,7 +24,7 @@ pub const MAX_AGENT_EXPORTS: usize = 50_000;
 /// The index lists this many withheld objects at most, so that it always fits.
 const MAX_LISTED: usize = 200;
 
-/// What an entry counts towards [`MAX_AGENT_EXPORTS`].
+/// Returns how much an entry counts towards [`MAX_AGENT_EXPORTS`].
 pub fn export_count(entry: &Entry) -> usize {
     if let Entry::Exporter(exporter) = entry { exporter.exports.len().max(1) } else { 1 }
 }
@@ -53,7 +54,8 @@ impl Withheld {
         }
     }
 
-    /// The objects for the index. Of those that an agent has trimmed, it has the first in each namespace.
+    /// Returns the withheld objects to list in the index. For trimmed entries, it lists only the first of each
+    /// namespace.
     pub(super) fn list(&self) -> Vec<ObjectKey> {
         let mut namespaces = BTreeSet::new();
         let trimmed = self.trimmed.keys().filter(|key| namespaces.insert(&key.namespace));
@@ -61,7 +63,7 @@ impl Withheld {
     }
 }
 
-/// The contents of the stored shards, which outlast a change in the number of shards.
+/// A snapshot of the stored shards. It stays valid when the planner changes the number of shards.
 pub(super) struct Stored(Vec<ShardContents>);
 
 impl Stored {
@@ -148,7 +150,7 @@ impl Planner {
     }
 
     /// Withholds entries of the largest namespaces until the report of a linked agent is within [`MAX_AGENT_EXPORTS`].
-    /// In a namespace, what has grown or is new goes first.
+    /// Within a namespace, new entries and entries that have grown are withheld first.
     pub(super) fn trim(&mut self, stored: &Stored) {
         for (key, entry) in take(&mut self.withheld.trimmed) {
             self.set(key, Some(entry));
@@ -175,16 +177,16 @@ impl Planner {
     }
 }
 
-/// An entry, its desired version, and what the report has instead.
+/// The key of an entry to withhold, its desired version, and the version to report instead, if any.
 type Cut = (ObjectKey, Arc<Entry>, Option<Arc<Entry>>);
 
 /// The ways to shrink one namespace of an agent.
 #[derive(Default)]
 struct Namespace {
     exports: usize,
-    /// Returns the entries that have grown to their stored version.
+    /// Cuts that revert a grown entry to its stored version, or omit a new entry.
     reversions: Vec<Cut>,
-    /// Omits stored entries.
+    /// Cuts that omit an entry that is already stored.
     removals: Vec<Cut>,
 }
 
