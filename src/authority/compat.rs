@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Keeps released functions working that the program itself no longer uses.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,7 @@
-//! Releases without linked sites refuse keys with unknown fields, so the fields of linked sites are stored apart.
+//! Splits the key document in two, so that older releases can still read it.
+//!
+//! Releases that predate linked sites refuse a key document with unknown fields. The fields that only linked sites use
+//! are therefore stored separately.
 //!
 //! After a downgrade, such a release ignores those fields. It signs with the key that `mcdns dnssec ds` prints and with
 //! the other key of a rollover, and its rollovers wait for no other site.
@@ -7,9 +10,9 @@ use serde_json::{Map, Value};
 
 use crate::store::StoreError;
 
-/// The entry of the Secret with those fields.
+/// The entry of the Secret that holds the fields of linked sites.
 pub(crate) const LINKED_KEY: &str = "linked.v1.json";
-/// Part of the name of their file.
+/// Part of the name of the file that holds those fields in the state directory.
 pub(crate) const LINKED_FILE: &str = "linked";
 const LINKED_FIELDS: [&str; 2] = ["additional", "suspended"];
 

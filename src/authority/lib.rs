@@ -1,9 +1,13 @@
-//! What the replicas keep together for a zone: its dynamic records (RFC 2136) and its DNSSEC keys.
+//! Stores the state that all replicas share for a zone: its dynamic records (RFC 2136) and its DNSSEC keys.
 //!
-//! Each is one document in the host, with a copy in the state directory for starts without the host. Without
-//! Kubernetes, that file is the document. A marker outlives each document, so that its loss differs from a new zone.
-//! One task for each document follows it, and hands it to the runtime. Linked sites each have their own documents, and
-//! merge those of the other servers into them.
+//! The records and the keys are each stored as one *document*, a `ConfigMap` or a Secret in the host cluster. A copy in
+//! the state directory lets a server start while the host is unreachable. Without Kubernetes, that file is the document
+//! itself.
+//!
+//! A separate *marker* records that a document has existed, so that a server can tell a lost document from a new zone.
+//!
+//! One task per document watches it, and passes its contents to the runtime. Each linked site has its own documents,
+//! and merges the other servers' records and keys into them.
 
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
@@ -38,9 +42,9 @@ use store::{Document, Store, StoreError};
 /// The zones that accept updates or are signed online.
 #[derive(Debug, Default)]
 pub struct Authority {
-    /// Those that accept updates.
+    /// The zones that accept updates, by apex.
     pub dynamic: BTreeMap<OwnerName, Arc<DynamicZone>>,
-    /// Those that are signed online.
+    /// The zones that are signed online, by apex.
     pub signed: BTreeMap<OwnerName, Arc<SignedZone>>,
 }
 
@@ -56,7 +60,7 @@ pub struct NoStorage(OwnerName);
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ActionError {
-    /// It does not apply to the current state, or to this replica.
+    /// The command does not apply to the current state, or to this replica.
     #[error("{0}")]
     Refused(String),
     /// The keys or records cannot be read or written.
@@ -79,7 +83,8 @@ impl ActionError {
 }
 
 impl Authority {
-    /// Adds what the state directory has to `components`. Returns the tasks too, which end when the runtime does.
+    /// Opens the zones, and adds the records and keys from the state directory to `components`. Also returns the
+    /// background tasks, which end when the runtime stops.
     pub fn add_to(
         settings: &Settings,
         host: Option<&kube::Client>,
@@ -87,14 +92,19 @@ impl Authority {
         runtime: &RuntimeHandle,
         components: &mut Components,
     ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
-        let (setup, mut views) = (&mut components.setup, SiteViews::default());
+        let setup = &mut components.setup;
+        let mut views = SiteViews::default();
         let state = setup.state.as_ref().map(|(state, _)| Arc::clone(state));
         let (this, mut tasks) =
             Self::open_zones(settings, host, runtime, state.as_ref(), host.and(Some(&mut views)), setup)?;
-        if let Some(host) = host.filter(|_| !settings.kubernetes.host_only.value) {
+        if let Some(host) = host
+            && !settings.kubernetes.host_only.value
+        {
             tasks.push(Box::pin(OmittedSigning::open(settings, host, setup).run(runtime.clone())));
         }
-        if let Some(host) = host.filter(|_| !views.is_empty()) {
+        if let Some(host) = host
+            && !views.is_empty()
+        {
             components.subscribers.push(Box::new(views));
             for zone in this.signed.values() {
                 tasks.push(Box::pin(Arc::clone(zone).share(host.clone(), servers.clone())));
@@ -118,10 +128,11 @@ impl Authority {
                 _ => Ok(Store::new(document, apex, settings, host, state.cloned(), sites, runtime)),
             }
         };
-        let (mut this, mut queue) = (Self::default(), UpdateQueue::default());
+        let mut this = Self::default();
+        let mut queue = UpdateQueue::default();
         let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();
         for (apex, grants) in &settings.updates {
-            // A lost file is damage, whatever the settings of the guard are.
+            // Without a host, a missing file is always treated as a loss, even if the deletion guard is disabled.
             let is_guarded = settings.deletion_guard.min_objects.value > 0 || host.is_none();
             let zone = Arc::new(DynamicZone::open(store(Document::Records, apex)?, grants.clone(), is_guarded, setup));
             tasks.push(Box::pin(Arc::clone(&zone).run(queue.add_zone(apex.clone()))));
@@ -144,7 +155,7 @@ fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-/// Unix time.
+/// Returns the Unix time in seconds.
 fn now() -> u64 {
     u64::try_from(mcdns_runtime::now().0 / 1000).unwrap_or_default()
 }

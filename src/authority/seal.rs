@@ -1,10 +1,11 @@
-//! The checksum line of a file with dynamic records. It is a comment, so every release can read the file.
+//! Adds and verifies the checksum line of a file with dynamic records. The line is a master file comment, so every
+//! release can read the file.
 
 use crate::store::StoreError;
 
 const PREFIX: &str = "; mcdns checksum ";
 
-/// The content of the file for `text`.
+/// Returns `text` preceded by its checksum line.
 pub(crate) fn add(text: &str) -> String {
     format!("{PREFIX}{} (delete this line if you edit the file)\n{text}", checksum(text))
 }
@@ -13,7 +14,8 @@ pub(crate) fn is_present(file: &str) -> bool {
     file.starts_with(PREFIX)
 }
 
-/// Returns the text of a file. One from an older release or an editor has no checksum, and must end with a whole line.
+/// Verifies a file, and returns its text without the checksum line. A file that an older release wrote, or that was
+/// edited by hand, may have no checksum; it must then end with a line break.
 pub(crate) fn verify(file: &str) -> Result<&str, StoreError> {
     let damaged = |why: &str| Err(StoreError::Damaged(why.to_owned()));
     match file.strip_prefix(PREFIX).map(|rest| rest.split_once('\n')) {
@@ -30,7 +32,7 @@ pub(crate) fn versions_of<'a>(records: &str, file: &'a str) -> Option<&'a str> {
     (line.trim() == checksum(records)).then_some(versions)
 }
 
-/// Eight hexadecimal digits, which do not depend on the kind of line breaks.
+/// Returns the CRC-32 of `text` as eight hexadecimal digits. LF and CRLF line breaks give the same result.
 pub(crate) fn checksum(text: &str) -> String {
     let mut hasher = crc32fast::Hasher::new();
     for line in text.lines() {

@@ -26,16 +26,16 @@ pub(crate) enum Membership {
     Alone,
     /// The Sites have not been read.
     Unknown,
-    /// It has `site.join`, and is not linked.
+    /// The site has `site.join`, and is not linked.
     Joining,
-    /// It is not linked, and has found the publishing lease of linked sites. Only keys are affected.
+    /// The site is not linked, but has found the publishing lease of linked sites. Only keys are affected.
     Excluded,
     Coordinator,
-    /// It is linked, and this other site is the coordinator.
+    /// The site is linked, and is not the coordinator. The field names the coordinator, if there is one.
     Follower(Option<SiteName>),
 }
 
-/// What concerns one document.
+/// The state of the linked sites that one document's task needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteView {
     pub(crate) membership: Membership,
@@ -43,13 +43,14 @@ pub(crate) struct SiteView {
     pub(crate) leads: bool,
     /// Since the start, the Sites and the tokens for the other servers have been read.
     pub(crate) has_read_links: bool,
-    /// For keys: the other servers. One without a report counts as having keys.
+    /// For keys: the key state of each other server. A server without a report is assumed to have keys.
     pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
-    /// For keys: those that the other servers have replaced.
+    /// For keys: the keys that each other server has replaced.
     pub(crate) histories: BTreeMap<SiteName, Arc<KeyHistory>>,
-    /// For records: the own link.
+    /// For records: this site's link.
     pub(crate) link: Option<OwnLink>,
-    /// For records: what the other servers have stored. One without a report has seen nothing.
+    /// For records: the ledgers that the other servers have stored. An empty ledger stands for servers without a
+    /// report, so that no deletion is dropped before they have seen it.
     pub(crate) ledgers: Vec<Arc<Ledger>>,
 }
 
@@ -84,7 +85,8 @@ impl Membership {
         matches!(self, Self::Coordinator | Self::Follower(_))
     }
 
-    /// Fails with the reason unless this site may do what only the coordinator `does`.
+    /// Fails with the reason unless this site is the coordinator or stands alone. `does` names the restricted operation
+    /// in the message, such as "creates keys".
     pub(crate) fn coordinates(&self, does: &str) -> Result<(), String> {
         Err(match self {
             Self::Alone | Self::Coordinator => return Ok(()),
@@ -111,9 +113,11 @@ impl SiteViews {
 
 impl Subscriber for SiteViews {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        let (roster, records) = (&state.sites().roster, &state.sites().records);
+        let roster = &state.sites().roster;
+        let records = &state.sites().records;
         let leads = roster.is_server() && state.role().leads && !state.is_paused();
-        let (membership, has_read_links) = (Membership::of(roster), state.has_read_links());
+        let membership = Membership::of(roster);
+        let has_read_links = state.has_read_links();
         let for_keys = Membership::for_keys(state);
         if self.last.replace(([membership.clone(), for_keys.clone()], leads, has_read_links)) == self.last
             && !commit.sites
@@ -126,9 +130,11 @@ impl Subscriber for SiteViews {
             match document {
                 _ if !roster.is_server() => {}
                 Document::Records => {
-                    (view.link, view.ledgers) = (OwnLink::of(roster), records.peer_ledgers(apex));
-                    view.ledgers
-                        .extend(roster.servers().any(|(_, peer)| peer.header().is_none()).then(Arc::<Ledger>::default));
+                    view.link = OwnLink::of(roster);
+                    view.ledgers = records.peer_ledgers(apex);
+                    if roster.servers().any(|(_, peer)| peer.header().is_none()) {
+                        view.ledgers.push(Arc::<Ledger>::default());
+                    }
                 }
                 Document::Keys => {
                     for (site, peer) in roster.servers() {

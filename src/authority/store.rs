@@ -1,9 +1,12 @@
-//! One document of a zone: an object in the host with a copy in the state directory, or only that file.
+//! Reads and writes one document of a zone: its dynamic records or its DNSSEC keys.
+//!
+//! With a host cluster, the document is a Kubernetes object. Without one, it is a file. In both cases the state
+//! directory has a *main file* and a *second file* for it, with these roles:
 //!
 //! | | With a host | Without |
 //! |---|---|---|
 //! | Document | A `ConfigMap` or a Secret | The main file |
-//! | Copy | The main file, whose existence the second file notes | The second file for records; keys have none |
+//! | Copy | The main file; the second file records that it exists | The second file for records; keys have none |
 //! | Marker | An entry in the `ConfigMap` of all zones | The second file |
 
 use std::{
@@ -56,7 +59,7 @@ const FAILURE_PERIOD: Duration = Duration::from_mins(10);
 const MARKER_ATTEMPTS: usize = 10;
 /// The entry of the `ConfigMap` with the versions of a linked site's records.
 pub(crate) const VERSIONS_KEY: &str = "versions.v1";
-/// Part of the name of the file with their copy.
+/// Part of the name of the file with the local copy of those versions.
 const VERSIONS_FILE: &str = "versions";
 /// The entry with the records that may be new, or may have been deleted before the first link.
 pub(crate) const SET_ASIDE_KEY: &str = "set-aside.v1.zone";
@@ -99,7 +102,8 @@ pub(crate) enum StoreError {
     Unmarked(Box<Self>),
 }
 
-/// The places of one document. The simulation of several replicas has its own implementation.
+/// Access to one document, its marker and its local copy. The simulation of several replicas has its own
+/// implementation.
 pub(crate) trait Storage: fmt::Display {
     /// False for a host-only replica.
     fn may_write(&self) -> bool;
@@ -118,7 +122,7 @@ pub(crate) trait Storage: fmt::Display {
     /// The last valid document at this server; `None` only if it never had one.
     fn read_copy(&self) -> Result<Option<String>, StoreError>;
 
-    /// Keeps a valid document. After a failure the next call tries again.
+    /// Saves a valid document as the local copy. After a failure the next call tries again.
     fn write_copy(&self, text: &str);
 }
 
@@ -133,7 +137,7 @@ pub(crate) struct Store {
     may_write: bool,
     document: Document,
     host: Option<Host>,
-    /// The state directory until the runtime has it.
+    /// The state directory to use until the runtime provides one.
     first_state: Option<Arc<StateDirectory>>,
     /// What the copy in the state directory is known to contain.
     copied: Mutex<Option<String>>,
@@ -148,7 +152,7 @@ pub(crate) struct Store {
 struct FailedWrites {
     update: Option<(StoreError, Instant)>,
     copy: Option<StoreError>,
-    /// The finding about them as of the last [`Store::note`].
+    /// The finding about these failures as of the last [`Store::note`].
     finding: Option<Diagnostic>,
 }
 
@@ -191,7 +195,7 @@ impl Stored {
         text.unwrap_or_default().lines().filter(|line| !line.trim().is_empty())
     }
 
-    /// The same version with more such lines, which the next write stores.
+    /// Returns this version with the lines of `text` added to [`SET_ASIDE_KEY`]. The next write stores them.
     pub(crate) fn with_set_aside(&self, text: &str) -> Self {
         let lines: BTreeSet<_> = self.set_aside().chain(text.lines()).collect();
         let mut this = self.clone();
@@ -213,7 +217,8 @@ impl StoreError {
         Self::Unmarked(Box::new(self))
     }
 
-    /// Names the place of the error, if that is not the document.
+    /// Prefixes the message with the place of the error, such as a file name. Use it if the error is not in the
+    /// document itself.
     fn at(self, place: impl fmt::Display) -> Self {
         match self {
             Self::Unavailable(why) => Self::Unavailable(format!("{place}: {why}")),
@@ -265,7 +270,7 @@ impl Document {
         }
     }
 
-    /// The second file, if it is only a note.
+    /// The text of the second file when its only purpose is to record that the main file exists.
     fn note(self) -> &'static str {
         match self {
             Self::Records => "This zone has dynamic records.\n",
@@ -273,7 +278,7 @@ impl Document {
         }
     }
 
-    /// The entry of the object's `data`. Another format needs another key.
+    /// The key of the document in the object's `data`. A new format must use a new key.
     fn data_key(self) -> &'static str {
         match self {
             Self::Records => "records.v1.zone",
@@ -299,7 +304,8 @@ impl Store {
         sites: Option<watch::Receiver<SiteView>>,
         runtime: &RuntimeHandle,
     ) -> Self {
-        let (prefix, namespace) = (&settings.kubernetes.lease_name.value, &settings.system_namespace.value);
+        let prefix = &settings.kubernetes.lease_name.value;
+        let namespace = &settings.system_namespace.value;
         let name = object_name(prefix, document, apex);
         let host = host.map(|client| Host {
             document: NamedObject {
@@ -396,7 +402,8 @@ impl Store {
     }
 
     fn write_copy_files(&self, text: &str) -> Result<(), StoreError> {
-        let (main, second) = (self.document.name(), self.document.second_name());
+        let main = self.document.name();
+        let second = self.document.second_name();
         if self.has_host() {
             self.write_main_file(text)?;
             if !self.has_second_file() || lock(&self.copied).is_none() {
@@ -418,7 +425,7 @@ impl Store {
         seal::versions_of(text, &file).map(str::to_owned)
     }
 
-    /// Keeps the versions of the records in `text`. After a failure the next call tries again.
+    /// Saves the versions of the records in `text` to the state directory. After a failure the next call tries again.
     pub(crate) fn copy_versions(&self, text: &str, versions: &str) {
         let file = format!("{}\n{versions}", seal::checksum(text));
         if *lock(&self.copied_versions) != file {
@@ -432,7 +439,8 @@ impl Store {
         }
     }
 
-    /// Like [`Storage::write`], with the versions of the records, or else the time of their update.
+    /// Like [`Storage::write`], but also stores the `versions` of the records. A site without versions stores the time
+    /// of the update instead.
     pub(crate) async fn write_with_versions(
         &self,
         before: &Stored,
@@ -448,7 +456,8 @@ impl Store {
         } else if let Some(annotations) = &mut object.metadata.annotations {
             annotations.remove(UPDATED);
         }
-        let (key, data) = (self.document.data_key(), &mut object.data["data"]);
+        let key = self.document.data_key();
+        let data = &mut object.data["data"];
         let set_aside = data[SET_ASIDE_KEY].as_str().map_or(0, str::len);
         match self.document {
             Document::Records if !versions.is_empty() && text.len() + versions.len() + set_aside > MAX_DATA => {
@@ -477,7 +486,8 @@ impl Store {
     }
 
     fn text_of(&self, object: &DynamicObject) -> Result<String, StoreError> {
-        let (key, data) = (self.document.data_key(), &object.data["data"]);
+        let key = self.document.data_key();
+        let data = &object.data["data"];
         let text = data[key].as_str().ok_or_else(|| StoreError::Damaged(format!("it has no {key}")))?;
         if self.document == Document::Records {
             return Ok(text.to_owned());
@@ -512,11 +522,12 @@ impl Store {
         self.runtime.execute(input, |commit, _| !commit.failed).await.unwrap_or(false)
     }
 
-    /// Notes the outcome of the last attempt; true if it differs from the one before.
+    /// Records the outcome of the last attempt to read or use the document. Returns true if that outcome or the finding
+    /// about failed writes has changed.
     pub(crate) fn note(&self, problem: Option<StoreError>) -> bool {
-        let is_news = self.review_writes();
+        let has_changed = self.review_writes();
         let mut known = lock(&self.problem);
-        std::mem::replace(&mut *known, problem) != *known || is_news
+        std::mem::replace(&mut *known, problem) != *known || has_changed
     }
 
     /// Keeps the outcome of storing updates for the next [`Store::note`].
@@ -551,7 +562,8 @@ impl Store {
         lock(&self.problem).as_ref().map(|error| format!("{self}: {error}"))
     }
 
-    /// The status for the last outcome. `meanwhile` says what is served.
+    /// Returns the status for the last outcome. `meanwhile` is the part of the message that says what is served while
+    /// the problem lasts.
     pub(crate) fn status(&self, meanwhile: &str) -> SourceStatus {
         let Some(error) = lock(&self.problem).clone() else {
             let finding = lock(&self.failed_writes).finding.clone();
@@ -653,7 +665,7 @@ impl fmt::Display for Store {
     }
 }
 
-/// The copy may contain private keys.
+/// Prints only the name, because the cached copy may contain private keys.
 impl fmt::Debug for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -671,7 +683,8 @@ pub(crate) async fn back_off() {
     sleep(Duration::from_millis(getrandom::u64().unwrap_or_default() % 20)).await;
 }
 
-/// The request is boxed, because its future is large and would be part of every caller's.
+/// Runs a request to an API server with a timeout, and classifies its error. The request is boxed, because its future
+/// is large and would otherwise be part of every caller's future.
 pub(crate) fn request<T>(
     request: impl Future<Output = kube::Result<T>>,
 ) -> impl Future<Output = Result<T, StoreError>> {
@@ -692,7 +705,8 @@ fn classify(error: kube::Error) -> StoreError {
     }
 }
 
-/// Characters that Kubernetes does not allow, such as `_`, become `x` and their hexadecimal code.
+/// Returns the name of a document's Kubernetes object. Characters that Kubernetes does not allow, such as `_`, become
+/// `x` and their hexadecimal code.
 pub(crate) fn object_name(prefix: &str, document: Document, apex: &OwnerName) -> String {
     let mut name = format!("{prefix}-{}-", document.name());
     for octet in apex.to_string().bytes() {

@@ -1,6 +1,7 @@
 //! Writes a zone's keys to this site's namespace at each other server, and reads theirs from the host.
 //!
-//! Every replica also reads what its site has written, which a restore of the own host leaves intact.
+//! Every replica also reads back what its site has written to the other servers, because those copies survive a restore
+//! of this site's host.
 
 use std::{
     collections::BTreeMap,
@@ -40,10 +41,11 @@ const SECRET: &str = "mcdns-keys";
 /// How often the Secret at another server is read, because a watch does not notice that the server was replaced.
 const CHECK_PERIOD: Duration = Duration::from_secs(20);
 
+/// The exchange of one zone's keys with the other server sites.
 #[derive(Debug)]
 pub(super) struct Exchange {
     apex: OwnerName,
-    /// The zone's entry in the Secret. Another format needs another key.
+    /// The zone's entry in the Secret. A new format must use a new key.
     data_key: String,
     outgoing: watch::Sender<Option<Offer>>,
     received: Mutex<BTreeMap<SiteName, Offer>>,
@@ -73,7 +75,7 @@ impl Exchange {
         }
     }
 
-    /// Sets what the other servers should have. With `None`, nothing is written.
+    /// Sets the keys and the marker to write to the other servers. With `None`, nothing is written.
     pub(super) fn offer(&self, offer: Option<Offer>) {
         self.outgoing.send_if_modified(|known| std::mem::replace(known, offer) != *known);
     }
@@ -112,7 +114,8 @@ impl Exchange {
         }
     }
 
-    /// At a start, the clients come before their tokens. So a failure counts only once the links have been read.
+    /// Writes the offer to all other servers. At startup, their API clients exist before their tokens are read. A
+    /// server whose request fails therefore counts as asked only after the links have been read.
     async fn send_all(&self, mut servers: Servers, mut views: watch::Receiver<SiteView>) {
         loop {
             let has_tokens = views.borrow().has_read_links;
@@ -163,7 +166,8 @@ impl Exchange {
     }
 
     async fn send(&self, site: &SiteName, server: &Server, has_token: bool) {
-        let (secret, mut outgoing) = (secret_in(&server.client, &server.namespace), self.outgoing.subscribe());
+        let secret = secret_in(&server.client, &server.namespace);
+        let mut outgoing = self.outgoing.subscribe();
         loop {
             let offer = outgoing.borrow_and_update().clone();
             let result = self.write(site, &secret, offer).await;
@@ -204,9 +208,11 @@ impl Exchange {
         }
     }
 
-    /// An unreachable server has a finding of its own.
+    /// Records or clears the problem with one site. Only a refused request or a damaged entry counts, because an
+    /// unreachable server has a finding of its own.
     fn note(&self, site: &SiteName, direction: Direction, error: Option<StoreError>) {
-        let (key, apex) = ((Arc::clone(site), direction), &self.apex);
+        let key = (Arc::clone(site), direction);
+        let apex = &self.apex;
         let error = error.filter(|error| matches!(error, StoreError::Refused(_) | StoreError::Damaged(_)));
         let message = error.map(|error| match direction {
             Direction::Incoming => {

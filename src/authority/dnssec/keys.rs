@@ -76,10 +76,10 @@ pub enum Phase {
     Retiring,
 }
 
-/// What the servers of the parent zone say.
+/// The DS records at the name servers of the parent zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ParentView {
-    /// All of them have the DS of the new key, and none has that of the old one.
+    /// Every server has the DS of the new key, and no server has the DS of an old key.
     pub(super) has_switched: bool,
     pub(super) ttl: Ttl,
 }
@@ -186,7 +186,8 @@ impl Keys {
         self.rollover.as_ref().is_some_and(|rollover| rollover.key.id == key.id) == self.wants_new_ds()
     }
 
-    /// Ends the rollover if its new key is known to be the only one by now, as in a backup from its start.
+    /// Completes the rollover if its new key is the only key in `current`. This happens when the keys are restored from
+    /// a backup that was taken during a rollover that has since finished.
     pub(super) fn without_retired_key(&self, current: &[KeyId]) -> Self {
         match (&self.rollover, current) {
             (Some(Rollover { key, .. }), [only]) if key.id == *only => Self::new(self.zone.clone(), key.clone()),
@@ -204,7 +205,7 @@ impl Keys {
         Self { rollover: Some(rollover), ..self.clone() }
     }
 
-    /// The keys while a site lacks the new one: a timed wait starts again once it has the key.
+    /// Suspends the rollover, because a site lacks the new key. A timed wait starts again once that site has the key.
     pub(super) fn suspended(self) -> Self {
         Self { suspended: self.rollover.is_some(), ..self }
     }
@@ -220,7 +221,8 @@ impl Keys {
         match (rollover.phase, parent.map(|parent| parent.has_switched), now >= rollover.until) {
             (Phase::Publishing, _, true) | (Phase::Retiring, Some(false), _) => rollover.phase = Phase::AwaitingDs,
             (Phase::AwaitingDs, Some(true), _) => {
-                (rollover.phase, rollover.until) = (Phase::Retiring, after(now, rollover.parent_ttl, max_ttl));
+                rollover.phase = Phase::Retiring;
+                rollover.until = after(now, rollover.parent_ttl, max_ttl);
             }
             (Phase::Retiring, Some(true), true) => return Self::new(self.zone.clone(), rollover.key),
             _ => {}
@@ -229,14 +231,15 @@ impl Keys {
     }
 }
 
-/// The message of an error never quotes the text.
+/// Parses JSON that contains private keys. The error message therefore never quotes the text.
 pub(super) fn from_json<T: DeserializeOwned>(text: &str) -> Result<T, StoreError> {
     serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
         StoreError::Damaged(format!("line {} column {}: this is not a key file of mcdns", error.line(), error.column()))
     })
 }
 
-/// When records with this TTL have left all caches. The extra second covers the rounding of `now`.
+/// Returns the Unix time at which records with this TTL have left all caches. The extra second covers the rounding of
+/// `now`.
 fn after(now: u64, ttl: Ttl, max_ttl: Ttl) -> u64 {
     now + u64::from(ttl) + u64::from(max_ttl.min(MAX_MARGIN)) + 1
 }

@@ -1,4 +1,6 @@
-//! Which keys a zone has and has had. The marker outlives the keys, and contains only their public parts.
+//! The marker, which records the current and the retired keys of a zone.
+//!
+//! It is stored apart from the keys and contains only their public parts, so it survives their loss.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::keys::KeyId;
 
-/// The default says only that the zone has had keys.
+/// The contents of a marker. The default value says only that the zone has had keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Marker {
@@ -59,7 +61,8 @@ impl From<CurrentKeys> for Vec<KeyId> {
 }
 
 impl Marker {
-    /// Any other text, such as that of older releases, still shows that there were keys.
+    /// Parses a marker. Text in another format, such as the note that older releases write, gives the default marker:
+    /// it still shows that the zone has had keys.
     pub(super) fn parse(text: &str) -> Self {
         serde_json::from_str(text).unwrap_or_default()
     }
@@ -79,7 +82,8 @@ impl Marker {
         Self { creating: false, current: keys.to_vec().into(), retired: retired.cloned().collect(), ..self.clone() }
     }
 
-    /// Takes from another site's marker each retirement and adoption that this one has not seen.
+    /// Merges the retirements and adoptions from another site's marker. For each key, the marker with more adoptions of
+    /// it decides whether it is retired; with equal counts, a retirement in either marker applies.
     pub(super) fn learn(&mut self, other: &Self) {
         let adoptions = |marker: &Self, key: &KeyId| marker.adopted.iter().filter(|one| *one == key).count();
         for key in &other.adopted {
@@ -96,7 +100,8 @@ impl Marker {
     }
 }
 
-/// True if the keys are the same, or if a rollover has ended, started, or both.
+/// True if the keys are the same, or if a rollover has ended, started, or both. For example, `(A, B)` follows `(A)`,
+/// and both `(B)` and `(B, C)` follow `(A, B)`.
 pub(super) fn follows(before: &[KeyId], after: &[KeyId]) -> bool {
     before == after || before.last() == after.first()
 }

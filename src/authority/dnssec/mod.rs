@@ -1,7 +1,7 @@
-//! The keys of a zone that is signed online.
+//! Manages the keys of a zone that is signed online.
 //!
-//! The [`keeper`] decides which keys are used; only the leader advances a rollover, and of linked sites only that of the
-//! coordinator. Without keys, the zone fails for validating resolvers.
+//! The [`keeper`] decides which keys are used; only the leader advances a rollover. Among linked sites, only the
+//! coordinator's leader does. Without keys, the zone fails for validating resolvers.
 
 mod exchange;
 mod keeper;
@@ -50,7 +50,7 @@ use keeper::{Current, Keeper};
 use keys::Keys;
 use signer::Signer;
 
-/// The longest time between two looks at a rollover, in seconds.
+/// The longest time between two checks of a rollover, in seconds.
 const ROLLOVER_PERIOD: u32 = 60;
 
 /// A zone that is signed online.
@@ -93,7 +93,8 @@ impl SignedZone {
         let (site_findings, loaded, signatures, parent_problem, turn, wake) = Default::default();
         let apex = store.apex.clone();
         let keeper = Keeper::open(store, apex.clone(), settings.algorithm);
-        let (exchange, key_state) = (Exchange::new(&apex), Mutex::new(Some(KeyState::Held)));
+        let exchange = Exchange::new(&apex);
+        let key_state = Mutex::new(Some(KeyState::Held));
         let this = Self {
             keeper,
             exchange,
@@ -156,7 +157,7 @@ impl SignedZone {
         self.command(self.keeper.new_key(now())).await
     }
 
-    /// Ends a conflict in favour of the stored keys or, if there are none, those of this server.
+    /// Ends a conflict in favour of the stored keys or, if none are stored, the keys that this server uses.
     pub async fn adopt(&self) -> Result<(), ActionError> {
         self.command(self.keeper.adopt()).await
     }
@@ -172,7 +173,8 @@ impl SignedZone {
         result
     }
 
-    /// Exchanges the keys with the other server sites. A host-only replica has them from its own site.
+    /// Exchanges the keys with the other server sites. A host-only replica does not take part, and reads the keys that
+    /// its own site has stored.
     pub(crate) async fn share(self: Arc<Self>, host: kube::Client, servers: Servers) {
         if self.store().may_write() {
             self.exchange.run(host, servers, self.store().site_views()).await;
@@ -211,14 +213,14 @@ impl SignedZone {
         if result.is_ok() {
             self.serve().await;
         }
-        // A host-only replica has only the reports.
+        // A host-only replica cannot ask the other servers, so it compares its keys only with their reports.
         let peers = self.keeper.peers();
         if (peers.are_asked() || !self.store().may_write() && peers.view.has_read_links)
             && !matches!(result, Err(StoreError::Conflict | StoreError::Unavailable(_)))
             && self.keeper.signing_keys().is_some()
             && !self.is_compared.swap(true, Ordering::Relaxed)
         {
-            self.tell(Event::KeysCompared(self.store().apex.clone(), true)).await;
+            self.send_site_event(Event::KeysCompared(self.store().apex.clone(), true)).await;
         }
         let current = result?;
         *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
@@ -247,23 +249,23 @@ impl SignedZone {
     async fn report(&self, result: &Result<Current, StoreError>) {
         let findings = self.site_findings();
         let before = std::mem::replace(&mut *lock(&self.site_findings), findings.clone());
-        let is_news = self.note(result) || before != findings;
-        if self.serve().await || is_news {
+        let has_changed = self.note(result) || before != findings;
+        if self.serve().await || has_changed {
             self.store().runtime.report_status(self.store().source, self.source_status());
         }
         self.exchange.offer(result.as_ref().ok().filter(|_| self.store().site_view().leads).and_then(Current::offer));
         let state = self.keeper.key_state(result);
         let before = std::mem::replace(&mut *lock(&self.key_state), state);
         if before != state {
-            self.tell(Event::Keys(self.store().apex.clone(), state)).await;
+            self.send_site_event(Event::Keys(self.store().apex.clone(), state)).await;
         }
         let history = result.as_ref().ok().and_then(Current::history);
         if let Some(history) = history.filter(|new| lock(&self.history).replace(new.clone()).as_ref() != Some(new)) {
-            self.tell(Event::KeyHistory(self.store().apex.clone(), Arc::new(history))).await;
+            self.send_site_event(Event::KeyHistory(self.store().apex.clone(), Arc::new(history))).await;
         }
     }
 
-    async fn tell(&self, event: Event) {
+    async fn send_site_event(&self, event: Event) {
         if let Some(change) = self.site_change(event) {
             self.store().serve(change).await;
         }
@@ -273,6 +275,7 @@ impl SignedZone {
         self.store().may_link().then_some(Change::Site(SiteEvent::Records(event)))
     }
 
+    /// Records the outcome of a refresh. Returns true if the status has changed.
     fn note(&self, result: &Result<Current, StoreError>) -> bool {
         match result {
             Ok(current) => self.store().note(current.unmarked.clone().map(StoreError::unmarked)),

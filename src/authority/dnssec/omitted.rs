@@ -2,7 +2,7 @@
 //!
 //! The parent may still have their DS records, so unsigned answers fail validation. Each such zone gets an error. At a
 //! linked site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites.
-//! It writes no report either, so the other sites keep the names from before the mistake.
+//! That server writes no report either, so the other sites keep the names from before the mistake.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ const SOURCE: SourceId = SourceId("signing settings");
 /// How often the markers are read after the start, as long as the settings omit one of their zones.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// The gap until the first comparison.
+/// The readiness gap that applies until the markers have been compared with the settings.
 const UNREAD: Gap = Gap::Signing { is_omitted: false, may_report: false };
 
 /// Compares the markers in the host with the settings.
@@ -62,8 +62,9 @@ impl OmittedSigning {
 
     /// Runs until the settings cover all markers, which is normally so at the first read.
     pub(crate) async fn run(self, runtime: RuntimeHandle) {
-        let (mut omitted, mut has_passed, mut reported) =
-            (None, false, (self.may_be_linked.then_some(UNREAD), Vec::new()));
+        let mut omitted = None;
+        let mut has_passed = false;
+        let mut reported = (self.may_be_linked.then_some(UNREAD), Vec::new());
         let progress = |state: &State| (state.is_unready_apart_from_signing(), state.role().may_publish);
         while let Some((is_starting, has_read_host)) = runtime.view(progress).await {
             match self.read().await {
@@ -104,7 +105,7 @@ impl OmittedSigning {
         Ok(omitted.map(|(name, text)| (name, Marker::parse(&text))).filter(|(_, marker)| !marker.creating).collect())
     }
 
-    /// Returns the zones of these markers that are served.
+    /// Returns each served zone that has one of these markers, with that marker.
     fn served<'a>(
         &self,
         markers: &'a BTreeMap<String, Marker>,

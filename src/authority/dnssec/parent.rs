@@ -1,4 +1,5 @@
-//! Asks every server of the parent zone for the DS of a zone. A resolver could answer from its cache.
+//! Asks every server of the parent zone for the DS of a zone. It asks them directly, because a resolver could answer
+//! from its cache.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -24,7 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// The addresses of one server, with its name for messages.
 type Server = (String, Vec<SocketAddr>);
 
-/// Fails unless each server answers at one of its addresses. The second key of `signer` is the new one.
+/// Checks whether the parent has switched to the DS of the new key, which is the second key of `signer`. Fails unless
+/// each server answers at one of its addresses.
 pub(super) async fn ask(signer: &Signer, configured: &[SocketAddr]) -> Result<ParentView, String> {
     let apex = signer.apex();
     let servers = match configured {
@@ -56,7 +58,8 @@ fn as_ds(record: &Record) -> Option<&DS> {
 /// The servers of the nearest name above `apex` that has any, according to the resolver of the system.
 async fn find_servers(apex: &Name) -> Result<Vec<Server>, NetError> {
     let resolver = TokioResolver::builder_tokio()?.build()?;
-    let (mut above, mut servers) = (apex.clone(), Vec::new());
+    let mut above = apex.clone();
+    let mut servers = Vec::new();
     while servers.is_empty() && !above.is_root() {
         above = above.base_name();
         for record in records(&resolver, &above, RecordType::NS).await? {
@@ -80,7 +83,7 @@ async fn ask_server(addresses: &[SocketAddr], apex: &Name) -> Result<Vec<Record>
     result
 }
 
-/// Over TCP, because a forged answer would retire the old key too early.
+/// Queries one address for the DS records. It uses TCP, because a forged UDP answer would retire the old key too early.
 async fn ask_address(address: SocketAddr, apex: &Name) -> Result<Vec<Record>, NetError> {
     let mut query = Message::query();
     query.add_query(Query::query(apex.clone(), RecordType::DS));

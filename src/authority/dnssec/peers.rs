@@ -1,4 +1,4 @@
-//! What the other server sites have of a zone's keys.
+//! Tracks which keys of a zone the other server sites have.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ use crate::{
     store::StoreError,
 };
 
-/// What a site has stored, as it writes it to the other servers. It is also the acknowledgement for a rollover.
+/// The keys and the marker that a site has stored, in the form that it writes to the other servers. An offer that
+/// contains the new key also acknowledges a rollover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Offer {
     pub(super) keys: Keys,
@@ -26,7 +27,8 @@ pub(super) struct Offer {
 pub(super) struct Peers {
     pub(super) view: SiteView,
     pub(super) offers: BTreeMap<SiteName, Offer>,
-    /// This site's own offer at each server that has answered or failed to. After a restore, it is newer than the host.
+    /// This site's offer as stored at each server that has been asked; `None` if the server has none or the request
+    /// failed. After this site's host is restored, these offers may be newer than the keys in the host.
     pub(super) sent: BTreeMap<SiteName, Option<Offer>>,
 }
 
@@ -49,12 +51,12 @@ impl Offer {
 }
 
 impl Peers {
-    /// The offers of the other servers, and the own ones that they have.
+    /// The offers of the other servers, and this site's offers that are stored at those servers.
     pub(super) fn all_offers(&self) -> impl Iterator<Item = &Offer> {
         self.offers.values().chain(self.sent.values().flatten())
     }
 
-    /// True if every other server has been asked for the own offer.
+    /// True if every other server has been asked for its copy of this site's offer.
     pub(super) fn are_asked(&self) -> bool {
         self.view.has_read_links && self.view.servers.keys().all(|site| self.sent.contains_key(site))
     }
@@ -70,7 +72,8 @@ impl Peers {
         !self.view.servers.is_empty() && self.view.servers.keys().all(|site| self.offers.contains_key(site))
     }
 
-    /// The keys whose rollover this replica copies. Only the leader does, so that replicas cannot undo each other's writes.
+    /// The coordinator's keys, if this replica copies the state of their rollover. Only the leader of a site does that,
+    /// so that replicas cannot undo each other's writes.
     pub(super) fn followed(&self) -> Option<&Keys> {
         match &self.view.membership {
             Membership::Follower(Some(site)) if self.view.leads => Some(&self.offers.get(site)?.keys),
@@ -78,14 +81,15 @@ impl Peers {
         }
     }
 
-    /// Adds to a marker which keys the others have retired or adopted.
+    /// Sets `linked` in a marker, and adds the retirements and adoptions that the other servers know.
     pub(super) fn inform(&self, marker: &mut Marker) {
         marker.linked = true;
         for offer in self.all_offers() {
             marker.learn(&offer.marker);
         }
         for history in self.view.histories.values() {
-            let (retired, adopted) = (history.retired.clone(), history.adopted.clone());
+            let retired = history.retired.clone();
+            let adopted = history.adopted.clone();
             marker.learn(&Marker { retired, adopted, ..Marker::default() });
         }
     }

@@ -21,8 +21,9 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Ttl, encoded_recor
 
 use super::keys::{Key, Keys};
 
-/// How long before and after its making a signature is valid, in seconds. Validators' clocks may be wrong.
+/// How long before its creation a signature becomes valid, in seconds, because validators' clocks may be wrong.
 const BACKDATING: u64 = 86_400;
+/// How long after its creation a signature expires, in seconds.
 const VALIDITY: u64 = 3 * 86_400;
 /// The TTL of DNSKEY, CDS and CDNSKEY, unless `maxTtl` is lower.
 const KEY_TTL: Ttl = 3600;
@@ -69,7 +70,7 @@ impl fmt::Debug for LoadedKey {
 }
 
 impl Signer {
-    /// A signer without keys. `signatures` counts those that it makes.
+    /// A signer without keys. `signatures` counts the signatures that it makes.
     pub(super) fn empty(apex: &OwnerName, max_ttl: Ttl, signatures: Arc<AtomicU64>) -> Self {
         // Every owner name is a valid name.
         let apex = Name::from_labels(apex.labels()).unwrap_or_default();
@@ -100,7 +101,7 @@ impl Signer {
     }
 }
 
-/// Keys and digests always fit into a message.
+/// Returns the wire format of RDATA. Encoding cannot fail, because keys and digests always fit into a message.
 pub(super) fn encode(data: &impl BinEncodable) -> Box<[u8]> {
     data.to_bytes().unwrap_or_default().into()
 }
@@ -126,7 +127,9 @@ impl ZoneSigner for Signer {
         data: &[&[u8]],
         now: u64,
     ) -> Option<Vec<Box<[u8]>>> {
-        self.keys.first()?;
+        if self.keys.is_empty() {
+            return None;
+        }
         let name = OwnerName::from_wire(owner).ok()?;
         let num_labels = u8::try_from(name.label_count() - usize::from(name.is_wildcard())).ok()?;
         let mut records = Vec::new();

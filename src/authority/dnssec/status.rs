@@ -1,4 +1,4 @@
-//! What `mcdns dnssec status` shows.
+//! Builds the status that `mcdns dnssec status` shows.
 
 use jiff::Timestamp;
 use mcdns_config::KeyType;

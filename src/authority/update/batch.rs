@@ -19,7 +19,7 @@ use crate::store::{Storage as _, StoreError, back_off};
 /// No attempt starts later than this after an update has arrived: its client has probably given up.
 const DEADLINE: Duration = Duration::from_secs(4);
 
-/// The number of names that an update has changed.
+/// The number of names that an update has changed, or the reason for its rejection.
 pub(super) type Outcome = Result<usize, Rejection>;
 
 /// A well-formed update that waits for its outcome.
@@ -51,7 +51,8 @@ impl DynamicZone {
                     back_off().await;
                     continue;
                 }
-                // A rejection may rest on an earlier update that was not stored, so all of them fail.
+                // Fail the whole batch, even the rejected updates: a rejection may depend on an earlier update that was
+                // not stored.
                 Err(error) => vec![Err(self.failure(&error)); jobs.len()],
             };
             for (job, outcome) in jobs.drain(..).zip(outcomes) {
@@ -114,7 +115,8 @@ impl DynamicZone {
 
     /// Asks the engine about the names of an update.
     async fn targets(&self, update: &Update, client: IpAddr) -> Result<rules::Targets, Rejection> {
-        let (apex, names) = (self.store.apex.clone(), update.names());
+        let apex = self.store.apex.clone();
+        let names = update.names();
         let targets = self.store.runtime.view(move |state| {
             let engine = state.engine();
             if state.is_incomplete()

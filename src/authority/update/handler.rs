@@ -1,4 +1,5 @@
-//! The [`RequestHandler`] of hickory-server for updates. Our listeners feed it, and sign and send its response code.
+//! The [`RequestHandler`] of hickory-server for updates. The DNS listeners of mcdns pass verified requests to it. They
+//! then sign and send a response with the code that it returns.
 
 use std::{net::IpAddr, time::Instant};
 
@@ -62,7 +63,8 @@ impl UpdateHandler {
     }
 
     fn log(&self, client: std::net::SocketAddr, result: Outcome) -> ResponseCode {
-        let (zone, key) = (&self.zone, &self.key);
+        let zone = &self.zone;
+        let key = &self.key;
         match result {
             Ok(names) => {
                 tracing::info!(%zone, %key, %client, names, "dynamic update applied");

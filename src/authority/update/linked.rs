@@ -1,4 +1,5 @@
-//! What differs for updates at a linked site. [`mcdns_sites::records`] merges the records of all servers.
+//! Handles the parts of dynamic updates that are specific to a linked site. [`mcdns_sites::records`] merges the records
+//! of all servers.
 
 use hickory_proto::op::ResponseCode;
 use mcdns_dns::{RecordType, Rrset};
@@ -21,10 +22,13 @@ use crate::{
 };
 
 impl DynamicZone {
-    /// At the leader, stores the changes of the other servers, and gives edits their versions.
+    /// At the leader, stores the changes of the other servers, and gives manual edits their versions.
     pub(super) async fn store_merged(&self, stored: &Stored, document: &Document) -> Result<(), StoreError> {
         let view = self.store.site_view();
-        match (view.leads && self.store.may_write()).then(|| merged(document, &view)).flatten() {
+        if !view.leads || !self.store.may_write() {
+            return Ok(());
+        }
+        match merged(document, &view) {
             Some(ledger) if !ledger.is_empty() || stored.uid().is_some() => {
                 self.save_ledger(stored, document, &ledger.records(), Vec::new(), ledger, view.link).await
             }
@@ -48,7 +52,8 @@ impl DynamicZone {
         let last_write = *lock(&self.last_write);
         ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.last_write), random);
         let result = self.save(extended.as_ref().unwrap_or(stored), before, &ledger.document(link)).await;
-        // After any other failure, the change may have been stored.
+        // Only a conflict proves that nothing was written. After any other failure, the change may have been stored, so
+        // `last_write` keeps its new value.
         if result == Err(StoreError::Conflict) {
             *lock(&self.last_write) = last_write;
         }
@@ -68,7 +73,8 @@ impl DynamicZone {
     }
 }
 
-/// All that the site knows; `None` if it was never linked. After an unlink, changes get versions for the next link.
+/// Returns this site's ledger merged with the ledgers of the other servers; `None` if the site was never linked. After
+/// an unlink, changes still get versions, which a later link needs.
 pub(super) fn merged(document: &Document, view: &SiteView) -> Option<Ledger> {
     (view.membership.is_linked() || !document.versions.is_empty())
         .then(|| Ledger::new(document, view.link).merge(&view.ledgers))

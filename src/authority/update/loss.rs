@@ -1,4 +1,5 @@
-//! Tells a lost document from one that never existed, and holds its records until it returns or is released.
+//! Distinguishes a lost document of dynamic records from one that never existed. The records of a lost document stay in
+//! effect until the document returns or an operator releases the hold.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,10 @@ const UNKNOWN_UID: &str = "unknown";
 impl DynamicZone {
     /// The held records as lines of a master file, if the hold with this checksum belongs to this zone.
     pub fn held(&self, checksum: &str) -> Option<Vec<String>> {
-        let records = self.store.hold().filter(|own| own == checksum).map(|_| self.records().unwrap_or_default())?;
+        if self.store.hold()? != checksum {
+            return None;
+        }
+        let records = self.records().unwrap_or_default();
         Some(text::write(&*records).lines().map(str::to_owned).collect())
     }
 
@@ -42,7 +46,8 @@ impl DynamicZone {
         self.refresh().await.map(drop).map_err(failed)
     }
 
-    /// Reads the document. It is missing only if there is evidence that no records are lost.
+    /// Reads the document. With the deletion guard enabled, a missing document is accepted only if there is evidence
+    /// that no records are lost. Otherwise this fails, normally with [`StoreError::Held`].
     pub(super) async fn read_unless_lost(&self) -> Result<Stored, StoreError> {
         let stored = self.store.read().await?;
         if stored.text()?.is_some() || !self.is_guarded {
@@ -66,7 +71,8 @@ impl DynamicZone {
         Err(StoreError::Held(seal::checksum(&self.store.name) + &seal::checksum(&marker)))
     }
 
-    /// Notes in the host that the `ConfigMap` exists. Its UID gives each deletion another checksum.
+    /// Writes the UID of the `ConfigMap` to the marker, to record that it exists. The UID is part of a hold's checksum,
+    /// so each deletion gets a different checksum.
     pub(super) async fn mark(&self, stored: &Stored) -> Result<(), StoreError> {
         let is_known = |uid: &&str| {
             lock(&self.marked).as_ref().is_some_and(|(known, at)| known == uid && at.elapsed() < MARKER_PERIOD)

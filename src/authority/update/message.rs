@@ -64,7 +64,7 @@ impl Update {
         })
     }
 
-    /// All its names, each with the types that it adds there.
+    /// Returns every name in the update, each with the record types that the update adds at that name.
     pub(super) fn names(&self) -> BTreeMap<OwnerName, BTreeSet<RecordType>> {
         let mut names: BTreeMap<_, _> =
             self.prerequisites.iter().map(|one| (one.name.clone(), BTreeSet::new())).collect();
@@ -79,7 +79,8 @@ fn items<T>(records: &[Record], read: impl Fn(&Record) -> Option<T>) -> Result<V
     let item = |record: &Record| {
         let record_type = RecordType(record.record_type().into());
         let name = record.name.iter().rev().try_fold(OwnerName::root(), |name, label| name.child(label)).ok();
-        let what = read(record).filter(|_| record_type == RecordType::ANY || !record_type.is_meta());
+        let is_allowed_type = record_type == RecordType::ANY || !record_type.is_meta();
+        let what = if is_allowed_type { read(record) } else { None };
         name.zip(what).map(|(name, what)| Item { name, record_type, what }).ok_or_else(|| {
             let reason =
                 format!("the class, TTL or data of {} {record_type} is not valid there", record.name.to_ascii());
@@ -91,7 +92,10 @@ fn items<T>(records: &[Record], read: impl Fn(&Record) -> Option<T>) -> Result<V
 
 /// The RDATA as it reads back from a master file; `None` if it is not valid for its type.
 fn data(record: &Record) -> Option<Box<[u8]>> {
-    let record_type = Some(RecordType(record.record_type().into())).filter(|record_type| !record_type.is_meta())?;
+    let record_type = RecordType(record.record_type().into());
+    if record_type.is_meta() {
+        return None;
+    }
     let mut octets = Vec::new();
     let mut encoder = BinEncoder::new(&mut octets);
     encoder.set_name_encoding(NameEncoding::Uncompressed);

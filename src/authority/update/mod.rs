@@ -48,11 +48,11 @@ pub struct DynamicZone {
     grants: Vec<Grant>,
     /// The site's own records that are served, and the size of their text; `None` until they have been read.
     served: Mutex<Option<(Document, usize)>>,
-    /// Why the copy in the state directory was of no use at the start.
+    /// Why the copy in the state directory could not be read at startup.
     damaged_copy: Option<StoreError>,
-    /// False if deleting the document deletes the records.
+    /// Whether the records are held if the document disappears. If false, deleting the document deletes the records.
     is_guarded: bool,
-    /// The UID that the marker was seen with, and when.
+    /// The UID that the marker had when it was last checked, and the time of that check.
     marked: Mutex<Option<(String, Instant)>>,
     /// Held from a read of the records to their write, because a file has no compare-and-swap.
     turn: tokio::sync::Mutex<()>,
@@ -87,7 +87,8 @@ impl DynamicZone {
             Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()), updated: None }, text.len()))
         };
         let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
-        let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
+        let damaged_copy = copy.clone().err();
+        let served = Mutex::new(copy.ok().flatten());
         let (marked, turn, last_write, first_set_aside, counts) = Default::default();
         let this =
             Self { store, grants, served, damaged_copy, is_guarded, marked, turn, last_write, first_set_aside, counts };
@@ -135,7 +136,7 @@ impl DynamicZone {
                 Ok((stored, document)) => self.store_merged(&stored, &document).await.is_ok().then_some(stored),
                 Err(_) => None,
             };
-            let stored = stored.filter(|_| self.is_readable());
+            let stored = if self.is_readable() { stored } else { None };
             drop(turn);
             tokio::select! {
                 Some(first) = requests.recv() => {
@@ -163,19 +164,19 @@ impl DynamicZone {
 
     /// Reads the document and serves it.
     async fn refresh(&self) -> Result<(Stored, Document), StoreError> {
-        let mut has_news = self.records().is_none();
+        let mut has_changed = self.records().is_none();
         let result = self.read().await;
         let problem = match &result {
             Ok((stored, document, text)) => {
                 self.serve(document, text).await;
                 let first = stored.set_aside().next();
-                has_news |=
+                has_changed |=
                     std::mem::replace(&mut *lock(&self.first_set_aside), first.map(str::to_owned)).as_deref() != first;
                 self.mark(stored).await.err().map(StoreError::unmarked)
             }
             Err(error) => Some(error.clone()),
         };
-        if self.store.note(problem) || has_news && result.is_ok() {
+        if self.store.note(problem) || has_changed && result.is_ok() {
             self.store.runtime.execute(Input::Source(self.event()), |_, _| ()).await;
         }
         result.map(|(stored, document, _)| (stored, document))
@@ -212,7 +213,8 @@ impl DynamicZone {
 
     async fn serve(&self, document: &Document, text: &str) {
         if self.remember(document, text) {
-            let (apex, document) = (self.store.apex.clone(), document.clone());
+            let apex = self.store.apex.clone();
+            let document = document.clone();
             let change = if self.store.may_link() {
                 Change::Site(SiteEvent::Records(Event::Stored(apex, document)))
             } else {
@@ -222,7 +224,7 @@ impl DynamicZone {
         }
     }
 
-    /// Keeps a valid document, also in the copy; true if it has changed.
+    /// Keeps a valid document in memory and in the state directory. Returns true if it has changed.
     fn remember(&self, document: &Document, text: &str) -> bool {
         self.store.write_copy(text);
         if !document.versions.is_empty() {
@@ -235,7 +237,7 @@ impl DynamicZone {
         lock(&self.served).as_ref().map(|(document, _)| Arc::clone(&document.records))
     }
 
-    /// The status and the hold.
+    /// Returns the event that reports this zone's status and its hold, if any, to the runtime.
     fn event(&self) -> SourceEvent {
         let mut status = self.status();
         status.findings.extend(self.set_aside_finding());
@@ -246,7 +248,8 @@ impl DynamicZone {
 
     fn status(&self) -> SourceStatus {
         if self.records().is_some() {
-            let copy = Some(self.store.copy_path()).filter(|_| self.damaged_copy.is_none() && !self.store.has_host());
+            let has_usable_copy = self.damaged_copy.is_none() && !self.store.has_host();
+            let copy = has_usable_copy.then(|| self.store.copy_path());
             let copy = copy.map(|path| format!(" (as in {path})")).unwrap_or_default();
             let meanwhile = format!("the dynamic records that were read last{copy} are served, and updates fail");
             return self.store.status(&meanwhile);

@@ -45,7 +45,8 @@ pub(super) fn apply(
     before: &DynamicRecords,
 ) -> Result<DynamicRecords, Rejection> {
     check_prerequisites(&update.prerequisites, targets, before)?;
-    let (mut nodes, unknown) = (BTreeMap::new(), UpdateTarget::default());
+    let unknown = UpdateTarget::default();
+    let mut nodes = BTreeMap::new();
     let stored = |name: &OwnerName| before.get(name).map_or(&[][..], Vec::as_slice);
     for operation in &update.operations {
         let Item { name, record_type, .. } = operation;
@@ -131,7 +132,8 @@ fn authorize(
     if !is_granted {
         return Err("serve.zones[].update does not grant this to the key".to_owned());
     }
-    let (fixed, dynamic) = (fixed.get(record_type), own.get(record_type));
+    let fixed = fixed.get(record_type);
+    let dynamic = own.get(record_type);
     // A dynamic record that a generated one hides can still be deleted.
     let deletes_fixed = match what {
         Operation::Add(..) => return target.conflicts.get(record_type).cloned().map_or(Ok(()), Err),

@@ -12,10 +12,11 @@ use mcdns_sites::records::MAX_RRSET;
 use super::Rejection;
 use crate::store::StoreError;
 
-/// Half of what a `ConfigMap` holds.
+/// The size limit of the document: half of what a `ConfigMap` holds.
 pub(super) const MAX_BYTES: usize = 512 << 10;
 
-/// Fails on the first invalid line: a part of the records must not pass for all.
+/// Parses the document. Fails on the first invalid line, so that a subset of the records is never mistaken for all of
+/// them.
 pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<DynamicRecords, StoreError> {
     let damaged = |line: u32, message: &str| StoreError::Damaged(format!("line {line}: {message}"));
     let (read, findings) = master::read(text, &"".into(), apex, &mut master::refuse_includes);
@@ -24,7 +25,8 @@ pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<DynamicRecords, Stor
     }
     let mut sets = BTreeMap::new();
     for record in read.iter() {
-        let (owner, record_type) = (OwnerName::from(record.owner), record.record_type);
+        let owner = OwnerName::from(record.owner);
+        let record_type = record.record_type;
         if let Some(why) =
             why_not_updatable(record_type).or((!owner.is_at_or_below(apex)).then_some("it is in another zone"))
         {

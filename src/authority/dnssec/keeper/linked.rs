@@ -1,6 +1,8 @@
-//! The keys of a site that is or was linked: all keys that any server has, except those that a marker lists as retired.
+//! Selects the keys of a site that is or was linked: the union of the keys of all servers, except the keys that a
+//! marker lists as retired.
 //!
-//! A key that is merely absent comes back from another server. So a retirement is written to the marker first.
+//! A key that is only removed from the stored keys would come back from another server. A key is therefore listed as
+//! retired in the marker before it is removed.
 
 use mcdns_model::site::records::KeyState;
 
@@ -12,7 +14,8 @@ use crate::{
 };
 
 impl<S: Storage> Keeper<S> {
-    /// The marker decides for a replica that has not read the Sites, and after an unlink.
+    /// Whether this site uses the union of all servers' keys. The marker is checked too, because a replica may not have
+    /// read the Site objects yet, and because the union still applies after an unlink.
     pub(super) fn unites(&self, marker: &Marker) -> bool {
         marker.linked
             || self.peers().view.membership.is_linked()
@@ -27,13 +30,16 @@ impl<S: Storage> Keeper<S> {
         found: Option<Keys>,
         now: u64,
     ) -> Result<Option<Current>, StoreError> {
-        let (marker, peers, own) = (parse_marker(text), self.peers(), self.own_keys().ok().flatten());
+        let marker = parse_marker(text);
+        let peers = self.peers();
+        let own = self.own_keys().ok().flatten();
         let others: Vec<_> = peers.all_offers().map(|offer| &offer.keys).chain(&own).collect();
         if found.is_none() && (others.is_empty() || !self.store.may_write()) {
             return self.supply(text, &stored, now).await.map(|()| None);
         }
         let mut next = match &found {
-            // Before the link, the marker followed the keys.
+            // Before the site was linked, the stored keys could be one rollover step ahead of the marker. Bring the
+            // marker up to date.
             Some(found) if !marker.linked && found.additional.is_empty() && marker.admits(&found.ids()) => {
                 marker.with_current(&found.ids())
             }
@@ -45,7 +51,8 @@ impl<S: Storage> Keeper<S> {
         };
         let is_related = next.current.known().is_none() || found.as_ref().is_none_or(|found| found.all().any(is_known));
         let candidates: Vec<_> = peers.followed().into_iter().chain(&found).chain(others).collect();
-        // A key that no other server has cannot have got as far as the parent.
+        // Each current key in the marker must be present or retired, unless the keys of all other servers are known. In
+        // that case a missing key never reached another server, so the parent cannot have its DS.
         let is_complete = |keys: &Keys| {
             peers.are_complete() || next.current.listed().iter().all(|id| keys.has(id) || next.retired.contains(id))
         };
@@ -85,7 +92,8 @@ impl<S: Storage> Keeper<S> {
         self.in_use().filter(|keys| self.require_current(keys).is_ok())
     }
 
-    /// Fails if another server reports a successor of all these keys. Without the marker, that report may be the older one.
+    /// Fails if another server reports a successor of all these keys. It never fails while the marker is unread,
+    /// because that server's report may then be the outdated one.
     pub(super) fn require_current(&self, keys: &Keys) -> Result<(), StoreError> {
         let Some(mut marker) = lock(&self.marker).clone() else { return Ok(()) };
         let peers = self.peers();
@@ -103,7 +111,7 @@ impl<S: Storage> Keeper<S> {
         Ok(())
     }
 
-    /// Lists the keys as retired that the next step of a rollover removes.
+    /// At a linked site, marks as retired the keys that `next`, the next step of a rollover, removes.
     pub(super) async fn retire(&self, current: &Current, next: &Keys) -> Result<(), StoreError> {
         let removed: Vec<KeyId> = current.keys.all().map(|key| key.id.clone()).filter(|id| !next.has(id)).collect();
         if !current.marker.linked || removed.is_empty() {
@@ -120,7 +128,7 @@ impl<S: Storage> Keeper<S> {
     pub(super) fn may_create_first_key(&self) -> Result<(), StoreError> {
         let view = self.peers().view;
         if view.membership == Membership::Unknown {
-            // This is part of every start, and no problem to report.
+            // Every start passes through this state. `Conflict` causes a retry without a finding.
             return Err(StoreError::Conflict);
         }
         view.membership.coordinates("creates keys").map_err(StoreError::Awaited)?;

@@ -32,7 +32,8 @@ use crate::{
     store::{Storage, StoreError, Stored},
 };
 
-/// How often one refresh reads the keys: a write, or a race with another replica, needs another read.
+/// The maximum number of times that one refresh reads the keys: a write, or a race with another replica, needs another
+/// read.
 const READS: usize = 4;
 
 /// The keys of one zone at one server. Its operations must not overlap.
@@ -51,18 +52,18 @@ pub(super) struct Keeper<S> {
 pub(super) struct Current {
     pub(super) stored: Stored,
     pub(super) keys: Keys,
-    /// Why the marker does not name them.
+    /// The reason why the marker could not be updated to list these keys, if any.
     pub(super) unmarked: Option<StoreError>,
     marker: Marker,
 }
 
 impl Current {
-    /// What the other servers get; `None` while it is unknown which keys are retired.
+    /// Returns the offer for the other servers; `None` while it is unknown which keys are retired.
     pub(super) fn offer(&self) -> Option<Offer> {
         self.unmarked.is_none().then(|| Offer { keys: self.keys.clone(), marker: self.marker.clone() })
     }
 
-    /// What the site's report says about them.
+    /// Returns the key history for this site's report.
     pub(super) fn history(&self) -> Option<KeyHistory> {
         let Offer { keys, marker: Marker { retired, adopted, .. } } = self.offer()?;
         let wanted = keys.all().find(|key| keys.wants_ds(key))?.id.clone();
@@ -75,7 +76,7 @@ impl Current {
 type MarkerText = Result<Option<String>, StoreError>;
 
 impl<S: Storage> Keeper<S> {
-    /// Starts with the copy in the state directory.
+    /// Creates a keeper that starts with the keys from the copy in the state directory.
     pub(super) fn open(store: S, apex: OwnerName, algorithm: KeyType) -> Self {
         let this = Self {
             store,
@@ -106,7 +107,7 @@ impl<S: Storage> Keeper<S> {
     /// Reads the stored keys and uses them. If there are none, restores them or creates the first one.
     pub(super) async fn refresh(&self, now: u64) -> Result<Current, StoreError> {
         for _ in 0..READS {
-            // In this order, the marker is never newer than the keys.
+            // Read the marker first, so that it is never newer than the keys.
             let marker = self.read_marker().await?;
             let stored = self.store.read().await?;
             let result = match self.parse(&stored)? {
@@ -154,7 +155,8 @@ impl<S: Storage> Keeper<S> {
         if self.peers().lagging(keys).is_empty() {
             keys.advance(parent, max_ttl, now)
         } else {
-            // The parent's DS and its TTL are still followed. The end of the wait stays, or each look would be a write.
+            // Keep tracking the parent's DS and its TTL. Within a phase, keep the old deadline, or every check would
+            // cause a write.
             let mut next = keys.clone().suspended().advance(parent, max_ttl, now).suspended();
             if let (Some(after), Some(before)) = (&mut next.rollover, &keys.rollover)
                 && after.phase == before.phase
@@ -165,7 +167,8 @@ impl<S: Storage> Keeper<S> {
         }
     }
 
-    /// Stores the next step of a rollover. The marker must have the last one, or other servers could not follow.
+    /// Stores the next step of a rollover. Fails unless the marker has the previous step, because other servers could
+    /// otherwise not verify the new keys.
     pub(super) async fn save(&self, current: &Current, next: Keys, now: u64) -> Result<(), StoreError> {
         current.unmarked.clone().map_or(Ok(()), Err)?;
         self.retire(current, &next).await?;
@@ -206,7 +209,8 @@ impl<S: Storage> Keeper<S> {
         self.declare(keys, self.parse(&stored).ok().flatten()).await.map_err(failed)
     }
 
-    /// Makes the stored keys those of the zone or, if there are none, the keys of this server.
+    /// Declares the stored keys to be the zone's keys. If none are stored, it stores and declares the keys that this
+    /// server uses.
     pub(super) async fn adopt(&self) -> Result<(), ActionError> {
         let failed = |error| ActionError::failed(&self.store, &error);
         let marker = parse_marker(&Ok(self.store.read_marker().await.map_err(failed)?));
@@ -249,7 +253,8 @@ impl<S: Storage> Keeper<S> {
 
     /// Uses stored keys unless they conflict with what is known. `None` if they must be read again.
     async fn accept(&self, text: &MarkerText, stored: Stored, found: Keys) -> Result<Option<Current>, StoreError> {
-        let (marker, own) = (parse_marker(text), self.own_keys().ok().flatten().map(|own| own.ids()));
+        let marker = parse_marker(text);
+        let own = self.own_keys().ok().flatten().map(|own| own.ids());
         let known = marker.current.known().or(own.as_deref());
         let keys = found.without_retired_key(known.unwrap_or_default());
         let ids = keys.ids();
@@ -296,9 +301,10 @@ impl<S: Storage> Keeper<S> {
         }
     }
 
-    /// Writes keys where there are none: those of this server, or the first ones of the zone.
+    /// Handles missing stored keys: restores the keys that this server has, or creates the zone's first key.
     async fn supply(&self, text: &MarkerText, stored: &Stored, now: u64) -> Result<(), StoreError> {
-        let (marker, own) = (parse_marker(text), self.own_keys());
+        let marker = parse_marker(text);
+        let own = self.own_keys();
         let is_first = matches!(own, Ok(None)) && (text.clone()?.is_none() || marker.creating);
         let own = own.ok().flatten().map(|own| own.without_retired_key(marker.current.listed()));
         let keys = match (own.filter(|own| marker.admits(&own.ids())), self.store.may_write()) {
@@ -340,7 +346,8 @@ impl<S: Storage> Keeper<S> {
         ))
     }
 
-    /// Roles of older releases lack the right to read the marker, which must not stop a server from signing.
+    /// Reads the marker. A refusal is returned as the inner error: the RBAC roles of older releases do not allow this
+    /// read, and that must not stop a server from signing.
     async fn read_marker(&self) -> Result<MarkerText, StoreError> {
         match self.store.read_marker().await {
             Err(error @ (StoreError::Unavailable(_) | StoreError::Conflict)) => Err(error),
@@ -355,7 +362,8 @@ impl<S: Storage> Keeper<S> {
         stored.text()?.map(|text| Keys::parse(text, &self.apex)).transpose()
     }
 
-    /// The keys in use, or else those of the copy; `None` only if this server never had any.
+    /// The keys in use, or else the keys from the copy in the state directory; `None` only if this server never had
+    /// any.
     fn own_keys(&self) -> Result<Option<Keys>, StoreError> {
         let mut in_use = lock(&self.in_use);
         if in_use.is_none() {
@@ -364,6 +372,7 @@ impl<S: Storage> Keeper<S> {
         Ok(in_use.clone())
     }
 
+    /// Makes `keys` the keys in use, and saves them to the state directory.
     fn take(&self, keys: Keys) {
         self.store.write_copy(&keys.to_text());
         *lock(&self.in_use) = Some(keys);
