@@ -34,7 +34,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Returns the findings about all policies whose rules need a database, for a caller that knows that there is none.
+    /// Returns a finding for each policy whose client rules need a country database. Call this only if there is no such
+    /// database.
     pub fn diagnose_missing_countries(&self) -> Vec<Diagnostic> {
         let finding = |name: &NamespacedName| {
             let (object, policy) = self.facts.policy_with_object(name)?;
@@ -44,7 +45,7 @@ impl Inspector<'_> {
         self.traffic.policy_names().filter_map(finding).collect()
     }
 
-    /// Returns the records in which each rule of a policy has each fault.
+    /// Returns the affected records for each pair of a client rule's index and a fault.
     fn rule_faults(&self, name: &NamespacedName, policy: &Policy) -> BTreeMap<(usize, RuleFault), Vec<String>> {
         let mut faults = BTreeMap::<_, Vec<_>>::new();
         if policy.client_rules.is_empty() {

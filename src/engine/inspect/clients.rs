@@ -23,7 +23,9 @@ impl Inspector<'_> {
         for key in self.layer.tracked().keys() {
             let regions =
                 self.layer.records().get(key).and_then(|state| Some(&state.traffic.as_ref()?.proximity_regions));
-            if let Some((regions, policy)) = regions.filter(|all| all.len() > 1).zip(self.traffic.governing_policy(key))
+            if let Some(regions) = regions
+                && regions.len() > 1
+                && let Some(policy) = self.traffic.governing_policy(key)
             {
                 choices.entry(regions).or_insert(policy);
             }
@@ -35,13 +37,14 @@ impl Inspector<'_> {
             self.facts.members().into_values().filter_map(|one| one.location.region).collect();
         let of_networks = options.networks.iter().filter_map(|network| network.region.as_ref());
         let of_clients: BTreeSet<_> = of_networks.chain(&of_members).collect();
-        // Between two regions, a client that is in one of them needs no distance.
+        // If a record has only two regions and every client is in one of them, no distance is ever needed.
         choices.retain(|regions, _| {
             regions.len() > 2
                 || options.geoip_database.is_some()
                 || of_clients.iter().any(|one| !regions.contains(*one))
         });
-        let (map, mut missing) = (ClientMap::new(options, &BTreeMap::new(), None), BTreeMap::new());
+        let map = ClientMap::new(options, &BTreeMap::new(), None);
+        let mut missing = BTreeMap::new();
         for (regions, policy) in choices {
             for region in regions.union(&of_members).filter(|region| !map.has_coordinates(region)) {
                 missing.entry(region).or_insert(policy);
@@ -63,7 +66,8 @@ impl Inspector<'_> {
         if options.networks.is_empty() || self.facts.clusters().states.is_empty() {
             return Vec::new();
         }
-        let (members, map) = (self.facts.members(), ClientMap::new(options, &BTreeMap::new(), None));
+        let members = self.facts.members();
+        let map = ClientMap::new(options, &BTreeMap::new(), None);
         let external: Vec<_> = self.external_targets().collect();
         let is_pool = |name: &ClusterName| members.contains_key(name) || external.iter().any(|one| one.name == *name);
         let is_known = |region: &str| {

@@ -25,7 +25,8 @@ impl Inspector<'_> {
         };
         let mut hints = Vec::from_iter(self.cluster_set_fault().map(|fault| fault.finding.message));
         let Some(import) = options.import_of(name) else { return hints };
-        let (context, default) = (self.layer.context(), &options.cluster);
+        let context = self.layer.context();
+        let default = &options.cluster;
         let rrsets = |cluster| context.imported(cluster, name).map(|(_, rrsets)| rrsets);
         if rrsets(default).is_none() && self.facts.has_default_imports() {
             hints.push(format!("no ServiceImport {import} gives this name in {default}, whose view is the default"));

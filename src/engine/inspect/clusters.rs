@@ -1,4 +1,4 @@
-//! Findings about clusters, in the terms of the inventory that lists each.
+//! Findings about clusters. Their help refers to the inventory that lists the cluster, such as KubeFed or Argo CD.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubern
 
 impl Inspector<'_> {
     pub(super) fn cluster_findings(&self) -> Vec<Diagnostic> {
-        let (mut findings, namespace) = (Vec::new(), &self.facts.options().system_namespace);
+        let mut findings = Vec::new();
+        let namespace = &self.facts.options().system_namespace;
         for (name, object) in self.layer.model().clusters.iter().filter(|(name, _)| name.namespace != *namespace) {
             let message = "a KubeFedCluster outside the system namespace is ignored";
             let finding =
@@ -53,7 +54,8 @@ impl Inspector<'_> {
 
     /// Reports the clusters of ErieCanal or FSM that are known only from imports, or that no cluster is read at all.
     fn unread_exports(&self) -> Vec<Diagnostic> {
-        let (model, states) = (self.facts.model(), &self.facts.clusters().states);
+        let model = self.facts.model();
+        let states = &self.facts.clusters().states;
         let warning = |message: &str| Diagnostic::new(Reason::ExportsUnread, message).with_severity(Severity::Warning);
         let join = |name: &ClusterName| format!("run `mcdns join {name}` with the control plane as the host");
         let mut exports = model.discovered.values().flat_map(Discovered::exports);
@@ -84,6 +86,7 @@ impl Inspector<'_> {
         findings.collect()
     }
 
+    /// Returns the finding for a member whose objects were read, but that no inventory lists as a cluster.
     fn unlisted_member(&self, name: &ClusterName) -> Diagnostic {
         let options = &self.facts.discovery().options;
         let (message, help) = if options.has(SourceKind::Karmada) || options.inventories.argocd_namespace.is_some() {
@@ -104,13 +107,16 @@ impl Inspector<'_> {
     /// Returns `None` if a member is read, or the host reports on all its records. Otherwise returns how many records
     /// lack a report, which is 0 if the host reports nothing at all about it.
     fn unread_records(&self, name: &ClusterName, state: &ClusterState, is_reported: bool) -> Option<usize> {
-        if state.observed || !is_reported {
-            return (!state.observed && !self.layer.model().reported.covers(name)).then_some(0);
+        if state.observed {
+            return None;
+        }
+        if !is_reported {
+            return if self.layer.model().reported.covers(name) { None } else { Some(0) };
         }
         let claimed = self.layer.model().workloads().filter(|workload| workload.object().is_some());
         let unreported = claimed.filter(|workload| workload.reported_in(name).is_none());
-        Some(unreported.filter(|one| state.is_placed(name, one.placement().as_ref())).count())
-            .filter(|count| *count > 0)
+        let count = unreported.filter(|one| state.is_placed(name, one.placement().as_ref())).count();
+        (count > 0).then_some(count)
     }
 
     fn cordoned_finding(&self, name: &ClusterName, state: &ClusterState) -> Option<Diagnostic> {
@@ -131,7 +137,8 @@ impl Inspector<'_> {
     }
 
     fn locality_finding(&self, name: &ClusterName, state: &ClusterState, message: String) -> Diagnostic {
-        let (finding, inventory) = (Diagnostic::new(FindingCode::LocalityMissing, message), state.fact().inventory);
+        let finding = Diagnostic::new(FindingCode::LocalityMissing, message);
+        let inventory = state.fact().inventory;
         if self.layer.model().members.get(name).and_then(Locality::region_of_nodes).is_some() {
             let fields = if inventory.is_some() { "its inventory entry" } else { "the KubeFedCluster's status" };
             return finding.help(format!(
@@ -154,7 +161,10 @@ fn is_from_file(state: &ClusterState) -> bool {
 }
 
 fn unready(state: &ClusterState) -> Option<Diagnostic> {
-    let cluster = Some(state.fact()).filter(|_| state.health != Health::Ready)?;
+    if state.health == Health::Ready {
+        return None;
+    }
+    let cluster = state.fact();
     if cluster.is_under_traffic_control {
         let finding =
             Diagnostic::new(Reason::TrafficControl, "a Remedy of Karmada takes traffic away from the cluster");
@@ -171,7 +181,7 @@ fn unready(state: &ClusterState) -> Option<Diagnostic> {
         );
     }
     Some(match cluster.inventory {
-        // Its Secret has no conditions.
+        // Argo CD lists a cluster as a Secret, which has no conditions.
         Some(Inventory::ArgoCd) => finding,
         Some(_) => finding.field("status.conditions"),
         None => finding.field("status.conditions").help(if is_from_file(state) {
@@ -182,6 +192,7 @@ fn unready(state: &ClusterState) -> Option<Diagnostic> {
     })
 }
 
+/// Returns the finding for a member that has not been read. `records` is the result of `unread_records`.
 fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Option<Diagnostic> {
     let message = match records {
         0 => "no data has been read from the member, so it has no targets".to_owned(),

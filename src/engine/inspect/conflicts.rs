@@ -45,7 +45,7 @@ impl Inspector<'_> {
         findings
     }
 
-    /// The finding of a record that has lost a name to `holder`.
+    /// Returns the finding for a record that has lost a name to `holder`.
     fn conflict_finding(&self, key: &RecordId, name: &OwnerName, holder: &str) -> Diagnostic {
         let lost =
             |reason, consequence: &str| Diagnostic::new(reason, format!("{name} belongs to {holder}{consequence}"));
@@ -73,7 +73,8 @@ impl Inspector<'_> {
                         kubefed.io/managed=true), or delete this record object";
             return lost(Reason::NameClaimed, ", because this record object matches no backend").help(help);
         }
-        let winner = self.owner_of(name).filter(|_| rules(key).is_some_and(|rules| rules.yields));
+        let yields = rules(key).is_some_and(|rules| rules.yields);
+        let winner = if yields { self.owner_of(name) } else { None };
         let Some(winner) = &winner else { return lost(Reason::NameClaimed, "").help(older) };
         let hides_addresses = self.addresses_at(winner, name).is_empty() && !self.addresses_at(key, name).is_empty();
         let consequence = if hides_addresses {
@@ -92,10 +93,12 @@ impl Inspector<'_> {
         })
     }
 
-    /// Whether a record has no conflict with the one that has a name: both are members of a shared host, or all its
-    /// addresses are in the answer.
+    /// Whether `claimant` shares a name with `winner` instead of conflicting with it. It does if `winner` leads their
+    /// shared host. It also does if its rules allow sharing, both are in one namespace, and `winner` already has all
+    /// the addresses of `claimant` at that name.
     fn shares(&self, claimant: &Claimant, winner: &Claimant, name: &OwnerName) -> bool {
-        let (key, winner) = (claimant.key(), winner.key());
+        let key = claimant.key();
+        let winner = winner.key();
         if self.layer.model().shared_host_of(&key).is_some_and(|shared| shared.lead == winner) {
             return true;
         }
@@ -133,7 +136,7 @@ impl Inspector<'_> {
             .then(|| winner.key().to_string())
     }
 
-    /// Names that the record claims but another one has, with the winner.
+    /// Returns the names that the record claims but does not get, each with a description of its owner.
     pub(super) fn conflicts(&self, key: &RecordId) -> Vec<(OwnerName, String)> {
         let Some(state) = self.layer.records().get(key) else { return Vec::new() };
         let mut taken = Vec::new();

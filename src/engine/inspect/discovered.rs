@@ -16,19 +16,24 @@ const MAX_HINTS: usize = 10;
 impl Inspector<'_> {
     /// Returns the unread workload whose last written DNSEndpoint supplies a name.
     pub(super) fn stand_in_at(&self, name: &OwnerName) -> Option<WorkloadRef> {
-        let (text, mut all) = (name.to_string(), self.layer.model().stand_ins());
+        let text = name.to_string();
+        let mut all = self.layer.model().stand_ins();
         all.find(|(_, entries)| entries.iter().any(|entry| entry.rrset.owner == text)).map(|(workload, _)| workload)
     }
 
-    /// For `explain`: what discovery knows about a name, above all why it is not published.
+    /// Returns hints for `explain` on what discovery knows about a name, in particular why it is not published.
     pub(super) fn discovery_hints(&self, name: &OwnerName) -> Vec<String> {
-        let (sources, text) = (&self.facts.discovery().options.sources, name.to_string());
+        let sources = &self.facts.discovery().options.sources;
+        let text = name.to_string();
         if sources.is_empty() {
             return Vec::new();
         }
         let winner = self.owner_of(name);
         let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
-        let (service, namespace, has_levels) = (label(0), label(1), label(3) == "svc");
+        // A name with levels begins with `SERVICE.NAMESPACE.DOMAIN.svc`.
+        let service = label(0);
+        let namespace = label(1);
+        let has_levels = label(3) == "svc";
         let mentions = self.layer.model().objects_mentioning(&text);
         let is_related = |finding: &Diagnostic| {
             let subject = finding.subject.as_ref().and_then(ObjectRef::name);
@@ -43,14 +48,14 @@ impl Inspector<'_> {
         if winner.is_some() || self.layer.is_reserved(name) || self.layer.endpoints_at(name).is_some() {
             return hints;
         }
-        let asks = |key: &RecordId| match &key.requester {
+        let requests_name = |key: &RecordId| match &key.requester {
             Requester::Workload { host: Some(host), .. } => **host == *text,
             Requester::Workload { host: None, .. } => {
                 has_levels && *key.name.name == *service && *key.name.namespace == *namespace
             }
             Requester::Object(_) => false,
         };
-        let refused: Vec<_> = self.layer.records().iter().filter(|(key, _)| asks(key)).collect();
+        let refused: Vec<_> = self.layer.records().iter().filter(|(key, _)| requests_name(key)).collect();
         if !refused.is_empty() {
             hints.extend(
                 refused
@@ -73,7 +78,7 @@ impl Inspector<'_> {
     }
 }
 
-/// What a source needs in order to publish three-level names, or a host.
+/// Describes the object that a source needs in order to publish a name with levels or, without `has_levels`, a host.
 fn requirement(source: SourceKind, has_levels: bool) -> Option<String> {
     let labelled = |kind| format!("{kind} with the label {PUBLISH_LABEL}=true");
     let what = match (source, has_levels) {

@@ -39,7 +39,7 @@ fn domain_fault(finding: &Diagnostic) -> Option<(&ObjectKey, &Diagnostic)> {
         finding.code,
         FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared | FindingCode::WrongObject
     );
-    finding.key().filter(|_| is_relevant).map(|key| (key, finding))
+    if is_relevant { Some((finding.key()?, finding)) } else { None }
 }
 
 fn ready(domain: &str, fault: Option<&Diagnostic>) -> RecordCondition {
@@ -52,13 +52,13 @@ fn ready(domain: &str, fault: Option<&Diagnostic>) -> RecordCondition {
                 FindingCode::WrongObject => "RulesInvalid",
                 _ => "DomainShared",
             };
-            let field = finding.field.as_ref().filter(|_| finding.code == FindingCode::WrongObject);
+            let field = if finding.code == FindingCode::WrongObject { finding.field.as_ref() } else { None };
             let field = field.map_or_else(String::new, |field| format!("{field}: "));
             let help = finding.help.as_ref().map_or_else(String::new, |help| format!("; {help}"));
             (reason, format!("{field}{}{help}", finding.message))
         }
     };
-    // The names of a younger Domain with the same apex, or of one with invalid rules, are served all the same.
+    // A Domain's names are still served if an older Domain has the same apex, or if its rules are invalid.
     let served =
         fault.is_none_or(|finding| matches!(finding.code, FindingCode::DomainShared | FindingCode::WrongObject));
     RecordCondition { condition_type: "Ready", status: served, reason, message }

@@ -15,7 +15,8 @@ use crate::{
     traffic::{DrainState, RemainingAddress},
 };
 
-/// A drain that waits for a longer TTL than this, in seconds, names the record and warns its namespace.
+/// If a drain has to wait for a TTL longer than this many seconds, its status names the record with that TTL, and the
+/// record gets a warning.
 const LONG_TTL: Ttl = 600;
 
 /// The progress of a drain.
@@ -29,12 +30,12 @@ pub struct DrainReport {
     pub status: Option<DrainStatus>,
     /// Accepted and Drained.
     pub conditions: Vec<RecordCondition>,
-    /// The records that are in the cluster.
+    /// The records that are in the drained cluster, each with the effect of the drain on it.
     pub records: Vec<(RecordId, DrainEffect)>,
 }
 
 impl Inspector<'_> {
-    /// Returns why a drain must not start, each with the reason of its condition.
+    /// Returns the findings that keep a drain from starting, each with the `reason` for the Accepted condition.
     pub fn diagnose_drain(&self, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
         self.traffic.diagnose_drain(self.layers.drain_inputs(self.facts), drain)
     }
@@ -61,7 +62,7 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the status that follows the one in force; `None` while the drain cannot start.
+    /// Returns the next status of a drain; `None` while the drain cannot start.
     pub fn advance_drain(&self, name: &str, confirmation: Option<Confirmation>, now: Timestamp) -> Option<DrainStatus> {
         let state = self.traffic.drains().states().get(name)?;
         let Some(current) = &state.status else {
@@ -148,12 +149,13 @@ fn lowering_ttl(state: &DrainState, status: &DrainStatus) -> String {
     }
 }
 
-/// Returns the condition Drained.
+/// Returns the Drained condition.
 fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition {
     let Some(status) = status else {
         return condition("Drained", false, "NotStarted", "the drain has not started".to_owned());
     };
-    let (cluster, blocked) = (&state.spec.cluster, status.blocked.join(", "));
+    let cluster = &state.spec.cluster;
+    let blocked = status.blocked.join(", ");
     let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
     let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
     let warning = RemainingAddress::warning(cluster, &state.remaining_addresses());

@@ -1,4 +1,5 @@
-//! Why a name has the answer it has.
+//! Explains the answer for a DNS name, as `mcdns explain` shows it: which record owns the name, and why each cluster is
+//! or is not in the answer.
 
 use std::collections::BTreeMap;
 
@@ -76,7 +77,7 @@ struct ZoneCut {
     owner: OwnerName,
     /// `a delegation` or `a DNAME`.
     what: &'static str,
-    /// What it does to queries.
+    /// A sentence that says what happens to queries below the cut.
     why: String,
 }
 
@@ -91,7 +92,7 @@ enum NameRole {
 }
 
 impl Inspector<'_> {
-    /// Why `name` has the answer it has.
+    /// Explains where the answer for `name` comes from, or why there is none.
     pub fn explain(&self, name: &OwnerName) -> Explanation {
         self.explain_with(name, None)
     }
@@ -102,7 +103,7 @@ impl Inspector<'_> {
         self.explain_with(name, Some(conditions))
     }
 
-    /// Like [`Inspector::explain`], without the hints whose search visits all objects.
+    /// Like [`Inspector::explain`], but omits the hints that require a search through all objects.
     pub fn explain_brief(&self, name: &OwnerName) -> Explanation {
         self.explain_name(name, None)
     }
@@ -170,7 +171,7 @@ impl Inspector<'_> {
             return explanation;
         };
         if let Some(cut) = self.cut_over(name) {
-            let winner = winner.filter(|_| !layer.is_reserved(name));
+            let winner = if layer.is_reserved(name) { None } else { winner };
             let record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
             explanation.verdict = match &record {
                 Some(record) => {
@@ -184,9 +185,9 @@ impl Inspector<'_> {
             };
             explanation.record = record;
         } else if layer.is_reserved(name) {
-            let fixed = zone.static_zone.as_ref().is_some_and(|one| one.names.contains_key(name));
+            let is_static = zone.static_zone.as_ref().is_some_and(|one| one.names.contains_key(name));
             let holder =
-                if fixed { "static records of the zone" } else { "the zone itself (its servers and delegations)" };
+                if is_static { "static records of the zone" } else { "the zone itself (its servers and delegations)" };
             explanation.verdict = format!("{name} is reserved by {holder}");
         } else if let Some(winner) = &winner {
             let record = self.explain_record(name, winner.claimant(), written);
@@ -218,7 +219,7 @@ impl Inspector<'_> {
         explanation
     }
 
-    /// The delegation or DNAME that answers for the name.
+    /// Returns the delegation or DNAME that answers for the name, if any.
     fn cut_over(&self, name: &OwnerName) -> Option<ZoneCut> {
         let found = |zone: &AuthoritativeZone, asked: &QueryName, apex| match zone.lookup(asked, apex, RecordType::A) {
             Outcome::Referral { cut, servers } => Some((cut, servers.to_rrset())),
@@ -259,8 +260,8 @@ impl Inspector<'_> {
         Some(ask(zone.authoritative()?, &asked, apex))
     }
 
-    /// Examples for the levels of a record: a global, a region and an availability-zone name with addresses, of the
-    /// record with the most such names. Empty if no record has all three.
+    /// Returns one example name for each level: global, region and availability zone. They come from the record with
+    /// the most names that have addresses. The result is empty unless that record has addresses at all three levels.
     pub fn example_names(&self) -> Vec<(&'static str, OwnerName)> {
         let services = self.layer.records().iter().filter(|(_, state)| !state.globals.is_empty());
         // Reversed, so that the first record wins a tie.
@@ -282,6 +283,7 @@ impl Inspector<'_> {
         found.into_iter().map(|((_, level), name)| (level, name.clone())).collect()
     }
 
+    /// Lists the records that claim a name but neither own nor share it.
     fn losers(&self, name: &OwnerName, winner: Option<&Winner<'_>>) -> Vec<String> {
         let reserved = self.layer.is_reserved(name);
         let lost = |claimant: &&Claimant| reserved || winner.is_none_or(|winner| winner.claimant() != *claimant);
@@ -406,7 +408,8 @@ impl Inspector<'_> {
         self.layer.model().workload(key)?.claim()?.names.template()
     }
 
-    /// Explains one cluster, which gives its addresses only to the levels that it is in.
+    /// Explains why a cluster is or is not in the answer. A cluster supplies addresses only to the levels that it is
+    /// located in. `is_inferred` is true if the objects in members were inferred from record statuses.
     fn explain_cluster(
         &self,
         one: &ClusterResult,
@@ -416,10 +419,11 @@ impl Inspector<'_> {
         is_inferred: bool,
     ) -> ClusterExplanation {
         let traffic = &computed.traffic;
-        let here = coverage.includes(&one.pool);
-        let elsewhere = one.choice.is_used() && !here;
-        let mut used = one.choice.is_used() && here;
-        let (choice, workload) = (one.choice.describe(computed.traffic.terms), self.layer.model().workload(key));
+        let is_at_level = coverage.includes(&one.pool);
+        let is_used_elsewhere = one.choice.is_used() && !is_at_level;
+        let mut used = one.choice.is_used() && is_at_level;
+        let choice = one.choice.describe(computed.traffic.terms);
+        let workload = self.layer.model().workload(key);
         let mut reason = match self.facts.clusters().states.get(one.name()) {
             _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
                 "its load balancer has no address yet".to_owned()
@@ -430,18 +434,20 @@ impl Inspector<'_> {
             Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
             _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
         };
-        let expected = workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(one.name()));
-        reason.extend(expected.map(|object| format!(" ({object})")));
-        if let Some(why) = workload
-            .filter(|_| matches!(one.choice, Choice::NoReadyEndpoint { .. }))
-            .and_then(|it| self.layer.context().down_hops(it, one.name()))
+        if one.choice == Choice::Absent {
+            let expected = workload.and_then(|it| it.expected_object(one.name()));
+            reason.extend(expected.map(|object| format!(" ({object})")));
+        }
+        if matches!(one.choice, Choice::NoReadyEndpoint { .. })
+            && let Some(workload) = workload
+            && let Some(why) = self.layer.context().down_hops(workload, one.name())
         {
             reason = why;
         }
-        if elsewhere {
+        if is_used_elsewhere {
             reason = format!("{reason}, but it is not at this level");
         }
-        if here && let Some(index) = traffic.pools.iter().position(|pool| pool.name == *one.name()) {
+        if is_at_level && let Some(index) = traffic.pools.iter().position(|pool| pool.name == *one.name()) {
             let removal = traffic.removal(index, coverage).map(|(_, why)| why);
             reason = match &removal {
                 None if !used && (traffic.pools[index].backends.are_down() || traffic.own().failed_open()) => {
@@ -470,7 +476,7 @@ impl Inspector<'_> {
         for problem in &one.load_balancer.problems {
             reason = format!("{reason}; {problem}");
         }
-        let state = self.facts.clusters().states.get(one.name()).filter(|_| one.choice != Choice::NotPlaced);
+        let state = if one.choice == Choice::NotPlaced { None } else { self.facts.clusters().states.get(one.name()) };
         // Every discovered name depends on Services.
         let kinds = workload
             .map(Workload::member_kinds)
@@ -504,7 +510,8 @@ impl Inspector<'_> {
         if !self.layer.context().globals_above(name).contains(global) {
             return NameRole::Prefix;
         }
-        // The labels between the record's own and the apex: one for a region, two for an availability zone.
+        // A level name has extra labels between those of the record and the apex: one for a region, two for an
+        // availability zone.
         let own = global.labels().zip(name.labels()).take_while(|(a, b)| a == b).count();
         let added = name.label_count() - global.label_count();
         let labels: Vec<String> =
@@ -518,7 +525,8 @@ impl Inspector<'_> {
 }
 
 impl NameRole {
-    /// Returns which pools belong at `name`, which has this role. Explanations do not follow a level's `above`.
+    /// Returns which pools belong at `name`, which has this role. Explanations never follow a level to the one above
+    /// it, so `above` is set to `name` as a placeholder.
     fn coverage(&self, name: &OwnerName) -> Coverage {
         let level = |region: &str, label: Option<&str>| Coverage::Level {
             region: region.into(),

@@ -1,4 +1,4 @@
-//! What each step of traffic management does at one name, and why.
+//! Explains what each step of traffic management (health, drain, failover, weights and so on) does at one name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -108,9 +108,10 @@ pub struct TrafficCounts {
 /// An evaluation as it applies to one name.
 struct EvaluationAtName<'a> {
     inspector: &'a Inspector<'a>,
-    /// For the client: among the pools of its rule, or by the policy of its cluster.
+    /// The evaluation for the requested client. It is narrowed to the pools of the client's rule, or follows the
+    /// policy of the client's cluster, if there is such a rule or policy.
     evaluation: &'a Evaluation,
-    /// For the clients that have neither.
+    /// The evaluation for clients that match no rule and whose cluster has no policy.
     general: &'a Evaluation,
     coverage: &'a Coverage,
     shares: Vec<PoolShare>,
@@ -183,7 +184,11 @@ impl Inspector<'_> {
         let steered = self.steered_answers(&name, &coverage, &computed);
         let evaluation = computed.traffic;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
-        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
+        let own = if coverage == Coverage::Global {
+            cluster.and_then(|cluster| evaluation.clients.get(cluster))
+        } else {
+            None
+        };
         let steered = steered.map(|all| cluster.and_then(|one| all.by_cluster.get(one)).cloned().unwrap_or(all));
         let (own, steered) = match evaluation.rule_of(&coverage, clients, client) {
             Some((_, rule)) => {
@@ -225,7 +230,8 @@ impl Evaluation {
         }
         let decided = &self.own().pools[index];
         let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
-        let Some(removal) = decided.removal.as_ref().filter(|_| !ignores_tiers) else {
+        let removal = if ignores_tiers { None } else { decided.removal.as_ref() };
+        let Some(removal) = removal else {
             return Some(("weights", "its weight is 0".to_owned()));
         };
         let step = match removal {
@@ -236,17 +242,20 @@ impl Evaluation {
             Removal::Standby | Removal::Recovering | Removal::Pinned => "failover",
         };
         let is_manual = *removal == Removal::Recovering && self.policy.failover.failback == Failback::Manual;
-        Some((step, if is_manual { &Removal::Pinned } else { removal }.describe(self.terms)))
+        let shown = if is_manual { &Removal::Pinned } else { removal };
+        Some((step, shown.describe(self.terms)))
     }
 }
 
 impl EvaluationAtName<'_> {
+    /// Returns the pools that are located at the name or answer there, each with its index in the evaluation.
     fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
-        let (all, answering) = (self.evaluation.pools.iter().enumerate(), self.evaluation.answering(self.coverage));
+        let all = self.evaluation.pools.iter().enumerate();
+        let answering = self.evaluation.answering(self.coverage);
         all.filter(move |(_, pool)| self.coverage.includes(pool) || answering.contains(&pool.name))
     }
 
-    /// Describes each family, or both at once if their descriptions are the same.
+    /// Describes each address family, or both at once if their descriptions are the same.
     fn by_family(&self, describe: impl Fn(&FamilyDecision) -> String) -> String {
         let mut texts: Vec<String> = self.evaluation.own().families.iter().map(describe).collect();
         match &texts[..] {
@@ -259,7 +268,10 @@ impl EvaluationAtName<'_> {
     fn client_step(&self, record: &RecordId) -> Option<StepExplanation> {
         let all: Vec<&str> =
             self.inspector.layer.context().evaluator().client_policies(record).map(|(_, one)| &*one.source).collect();
-        let all = Some(all.join(", ")).filter(|all| !all.is_empty())?;
+        let all = all.join(", ");
+        if all.is_empty() {
+            return None;
+        }
         let summary = match &self.evaluation.client_policy {
             Some(policy) => format!("{} applies to this client", policy.source),
             None if self.evaluation.source.is_some() => format!("the TrafficPolicy takes precedence over {all}"),
@@ -359,7 +371,8 @@ impl EvaluationAtName<'_> {
         let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
             let result = self.general.drains.iter().find(|one| one.name == drain.name)?;
-            let (name, cluster) = (&drain.name, &drain.spec.cluster);
+            let name = &drain.name;
+            let cluster = &drain.spec.cluster;
             Some(match (drain.phase(), result.effect) {
                 (None, _) => format!("drain {name} has not started"),
                 (_, DrainEffect::Idle) => format!("drain {name} has nothing to move"),
@@ -377,7 +390,8 @@ impl EvaluationAtName<'_> {
                 _ => format!("drain {name} has no healthy destination, so {cluster} stays"),
             })
         });
-        Some(drains.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty()).unwrap_or_else(|| "none".to_owned())
+        let text = drains.collect::<Vec<_>>().join("; ");
+        if text.is_empty() { "none".to_owned() } else { text }
     }
 
     fn failover(&self, record: &RecordId) -> String {
@@ -452,6 +466,7 @@ impl EvaluationAtName<'_> {
         AddressExplanation { address, verdict: Some(verdict), reason, votes }
     }
 
+    /// Lists the addresses that this server answers with but does not publish, and the reverse.
     fn differences(&self) -> Vec<String> {
         let addresses = |decision: &Decision| -> BTreeSet<(&ClusterName, IpAddr)> {
             let remaining = self.evaluation.pools_at(decision, self.coverage).into_iter();

@@ -1,4 +1,5 @@
-//! The findings about failbacks that wait for a person.
+//! Findings about manual failback, where a pin keeps a workload on the tier that it failed over to until an operator
+//! ends the pin.
 
 use std::collections::BTreeSet;
 
@@ -93,7 +94,8 @@ impl Inspector<'_> {
         }
     }
 
-    /// Warns of the linked sites that ignore a manual failback or client rules. A policy cannot have both.
+    /// Warns of the linked sites whose release ignores the policy's manual failback or its client rules. A policy
+    /// cannot have both, so one finding is enough.
     pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
         let sites = &self.traffic.failbacks().sites().outdated;
         if sites.is_empty() || self.facts.policy_object(name)?.origin.is_some() {
@@ -112,7 +114,7 @@ impl Inspector<'_> {
     }
 }
 
-/// Returns the words that follow the name of a pinned workload.
+/// Returns the phrase that follows the name of a pinned workload in a message.
 pub(super) fn describe_pin(pin: &Pin) -> String {
     format!("failed over at {}, and pin {} keeps it on {}", pin.since.to_utc(), pin.id, list(&pin.pools))
 }

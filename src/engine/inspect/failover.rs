@@ -1,4 +1,4 @@
-//! Reports the names that keep a cluster even if no Pod is ready there.
+//! Reports the names that cannot fail over, because a cluster stays in their answers even if no Pod is ready there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ use crate::{
 type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
 
 impl Inspector<'_> {
-    /// Returns a note for each record that keeps a cluster without a known ready endpoint, while another may serve.
+    /// Returns a note for each record that keeps a cluster in its answers without a known ready endpoint there,
+    /// although another cluster could serve.
     pub(super) fn failover_findings(&self) -> Vec<Diagnostic> {
         let inner = InnerRoutes::new(self.layer.model());
         self.layer.model().workloads().filter_map(|workload| self.failover_finding(workload, &inner)).collect()
@@ -27,7 +28,7 @@ impl Inspector<'_> {
 
     fn failover_finding(&self, workload: Workload<'_>, inner: &InnerRoutes<'_>) -> Option<Diagnostic> {
         let key = &workload.record_id()?;
-        // This is true of most Services, and much cheaper than looking up the export that counts in each cluster.
+        // Most Services return here. This check is much cheaper than looking up the effective export in each cluster.
         if matches!(key.requester, Requester::Workload { .. })
             && key.routed_host().is_none()
             && workload.stored_exports().all(|one| follows_endpoints(&one.export.borrowed()))
@@ -41,11 +42,14 @@ impl Inspector<'_> {
         let exports: Vec<_> = exports.collect();
         let may_serve = || exports.iter().filter(|one| one.endpoints.is_none_or(|count| count.ready > 0));
         let mut kept = exports.iter().filter_map(|export| {
-            let why = why_kept(workload, export).or_else(|| inner.hidden_failure(key, export));
-            let why = why.filter(|_| !self.is_checked_otherwise(key, export))?;
+            let why = why_kept(workload, export).or_else(|| inner.hidden_failure(key, export))?;
+            if self.is_checked_otherwise(key, export) {
+                return None;
+            }
             may_serve().any(|other| other.addresses != export.addresses).then_some((&*export.cluster, why))
         });
         let (first, why) = kept.next()?;
+        // Only a record that owns a name with addresses is reported.
         self.layer.records().get(key)?.names_with_addresses().find(|name| self.owner_of(name).as_ref() == Some(key))?;
         let others = kept.filter(|(_, other)| *other == why).map(|(cluster, _)| cluster);
         let clusters = [first].into_iter().chain(others).collect::<Vec<&str>>().join(", ");
@@ -76,8 +80,8 @@ impl Inspector<'_> {
 /// Evidence that requests may pass through a second route or Ingress, whose readiness does not count.
 struct InnerRoutes<'a> {
     model: &'a Model,
-    /// By host and cluster, a route that is down there but ready in another cluster. Guests are not listed, because
-    /// they get their own warning.
+    /// By host and cluster, a route that is down there but ready in another cluster. Routes on a shared host of
+    /// another namespace are not listed, because they get their own warning.
     down: BTreeMap<(&'a str, &'a str), &'a RecordId>,
     /// By cluster, the proxy Services of published routes, with the hosts of those routes.
     proxies: BTreeMap<(&'a str, &'a NamespacedName), BTreeSet<&'a str>>,
@@ -113,10 +117,13 @@ impl<'a> InnerRoutes<'a> {
         all
     }
 
-    /// Says why the ready backends of a host may not be those of its application. Two objects may divide the paths or
-    /// be in series, and nothing in them tells which.
+    /// Says why the ready backends of a host may not be those of its application. Two objects with the same host
+    /// may serve different paths, or one may forward to the other, and the objects do not show which is the case.
     fn hidden_failure(&self, key: &RecordId, export: &BorrowedExport<'_>) -> Option<String> {
-        let host = key.routed_host().filter(|_| export.has_ready_backend())?;
+        let host = key.routed_host()?;
+        if !export.has_ready_backend() {
+            return None;
+        }
         if let Some(down) = self.down.get(&(&**host, &*export.cluster)) {
             return Some(format!("{} shares the host with an object that has a ready backend", down.workload()?));
         }
@@ -127,6 +134,8 @@ impl<'a> InnerRoutes<'a> {
         Some(format!("its backend {proxy} is a proxy, and no published route or Ingress behind that has the host"))
     }
 
+    /// Whether a Service looks like that of an ingress controller: it may listen on a web port, and the status of an
+    /// Ingress in the same cluster has one of its addresses.
     fn serves_an_ingress(&self, cluster: &ClusterName, name: &NamespacedName) -> bool {
         let found = self.model.resource(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name);
         let Some((_, Resource::Service(service))) = found else { return false };
@@ -137,12 +146,13 @@ impl<'a> InnerRoutes<'a> {
     }
 }
 
-/// Whether an export has a ready endpoint, or is down because it has none.
+/// Whether the readiness of an export follows its endpoints: it has a ready endpoint, or is down because it has none.
 fn follows_endpoints(export: &BorrowedExport<'_>) -> bool {
     export.is_direct() || export.endpoints.is_some_and(|count| count.ready > 0 || !export.allows_unready)
 }
 
-/// Says why an export without a known ready endpoint counts as ready. `None` for any other, and for a redirect.
+/// Says why an export without a known ready endpoint counts as ready. Returns `None` for any other export, and
+/// for a redirect.
 fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<String> {
     if follows_endpoints(export) {
         return None;

@@ -1,4 +1,4 @@
-//! Collects all findings.
+//! Collects the findings of all modules, and computes those about single records, name servers and placements.
 
 use std::sync::Arc;
 
@@ -67,7 +67,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Returns the findings about a record by itself, optionally with the wildcards that answer in its place.
+    /// Returns the findings about a record that do not involve other records. If it has no usable target and
+    /// `with_wildcards` is set, that finding also names the wildcards that answer instead.
     pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Diagnostic> {
         let mut findings = state.findings.to_vec();
         if let [only] = &mut findings[..]
@@ -110,15 +111,16 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Returns a cluster of a record if all clusters that have its object still wait for an address.
+    /// If the record's load balancer has no address yet in every cluster that has it, returns the first such cluster.
     fn pending_cluster(&self, key: &RecordId, state: &RecordState) -> Option<ClusterName> {
         let mut present = self.pools(key, state).filter(|pool| pool.fault != Some(PoolFault::Absent)).peekable();
         let first = present.peek()?.name.clone();
         present.all(|pool| pool.fault == Some(PoolFault::AddressPending)).then_some(first)
     }
 
-    /// Corrects a master file's warning that the target of an MX, SRV or NS record does not exist, if that target is the
-    /// name of a workload. Any other finding is returned as it is.
+    /// Rechecks a master file's warning that the target of an MX, SRV or NS record does not exist. The warning is
+    /// dropped if the target has addresses or belongs to a workload, and reworded if the workload's name is a CNAME.
+    /// Any other finding is returned unchanged.
     #[doc(hidden)]
     pub fn with_known_target(&self, mut finding: Diagnostic) -> Option<Diagnostic> {
         if finding.code != FindingCode::ZoneTarget {
@@ -219,7 +221,7 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Clusters that a placement names but the host does not have.
+    /// Returns the clusters that a placement names but the host does not have.
     pub(super) fn unknown_clusters<'r>(
         &'r self,
         clusters: ClusterSelection<'r>,
@@ -229,7 +231,7 @@ impl Inspector<'_> {
     }
 }
 
-/// Where an object was read.
+/// Returns the file and line that an object was read from, if it came from a file.
 pub(super) fn origin_of(object: Option<&Arc<Object>>) -> Option<&Origin> {
     object.and_then(|object| object.origin.as_ref())
 }

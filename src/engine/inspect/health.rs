@@ -1,7 +1,7 @@
 //! Turns the health of each workload into findings.
 //!
-//! A workload that cannot serve has an error, unless it is new or scaled to zero. One that serves with fewer
-//! pools than it should has a warning. Cordoned and drained pools are not missed.
+//! A workload that cannot serve gets an error, unless it is new or scaled to zero. A workload that serves from fewer
+//! pools than it should gets a warning. Cordoned and drained pools do not count as missing.
 
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
@@ -44,7 +44,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Sets the severity, the precise reason and the cause of a finding about the health of a record.
+    /// Sets the severity, the precise reason and the cause of a finding about the health of a record. Other findings
+    /// stay unchanged. The return value has no meaning; it only allows the use of `?`.
     fn grade(&self, finding: &mut Diagnostic) -> Option<()> {
         use Reason::{AllChecksFailing, AllClustersUnready, CheckFailing, CheckImpossible, HopDown, NoUsableTarget};
         let key = &finding.subject.as_ref().and_then(ObjectRef::record)?;
@@ -92,11 +93,14 @@ impl Inspector<'_> {
         let own_faults = [PoolFault::Unready, PoolFault::CheckFailing, PoolFault::Blocked];
         let own = pools.iter().find_map(|pool| Some((&pool.name, pool.fault.filter(|one| own_faults.contains(one))?)));
         let lost = lost_cluster(&pools);
-        if let Some((pool, fault)) = own.filter(|_| lost.is_some() || pools.len() < state.usage.pools.len()) {
+        let has_cordoned_pool = pools.len() < state.usage.pools.len();
+        if let Some((pool, fault)) = own
+            && (lost.is_some() || has_cordoned_pool)
+        {
             finding.finding.message = format!("{}; {pool} {}", finding.message, fault.describe());
         }
-        let unread = || self.unread_cluster(key).filter(|_| finding.reason == NoUsableTarget);
-        finding.cause = lost.or_else(unread).filter(|_| own.is_none());
+        let unread = || if finding.reason == NoUsableTarget { self.unread_cluster(key) } else { None };
+        finding.cause = if own.is_some() { None } else { lost.or_else(unread) };
         Some(())
     }
 
@@ -113,8 +117,10 @@ impl Inspector<'_> {
         let mut pools: Vec<_> = self.pools(key, state).collect();
         pools.extend(policy.into_iter().flat_map(|policy| self.missing_pools(key, state, policy)));
         for pool in &mut pools {
-            let is_of_holder = pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
-            if is_of_holder || self.is_taken_out(key, &pool.name) {
+            // On a shared host, a fault of another namespace's backends is not reported for this record.
+            let is_foreign_fault =
+                pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
+            if is_foreign_fault || self.is_taken_out(key, &pool.name) {
                 pool.fault = None;
             }
         }
@@ -157,13 +163,14 @@ impl Inspector<'_> {
         self.facts.policy(self.traffic.governing_policy(key)?).map(AsRef::as_ref)
     }
 
-    /// Whether a cluster has the object of a record, but has not given it an address yet.
+    /// Whether a record's Service, Ingress or route exists in a cluster, but has no load balancer address yet.
     pub(super) fn is_address_pending(&self, key: &RecordId, cluster: &ClusterName) -> bool {
         let export = self.layer.model().workload(key).map(|workload| workload.export_in(cluster));
         matches!(export, Some(Lookup::Found(export)) if export.addresses.is_empty() && !export.is_direct())
     }
 
-    /// Returns the pools of a record. A lost cluster or a missing address takes precedence over unready Pods.
+    /// Returns the pools of a record. As the fault of a pool, a pending address or an unready cluster takes precedence
+    /// over unready Pods.
     pub(super) fn pools(&self, key: &RecordId, state: &RecordState) -> impl Iterator<Item = PoolUsage> {
         state.usage.pools.iter().map(move |pool| {
             let fault = pool.fault.map(|fault| match fault {
@@ -176,9 +183,10 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the clusters that a policy counts on, but that are no pools of the record.
+    /// Returns the clusters that a policy relies on, but that are not among the pools of the record.
     pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
-        let (workload, tiers) = (self.layer.model().workload(key), policy.failover.tiers.len());
+        let workload = self.layer.model().workload(key);
+        let tiers = policy.failover.tiers.len();
         let others =
             self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
         let missing = others.filter_map(|(name, cluster)| {
@@ -198,14 +206,17 @@ impl Inspector<'_> {
         missing.collect()
     }
 
+    /// Returns, as a cause, the first unready cluster in which the record's workload has not been read.
     fn unread_cluster(&self, key: &RecordId) -> Option<Cause> {
-        let (workload, mut names) = (self.layer.model().workload(key)?, self.facts.clusters().states.keys());
+        let workload = self.layer.model().workload(key)?;
+        let mut names = self.facts.clusters().states.keys();
         names
             .find(|name| self.is_lost(name) && matches!(workload.export_in(name), Lookup::Unread))
             .cloned()
             .map(Cause::Cluster)
     }
 
+    /// Whether the pool is a cluster that is not ready.
     fn is_lost(&self, pool: &ClusterName) -> bool {
         self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.health != Health::Ready)
     }
@@ -221,7 +232,7 @@ impl Inspector<'_> {
     }
 }
 
-/// Whether a tier lists a cluster by name, or it has a weight of its own.
+/// Whether the policy names a cluster, either in a tier or with a static weight above 0.
 fn is_named(policy: &Policy, cluster: &ClusterName) -> bool {
     policy.failover.tiers.iter().any(|tier| tier.clusters.contains(cluster))
         || matches!(&policy.weights, Some(Weights::Static(all)) if all.get(cluster).is_some_and(|weight| *weight > 0))
@@ -232,6 +243,7 @@ fn lost_cluster<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<Ca
     Some(Cause::Cluster(lost.name.clone()))
 }
 
+/// Joins at most [`MAX_NAMED`] items, and appends "and others" if there are more.
 fn list(mut items: impl Iterator<Item = String>, separator: &str) -> String {
     let mut named: Vec<_> = items.by_ref().take(MAX_NAMED).collect();
     named.extend(items.next().map(|_| "and others".to_owned()));

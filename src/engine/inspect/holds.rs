@@ -1,4 +1,4 @@
-//! Adds the computed state of records to the holds that replicas exchange.
+//! Adds the computed state of records to the deletion guard's holds, which replicas exchange.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ impl Inspector<'_> {
         )
     }
 
-    /// Returns the objects of the host whose age decides a conflict.
+    /// Returns the objects in the host cluster whose age decides a conflict over a name, a zone or a policy target.
     fn ranked_objects(&self) -> Vec<ObjectKey> {
         let contested = self.layer.claims().contested();
         let records: BTreeSet<_> =

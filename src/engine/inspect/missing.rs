@@ -38,15 +38,16 @@ impl Inspector<'_> {
         causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
     }
 
-    /// Similar names that may have been meant, and findings that may be the cause.
+    /// Lists similar names that the user may have meant, and findings that may explain why `name` does not exist.
     pub(super) fn missing_hints(&self, name: &OwnerName) -> Vec<String> {
         // Grouped by relevance, the most relevant first.
         let mut hints: [Vec<String>; 3] = Default::default();
         let text = name.to_string();
         let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
-        let (first, second) = (label(0), label(1));
+        let first = label(0);
+        let second = label(1);
         for (key, state) in self.layer.records() {
-            // Names with the same first label or the same namespace: the rest may be mistyped.
+            // If the first label is the record's name, or the second its namespace, the rest may be mistyped.
             let same_name = *key.name.name == *first;
             let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();
             if key.host().is_some_and(|host| **host == *text) {
@@ -63,7 +64,7 @@ impl Inspector<'_> {
             hints.extend(self.record_hints(key, state));
         }
         if !hints[0].is_empty() {
-            // Perhaps the name is a level that a cluster does not have.
+            // The name may be a level that is missing because a cluster has no region or availability zone.
             let clusters = self.facts.clusters().states.iter();
             let missing =
                 clusters.flat_map(|(name, state)| state.locality.missing().into_iter().map(move |one| (name, one)));

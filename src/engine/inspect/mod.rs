@@ -1,6 +1,6 @@
-//! Findings, statuses and explanations. This part owns no state, and has only shared references to the others.
+//! Findings, statuses and explanations. This module owns no state: it only reads the other parts of the engine.
 //!
-//! A finding is computed beside the code that knows its subject, and [`Inspector::diagnose`] collects them all.
+//! Each finding is computed in the module that knows its subject, and [`Inspector::diagnose`] collects them all.
 
 mod client_rules;
 mod clients;
@@ -56,7 +56,7 @@ use crate::{
 
 /// Describes the records and names of one view, or of all views together.
 ///
-/// It gives neither a snapshot nor names to publish; only a [`crate::ServedView`] does.
+/// An inspector provides neither a snapshot nor names to publish; only a [`crate::ServedView`] does.
 #[derive(Debug, Clone, Copy)]
 pub struct Inspector<'a> {
     pub(crate) facts: &'a Facts,
@@ -88,23 +88,23 @@ impl<'a> Inspector<'a> {
         self.traffic
     }
 
-    /// Returns the view that this describes; `None` for the union.
+    /// Returns the view that this inspector describes; `None` for the union of all views.
     pub fn view(&self) -> Option<&'a View> {
         self.layer.model().view
     }
 
-    /// Returns the views that this combines; none if it describes a single one.
+    /// Returns the views that this inspector combines. The list is empty if it describes a single view.
     fn views(&self) -> &'a [Arc<View>] {
         if self.view().is_none() { self.layers.views() } else { &[] }
     }
 
-    /// Describes each of the views that this combines.
+    /// Returns an inspector for each of the views that this one combines.
     pub(crate) fn each_view(self) -> impl Iterator<Item = Self> {
         let layer = move |index| self.layers.read(LayerId::View(index), self.facts, self.traffic);
         (0..self.views().len()).map(move |index| Self { layer: layer(index), ..self })
     }
 
-    /// Describes what clients get: each view, or this layer if it combines none.
+    /// Returns the inspectors of what clients are served: one for each view, or `self` if it combines no views.
     pub(crate) fn served(self) -> impl Iterator<Item = Self> {
         self.each_view().chain(self.views().is_empty().then_some(self))
     }

@@ -20,7 +20,7 @@ use crate::{
     traffic::{RecordHealthState, TrackedHealth},
 };
 
-/// The reason of the condition Conflict.
+/// The `reason` of the Conflict condition when it is true.
 const CONFLICT: &str = "RecordTaken";
 
 /// The highest TTL that suits a health check, in seconds.
@@ -68,6 +68,7 @@ impl Inspector<'_> {
         records.filter(|key| self.layer.records().contains_key(key)).collect()
     }
 
+    /// Returns the tracked health of each record that a policy governs.
     pub(super) fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &TrackedHealth> {
         self.records_governed_by(name).iter().filter_map(|key| self.layer.tracked().get_key_value(key)).collect()
     }
@@ -81,7 +82,7 @@ impl Inspector<'_> {
             let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
             matching.clone().next().map(|(reason, _)| (*reason, summarize(matching.map(|(_, finding)| finding))))
         };
-        let unless = |kind, problem: Option<(&'static str, String)>, reason, message: &str| match problem {
+        let problem_condition = |kind, problem: Option<(&'static str, String)>, reason, message: &str| match problem {
             Some((reason, message)) => condition(kind, true, reason, message),
             None => condition(kind, false, reason, message.to_owned()),
         };
@@ -93,7 +94,8 @@ impl Inspector<'_> {
             all.extend(worse.map(|(key, one)| (inspector, key, one)));
         }
         let health = all.into_iter().filter_map(|(inspector, key, tracked)| {
-            let (state, health) = (tracked.state(), &tracked.health);
+            let state = tracked.state();
+            let health = &tracked.health;
             let (reason, message) = match state {
                 RecordHealthState::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
                 RecordHealthState::FailedOpen => {
@@ -120,8 +122,8 @@ impl Inspector<'_> {
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
         let conditions = vec![
             condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
-            unless("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
-            unless("Degraded", summary(false), "Complete", "every field is in effect"),
+            problem_condition("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
+            problem_condition("Degraded", summary(false), "Complete", "every field is in effect"),
             match (health.first(), tracked.is_empty()) {
                 (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
                 (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
@@ -146,7 +148,8 @@ impl Inspector<'_> {
 
     /// Returns the findings about all policies.
     pub(super) fn policy_findings(&self) -> Vec<Diagnostic> {
-        let (mut findings, unread) = (Vec::new(), UnreadWorkloads::new());
+        let mut findings = Vec::new();
+        let unread = UnreadWorkloads::new();
         for name in self.traffic.policy_names() {
             let Some((object, policy)) = self.facts.policy_with_object(name) else { continue };
             let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
@@ -187,11 +190,11 @@ impl Inspector<'_> {
     ) -> Vec<(&'static str, Diagnostic)> {
         let warning =
             |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
-        let (mut findings, records) = (Vec::new(), self.records_of_target(target));
+        let mut findings = Vec::new();
+        let records = self.records_of_target(target);
         let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect();
-        if let Some(key) =
-            Some(target).filter(|key| records.is_empty() && !unread.get_or_init(list_unread).contains(*key))
-        {
+        if records.is_empty() && !unread.get_or_init(list_unread).contains(target) {
+            let key = target;
             let (message, help) = if key.workload().is_some() {
                 let help =
                     "check the spelling; the workload must be in the policy's namespace, and selected by a source";
@@ -212,14 +215,17 @@ impl Inspector<'_> {
                 let message = format!("{record} is governed by TrafficPolicy {winner}");
                 let finding = Diagnostic::new(Reason::PolicyConflict, message).field(field);
                 let finding = finding.help("the oldest policy wins; remove the record from one of them");
-                // A deleted policy that yields needs no correction.
+                // If the losing policy is deleted and only the deletion guard keeps it, there is nothing to fix.
                 let key = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
-                findings.extend(self.guard.existing_object(&key).map(|_| (CONFLICT, finding)));
+                if self.guard.existing_object(&key).is_some() {
+                    findings.push((CONFLICT, finding));
+                }
                 continue;
             }
-            // Sharing a host is no conflict, so nothing else would report this.
+            // A record that shares a host with its owner has no conflict, so no other finding would say that the
+            // policy has no effect on it.
             let inspectors: Vec<_> = self.served().filter(|inspector| inspector.layer.is_present(record)).collect();
-            let claim = state.claims.first().filter(|_| state.rules.shares_names);
+            let claim = if state.rules.shares_names { state.claims.first() } else { None };
             let mut owners = inspectors.iter().filter_map(|inspector| inspector.owner_of(&claim?.name));
             if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
                 let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
@@ -233,7 +239,8 @@ impl Inspector<'_> {
             let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
             let foreign = shared.find(|shared| shared.namespace != name.namespace);
             let has_external = self.facts.policy(name).is_some_and(|policy| !policy.external_targets.is_empty());
-            if let Some(owner) = foreign.filter(|_| has_external).map(|shared| &shared.namespace) {
+            if has_external && let Some(shared) = foreign {
+                let owner = &shared.namespace;
                 let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
                 let finding = warning(Reason::PolicyShadowed, message).field("spec.externalTargets");
                 let help = format!("exclude the older object in {owner} from discovery, or create the policy there");

@@ -1,10 +1,11 @@
 //! Decides whether an edit of a policy is refused.
 //!
-//! It is refused if it adds a reference that matches nothing, and a pool or a target loses its place: no reference
-//! selects it any longer, or it had traffic with all pools healthy and would get none. It is also refused if it adds
-//! a client rule that selects no pool.
+//! The aim is that a typo does not move traffic. An edit is refused if it adds a reference that matches nothing, and
+//! also drops a pool or a target. A pool is dropped if no reference selects it any longer, or if it had traffic with
+//! all pools healthy and would get none. An example is changing the first tier from `tokyo-1` to `tokio-1`. An edit is
+//! also refused if it adds a client rule that selects no pool.
 //!
-//! What has not been read may exist, so a pool or a target that is only *possible* can lose its place too.
+//! A cluster or workload that has not been read may still exist, so dropping such a possible pool or target counts too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ use super::{
 };
 use crate::{ClusterState, adapters::Workload, store::Lookup};
 
-/// Stands for the name of a possible pool that no reference names.
+/// The name shown in messages for a possible pool that no reference names.
 const UNNAMED: &str = "a pool that has not been read";
 
 /// Two versions of a policy, and what is known about the things that they refer to.
@@ -30,39 +31,41 @@ struct Edit<'a> {
     inspector: Inspector<'a>,
     before: &'a Policy,
     after: &'a Policy,
-    /// Whether there may be further clusters, and further objects in any cluster.
+    /// Whether clusters may exist that this server does not know of. If so, any cluster may have unknown objects too.
     may_lack_clusters: bool,
 }
 
 /// What one version of a policy does with a pool.
 #[derive(Clone, Copy)]
-struct Place {
+struct PoolRole {
     /// Whether a tier, a client rule or an entry of the weights other than `*` selects it.
     is_selected: bool,
-    /// Bit n is set if a client rule selects it that has the name of rule n of the new version.
+    /// The client rules that select the pool, as a bit set. Rules are matched by name across the two versions, and
+    /// bit n stands for rule n of the new version.
     rules: u64,
     /// Its tier, and whether its weight is 0. While all pools are healthy, those with the lowest rank get the traffic.
     rank: (usize, bool),
 }
 
-/// The places of a pool in both versions. An external target has none in a version that lacks it.
+/// The role of a pool before and after the edit. An external target has no role in a version that lacks it.
 #[derive(Clone, Copy)]
-struct Move<'a> {
+struct RoleChange<'a> {
     pool: &'a str,
-    before: Option<Place>,
-    after: Option<Place>,
+    before: Option<PoolRole>,
+    after: Option<PoolRole>,
 }
 
 /// The pools of one record.
 #[derive(Default)]
 struct Pools<'a> {
-    known: Vec<Move<'a>>,
-    possible: Vec<Move<'a>>,
+    known: Vec<RoleChange<'a>>,
+    /// Pools that may exist in sources that have not been read.
+    possible: Vec<RoleChange<'a>>,
 }
 
 impl Inspector<'_> {
-    /// Returns the error for an edit of a policy that must be refused. Unless all sources `are_read`, any cluster or
-    /// workload may exist.
+    /// Returns the error for an edit of a policy that must be refused. `are_read` says whether all sources have been
+    /// read. If it is false, any cluster or workload may exist.
     pub fn refusal_of_edit(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Diagnostic> {
         let may_lack_clusters = !are_read || self.facts.unknown_lists().any(|list| list.member().is_none());
         let edit = Edit { inspector: *self, before, after, may_lack_clusters };
@@ -109,7 +112,7 @@ impl<'a> Edit<'a> {
         if pools.is_empty() && !may_have_pools {
             return None;
         }
-        let selecting = pools.iter().filter_map(|one| one.after).fold(0, |rules, place| rules | place.rules);
+        let selecting = pools.iter().filter_map(|one| one.after).fold(0, |rules, role| rules | role.rules);
         let (index, rule) = added.find(|(index, _)| selecting & (1 << index) == 0)?;
         let message = format!("rule {} selects no pool of the policy's workloads", rule.name);
         let help = "correct it, or deploy the workload there first; the edit takes effect once the rule selects a pool";
@@ -139,7 +142,7 @@ impl<'a> Edit<'a> {
         self.before.targets.iter().find(is_lost).map(|target| format!("drops {target}"))
     }
 
-    /// Whether a record object, or a workload itself, has a record.
+    /// Whether any record exists for `key`, which identifies a record object or a whole workload.
     fn has_records(&self, key: &RecordId) -> bool {
         let layer = self.inspector.layer;
         layer.model().records_of(key).iter().any(|record| layer.records().contains_key(record))
@@ -154,7 +157,7 @@ impl<'a> Edit<'a> {
             })
     }
 
-    /// Describes the first pool that loses its place in any record.
+    /// Describes the first pool that the edit drops from any record.
     fn lost_pool(&self, unmatched: &[Reference<'a>]) -> Option<String> {
         let external = self.external_pools();
         let unlisted = self.pools_of_unlisted_clusters(unmatched);
@@ -189,13 +192,13 @@ impl<'a> Edit<'a> {
                 Lookup::Absent if self.may_lack_objects_in(name) => &mut pools.possible,
                 Lookup::Found(_) | Lookup::Absent => continue,
             };
-            list.push(self.cluster_move(name, state.locality.region.as_deref(), Some(&state.fact().labels)));
-            pools.possible.extend(self.moves_in_unknown_region(name, state));
+            list.push(self.change_of_cluster(name, state.locality.region.as_deref(), Some(&state.fact().labels)));
+            pools.possible.extend(self.changes_in_unknown_region(name, state));
         }
         for export in workload.into_iter().flat_map(Workload::stored_exports).map(|one| &one.export) {
             let Some(outside) = &export.outside else { continue };
             let region = outside.region.as_deref().and_then(level_label);
-            pools.known.push(self.cluster_move(&export.cluster, region.as_deref(), None));
+            pools.known.push(self.change_of_cluster(&export.cluster, region.as_deref(), None));
         }
         pools
     }
@@ -205,32 +208,32 @@ impl<'a> Edit<'a> {
     }
 
     /// An unready cluster may not report its region, so it may be in any region that the previous version names.
-    fn moves_in_unknown_region(&self, name: &'a str, state: &ClusterState) -> Vec<Move<'a>> {
+    fn changes_in_unknown_region(&self, name: &'a str, state: &ClusterState) -> Vec<RoleChange<'a>> {
         if state.health == Health::Ready || state.locality.region.is_some() {
             return Vec::new();
         }
         let regions = self.before.failover.tiers.iter().flat_map(|tier| &tier.regions);
-        regions.map(|region| self.cluster_move(name, Some(region), Some(&state.fact().labels))).collect()
+        regions.map(|region| self.change_of_cluster(name, Some(region), Some(&state.fact().labels))).collect()
     }
 
     /// Returns the external targets of both versions.
-    fn external_pools(&self) -> Vec<Move<'a>> {
-        let place = |policy: &Policy, name: &str| {
+    fn external_pools(&self) -> Vec<RoleChange<'a>> {
+        let role = |policy: &Policy, name: &str| {
             let target = policy.external_targets.iter().find(|target| *target.name == *name)?;
             let region = target.region.as_deref().and_then(level_label);
             let weight = policy.weights.as_ref().map(|weights| weights.of_external(target));
-            Some(self.place(policy, name, region.as_deref(), None, weight))
+            Some(self.role(policy, name, region.as_deref(), None, weight))
         };
         let targets = self.before.external_targets.iter().chain(&self.after.external_targets);
         let mut names: BTreeSet<&str> = targets.map(|target| &*target.name).collect();
         names.retain(|name| !self.inspector.facts.clusters().states.contains_key(*name));
-        let moves = |pool| Move { pool, before: place(self.before, pool), after: place(self.after, pool) };
-        names.into_iter().map(moves).collect()
+        let changes = |pool| RoleChange { pool, before: role(self.before, pool), after: role(self.after, pool) };
+        names.into_iter().map(changes).collect()
     }
 
     /// Returns the possible pools in clusters that this server does not know of: one for each reference without a
     /// match, and one that no reference selects.
-    fn pools_of_unlisted_clusters(&self, unmatched: &[Reference<'a>]) -> Vec<Move<'a>> {
+    fn pools_of_unlisted_clusters(&self, unmatched: &[Reference<'a>]) -> Vec<RoleChange<'a>> {
         if !self.may_lack_clusters {
             return Vec::new();
         }
@@ -241,56 +244,61 @@ impl<'a> Edit<'a> {
         if unmatched.len() > 1 {
             referents.extend(unmatched.iter().map(|one| one.referent));
         }
-        let moves = referents.into_iter().filter_map(|referent| match referent {
-            Referent::Pool(name) => Some(self.cluster_move(name, None, None)),
-            Referent::Region(region) => Some(self.cluster_move(UNNAMED, Some(region), None)),
-            Referent::Selector(selector) => Some(self.cluster_move(UNNAMED, None, Some(&labels_for(selector)))),
+        let changes = referents.into_iter().filter_map(|referent| match referent {
+            Referent::Pool(name) => Some(self.change_of_cluster(name, None, None)),
+            Referent::Region(region) => Some(self.change_of_cluster(UNNAMED, Some(region), None)),
+            Referent::Selector(selector) => Some(self.change_of_cluster(UNNAMED, None, Some(&labels_for(selector)))),
             Referent::Target(_) => None,
         });
-        moves.chain([self.cluster_move(UNNAMED, None, None)]).collect()
+        changes.chain([self.change_of_cluster(UNNAMED, None, None)]).collect()
     }
 
-    fn cluster_move(&self, pool: &'a str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> Move<'a> {
-        let place = |policy: &Policy| {
+    fn change_of_cluster(
+        &self,
+        pool: &'a str,
+        region: Option<&str>,
+        labels: Option<&BTreeMap<String, String>>,
+    ) -> RoleChange<'a> {
+        let role = |policy: &Policy| {
             let weight = policy.weights.as_ref().map(|weights| weights.of_cluster(pool, None, 1));
-            self.place(policy, pool, region, labels, weight)
+            self.role(policy, pool, region, labels, weight)
         };
-        Move { pool, before: Some(place(self.before)), after: Some(place(self.after)) }
+        RoleChange { pool, before: Some(role(self.before)), after: Some(role(self.after)) }
     }
 
-    fn place(
+    fn role(
         &self,
         policy: &Policy,
         name: &str,
         region: Option<&str>,
         labels: Option<&BTreeMap<String, String>>,
         weight: Option<u32>,
-    ) -> Place {
+    ) -> PoolRole {
         let tier = policy.failover.tier_of(name, region, labels);
         let is_weighted = matches!(&policy.weights, Some(Weights::Static(weights)) if weights.contains_key(name));
-        let mut place = Place {
+        let mut role = PoolRole {
             is_selected: tier < policy.failover.tiers.len() || is_weighted,
             rules: 0,
             rank: (tier, weight == Some(0)),
         };
         for rule in policy.client_rules.iter().filter(|rule| rule.to.includes(name, region, labels)) {
-            place.is_selected = true;
+            role.is_selected = true;
             if let Some(index) = self.after.client_rules.iter().position(|new| new.name == rule.name) {
-                place.rules |= 1 << index;
+                role.rules |= 1 << index;
             }
         }
-        place
+        role
     }
 }
 
 impl Pools<'_> {
-    fn all(&self) -> impl Iterator<Item = &Move<'_>> {
+    fn all(&self) -> impl Iterator<Item = &RoleChange<'_>> {
         self.known.iter().chain(&self.possible)
     }
 
-    /// Describes the first pool that loses its place.
+    /// Describes the first pool that is no longer selected, leaves a client rule, or loses all its traffic.
     fn loss(&self) -> Option<String> {
-        let best = self.known.iter().filter_map(|one| one.before).map(|place| place.rank).min();
+        let best = self.known.iter().filter_map(|one| one.before).map(|role| role.rank).min();
         self.all().find_map(|one| {
             let before = one.before?;
             if before.is_selected && !one.after.is_some_and(|after| after.is_selected) {
@@ -305,11 +313,11 @@ impl Pools<'_> {
         })
     }
 
-    /// Whether a pool that did not rank before the one with these places does so after the edit.
-    fn is_overtaken(&self, before: Place, after: Place) -> bool {
+    /// Whether the edit ranks another pool ahead of the pool with these roles, and it was not ahead before.
+    fn is_overtaken(&self, before: PoolRole, after: PoolRole) -> bool {
         self.all().any(|other| {
-            let was_ahead = other.before.is_some_and(|place| place.rank < before.rank);
-            let is_ahead = other.after.is_some_and(|place| place.rank < after.rank);
+            let was_ahead = other.before.is_some_and(|role| role.rank < before.rank);
+            let is_ahead = other.after.is_some_and(|role| role.rank < after.rank);
             is_ahead && !was_ahead
         })
     }

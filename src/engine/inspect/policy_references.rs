@@ -1,4 +1,5 @@
-//! The references in a policy, and which of them match nothing.
+//! Lists the clusters, regions, selectors and targets that a TrafficPolicy refers to, and reports those that match
+//! nothing.
 
 use std::collections::BTreeSet;
 
@@ -90,7 +91,7 @@ impl Inspector<'_> {
         KnownNames { inspector: *self, pools, regions }
     }
 
-    /// Lists what the clusters have for the labels that a selector asks about.
+    /// Returns the help for a selector without a match. It lists the values that clusters have for the selector's keys.
     fn selector_help(&self, selector: &LabelSelector) -> String {
         let keys: BTreeSet<_> = selector.requirements.iter().map(|requirement| &requirement.key).collect();
         let labels = self.facts.clusters().states.values().flat_map(|state| &state.fact().labels);

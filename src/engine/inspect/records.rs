@@ -1,4 +1,4 @@
-//! Queries about records.
+//! Read-only lookups of records: their names, their pools, and the host names that they need resolved.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +43,7 @@ impl<'a> Inspector<'a> {
         self.layer.records().range((after.map_or(Unbounded, Excluded), Unbounded)).map(|(key, _)| key)
     }
 
-    /// The record that a name comes from.
+    /// Returns the record that owns a name.
     pub fn owner_of(&self, name: &OwnerName) -> Option<RecordId> {
         self.layer.owner_of(name)
     }
@@ -100,8 +100,9 @@ impl<'a> Inspector<'a> {
             && self.each_view().any(|other| other.layer.is_present(key))
     }
 
-    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. One
-    /// whose backends are down is listed only while it is in use, because older releases take it for healthy.
+    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. A
+    /// cluster whose backends are down is listed only while it is in use, because older releases assume that the
+    /// backends of a listed cluster are healthy.
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
@@ -119,7 +120,8 @@ impl<'a> Inspector<'a> {
             .filter(|pool| !pool.is_external && !pool.targets.is_empty());
         let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
             let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
-            // Counts above `minEndpoints` change no class, so they cause no write.
+            // Any count of at least `minEndpoints` has the same effect on the pool. Reporting the minimum instead of
+            // the exact count avoids a status write whenever the workload scales.
             ready_endpoints.total = match pool.backends {
                 Backends::Unready(_) | Backends::Empty => Some(0),
                 Backends::Scarce(ready) => Some(ready),

@@ -1,4 +1,5 @@
-//! Findings about the objects that share a host: addresses that it does not use, and Pods that it does not follow.
+//! Findings about Ingresses and routes that share a host: objects whose addresses are not published at the host, and
+//! namespaces whose outages do not affect the answer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,16 +20,16 @@ use crate::{
 };
 
 /// The backends of one namespace behind a shared host.
-struct TeamBackends<'a> {
-    /// The first of its objects that has backends.
+struct NamespaceBackends<'a> {
+    /// The first object in the namespace that has backends. Findings are attached to it.
     subject: &'a RecordId,
-    /// The clusters in which one is ready.
+    /// The clusters in which the namespace has a ready backend.
     ready: BTreeSet<&'a ClusterName>,
     has_pods: bool,
 }
 
 impl<'a> Inspector<'a> {
-    /// Returns the shared hosts whose lead has the name.
+    /// Returns the shared hosts whose DNS name is owned by their lead record.
     fn served_shared_hosts(&self) -> impl Iterator<Item = (OwnerName, &'a SharedHost)> {
         self.layer.model().shared_hosts.iter().filter_map(|(host, shared)| {
             let name = OwnerName::parse_host(host, true).ok()?;
@@ -53,43 +54,44 @@ impl<'a> Inspector<'a> {
         findings
     }
 
-    /// Tells each namespace where it has no ready Pod, while those of another one keep a shared host in the answer.
+    /// Reports each namespace that has no ready Pod in a cluster that stays in the answer for a shared host, because
+    /// another namespace has ready Pods there.
     pub(super) fn hidden_outage_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         for (name, shared) in self.served_shared_hosts() {
-            let teams = self.backends_by_namespace(shared);
+            let namespaces = self.backends_by_namespace(shared);
             let Some(lead) = self.layer.records().get(&shared.lead) else { continue };
             // If the host has no ready Pod at all, each of its records reports that.
-            if teams.len() < 2 || lead.no_targets.is_some() {
+            if namespaces.len() < 2 || lead.no_targets.is_some() {
                 continue;
             }
             let used = lead.usage.pools.iter().filter(|pool| pool.parts > 0).map(|pool| &pool.name);
             let used: Vec<_> = used.filter(|cluster| shared.pooled.clusters.contains_key(cluster)).collect();
-            for team in teams.values() {
-                let finding = team.outage(&name, &shared.namespace, &used);
-                findings.extend(finding.map(|finding| self.about(team.subject, finding)));
+            for backends in namespaces.values() {
+                let finding = backends.outage(&name, &shared.namespace, &used);
+                findings.extend(finding.map(|finding| self.about(backends.subject, finding)));
             }
         }
         findings
     }
 
-    fn backends_by_namespace(&self, shared: &'a SharedHost) -> BTreeMap<&'a Arc<str>, TeamBackends<'a>> {
+    fn backends_by_namespace(&self, shared: &'a SharedHost) -> BTreeMap<&'a Arc<str>, NamespaceBackends<'a>> {
         let discovered = &self.facts.model().discovered;
-        let mut teams = BTreeMap::new();
+        let mut namespaces = BTreeMap::new();
         for (key, member) in shared.members.keys().filter_map(|key| discovered.get_key_value(key)) {
             for export in member.exports().map(|one| &one.export).filter(|export| has_backends(export)) {
-                let new = TeamBackends { subject: key, ready: BTreeSet::new(), has_pods: false };
-                let team = teams.entry(&key.name.namespace).or_insert(new);
-                team.has_pods |= export.endpoints.is_some_and(|count| count.total > 0);
+                let new = NamespaceBackends { subject: key, ready: BTreeSet::new(), has_pods: false };
+                let backends = namespaces.entry(&key.name.namespace).or_insert(new);
+                backends.has_pods |= export.endpoints.is_some_and(|count| count.total > 0);
                 if export.has_ready_backend() {
-                    team.ready.insert(&export.cluster);
+                    backends.ready.insert(&export.cluster);
                 }
             }
         }
-        teams
+        namespaces
     }
 
-    /// Whether a record is a guest on a shared host, and its own backends are not down in a cluster.
+    /// Whether a record shares a host that another namespace owns, and its own backends are not down in `cluster`.
     pub(super) fn is_unaffected_guest(&self, key: &RecordId, cluster: &ClusterName) -> bool {
         let is_guest = |shared: &SharedHost| shared.namespace != key.name.namespace && shared.lead != *key;
         let own = || self.facts.model().discovered.get(key)?.in_cluster(cluster);
@@ -97,12 +99,13 @@ impl<'a> Inspector<'a> {
             && own().is_none_or(|own| own.export.has_ready_backend())
     }
 
+    /// Makes a record the subject of a finding.
     fn about(&self, key: &RecordId, finding: Diagnostic) -> Diagnostic {
         finding.at_origin(origin_of(self.facts.record_object(key))).with_subject(key)
     }
 }
 
-impl TeamBackends<'_> {
+impl NamespaceBackends<'_> {
     /// Describes what is down, given the clusters that are `used` in the answer.
     fn outage(&self, name: &OwnerName, holder: &str, used: &[&ClusterName]) -> Option<Diagnostic> {
         if self.ready.is_empty() {

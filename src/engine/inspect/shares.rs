@@ -61,7 +61,9 @@ impl Inspector<'_> {
         let computed = self.layer.context().compute(&key, false)?;
         let evaluation = &computed.traffic;
         let client = client.map(|address| address.to_canonical());
-        let cluster = client.and_then(|address| clients.cluster_of(address).0).filter(|_| coverage == Coverage::Global);
+        // The policy of the client's cluster applies only at the global name.
+        let cluster =
+            if coverage == Coverage::Global { client.and_then(|address| clients.cluster_of(address).0) } else { None };
         let of_rule = evaluation.rule_of(&coverage, clients, client).map(|(_, rule)| &rule.narrowed);
         let own = of_rule.or_else(|| evaluation.clients.get(cluster?)).unwrap_or(evaluation);
         let position = client.map(|address| clients.locate(address));
@@ -89,8 +91,8 @@ impl Inspector<'_> {
                 }
                 _ => (None, None, None),
             };
-            let falls_back_to =
-                above.filter(|_| answering.is_empty() && self.facts.options().empty_levels == EmptyLevels::Climb);
+            let falls_back = answering.is_empty() && self.facts.options().empty_levels == EmptyLevels::Climb;
+            let falls_back_to = if falls_back { above } else { None };
             LevelRouting { name, region, availability_zone, has_pools, answering, falls_back_to }
         };
         let mut levels = vec![level(global.clone(), Coverage::Global)];

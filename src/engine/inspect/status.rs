@@ -73,7 +73,7 @@ impl Inspector<'_> {
             .filter(|(_, items)| self.facts.options().status_entries == StatusEntries::All || !items.is_empty())
             .map(|(one, items)| {
                 let locality = self.facts.clusters().states.get(one.name()).map(|state| &state.locality);
-                let locality = locality.filter(|_| computed.has_levels);
+                let locality = if computed.has_levels { locality } else { None };
                 ClusterEntry {
                     cluster: one.name().clone(),
                     items,
@@ -103,7 +103,8 @@ impl Inspector<'_> {
         if taken.is_empty() { no_conflict() } else { condition("Conflict", true, "NameTaken", taken.join("; ")) }
     }
 
-    /// `kubectl get` shows the reason of this condition, so it repeats those of Accepted and Conflict.
+    /// Returns the Degraded condition. `kubectl get` shows its reason, so it also repeats any problem that the Accepted
+    /// and Conflict conditions report.
     fn degraded(
         &self,
         computed: &ComputedRecord,
@@ -169,10 +170,11 @@ impl Inspector<'_> {
 
     /// Messages about the record's unready clusters, with what happened to their targets.
     fn unready(&self, computed: &ComputedRecord) -> Vec<String> {
-        let (mut messages, used) = (Vec::new(), computed.used_pools());
+        let mut messages = Vec::new();
+        let used = computed.used_pools();
         for one in relevant_clusters(computed) {
             let Some(state) = self.facts.clusters().states.get(one.name()) else { continue };
-            // A cordon matters more than being unready.
+            // A cordoned cluster is reported as cordoned, even if it is unready too.
             if state.health == Health::Ready || state.cordoned {
                 continue;
             }
@@ -222,7 +224,7 @@ impl Inspector<'_> {
             .collect()
     }
 
-    /// Ready means computed and served: the record holds a name with addresses and backends.
+    /// Returns the Ready condition, which is true if the record owns a name with addresses and has ready backends.
     fn ready(&self, key: &RecordId, computed: &ComputedRecord) -> RecordCondition {
         let refused_all = computed.claims.is_empty() && !computed.refusals.is_empty();
         if !computed.in_force() || refused_all {
@@ -235,7 +237,8 @@ impl Inspector<'_> {
                 && state.is_some_and(|state| self.layer.holds(&state.claimant, name))
         });
         let used = computed.used_pools();
-        let (names, clusters) = (held.count(), used.len());
+        let names = held.count();
+        let clusters = used.len();
         let addresses: BTreeSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
         if names == 0 || computed.is_idle() {
             let message = if clusters == 0 || names > 0 {
@@ -267,7 +270,7 @@ fn no_conflict() -> RecordCondition {
     condition("Conflict", false, "NoConflict", "no other object claims this record's DNS names".to_owned())
 }
 
-/// Joins the conditions of one type in several views.
+/// Merges the conditions of one type from several views. The result is true if any of them is, and has all messages.
 fn true_in_any<'a>(conditions: impl Iterator<Item = &'a RecordCondition> + Clone) -> Option<RecordCondition> {
     let messages: Vec<&str> = conditions.clone().map(|one| &*one.message).collect();
     Some(RecordCondition { message: messages.join("; "), ..*conditions.min_by_key(|one| !one.status)? })
@@ -288,7 +291,7 @@ fn accepted(computed: &ComputedRecord) -> RecordCondition {
     }
 }
 
-/// Messages about host names that are unresolved, or about all other unusable targets.
+/// Returns messages about unresolved host names if `unresolved` is set, and otherwise about all other unusable targets.
 fn target_problems(computed: &ComputedRecord, unresolved: bool) -> Vec<String> {
     let problems = computed
         .traffic

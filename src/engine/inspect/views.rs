@@ -1,4 +1,4 @@
-//! Findings and explanations that compare the views.
+//! Findings and explanations that compare the split-horizon views.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +89,8 @@ impl Inspector<'_> {
         for (key, object) in records.chain(endpoints.map(|(id, object)| (id.key(), object))) {
             annotated.extend(object.views.as_ref().map(|views| (key, (&**object, views))));
         }
-        let (known, mut findings) = (|| self.views().iter().map(|view| &*view.name), Vec::new());
+        let known = || self.views().iter().map(|view| &*view.name);
+        let mut findings = Vec::new();
         for (key, (object, views)) in annotated {
             if self.views().is_empty() && !views.is_empty() {
                 let message = "it has no effect without serve.views, so every client gets these names".to_owned();
@@ -110,8 +111,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Reports view annotations in members that differ from that of the record object. Only the latter applies, because
-    /// a host-only server cannot read members.
+    /// Reports each Service or Ingress in a member whose view annotation differs from that of its record object. Only
+    /// the annotation on the record object applies, because a host-only server cannot read members.
     fn member_annotation_findings(&self) -> impl Iterator<Item = Diagnostic> {
         let services = self.layer.model().services.iter().flat_map(|(name, facts)| {
             let members = facts.shards.iter().filter_map(|(cluster, shard)| Some((cluster, shard.service.as_ref()?)));
@@ -143,7 +144,8 @@ impl Inspector<'_> {
                     let own = self.facts.record_object(&key).map(|object| &object.views);
                     let all = exports.map(|one| &one.export.views).chain(own).flatten();
                     let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
-                    let (is_unknown, listed) = (listed.is_empty(), Vec::from_iter(listed).join(","));
+                    let is_unknown = listed.is_empty();
+                    let listed = Vec::from_iter(listed).join(",");
                     if is_unknown {
                         format!("{key} is not in view {view}, {UNKNOWN_VIEWS}")
                     } else {
@@ -154,10 +156,14 @@ impl Inspector<'_> {
                     }
                 });
             }
-            if let Some(endpoints) = self.layer.endpoints_at(name).filter(|_| !inspector.layer.foreign().has(name)) {
+            if let Some(endpoints) = self.layer.endpoints_at(name)
+                && !inspector.layer.foreign().has(name)
+            {
                 hints.push(format!("its addresses or {VIEW_ANNOTATION} keep {endpoints} out of view {view}"));
             }
-            if let Some(import) = self.import_at(name).filter(|_| inspector.import_at(name).is_none()) {
+            if let Some(import) = self.import_at(name)
+                && inspector.import_at(name).is_none()
+            {
                 hints.push(format!("{import} has no address in view {view}"));
             }
         }
@@ -166,7 +172,8 @@ impl Inspector<'_> {
 
     /// Says why the load balancer of a record in a cluster is not in the described view.
     pub(super) fn why_excluded(&self, record: &RecordId, cluster: &ClusterName) -> Option<String> {
-        let (view, workload) = (&self.view()?.name, self.layer.model().workload(record)?);
+        let view = &self.view()?.name;
+        let workload = self.layer.model().workload(record)?;
         let stored: Vec<_> = workload.stored_exports().filter(|one| one.export.cluster == *cluster).collect();
         if !self.layer.model().admits_all(stored.iter().copied()) {
             if stored.iter().all(|one| one.export.views == Some(ViewNames::default())) {

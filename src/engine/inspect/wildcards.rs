@@ -1,7 +1,8 @@
 //! Finds discovered wildcards that other hosts hide.
 //!
-//! The wildcard of a route matches every name below it. A DNS wildcard stops at any name that exists, and
-//! `a.b.example.com` makes `b.example.com` exist (RFC 4592 section 2.2.2).
+//! The wildcard host of a route matches every name below it, but a DNS wildcard stops at any name that exists. For
+//! example, the host `a.b.example.com` makes `b.example.com` an empty non-terminal, so `*.example.com` answers for
+//! neither `b.example.com` nor `c.b.example.com` (RFC 4592 section 2.2.2).
 
 use std::collections::BTreeMap;
 

@@ -21,7 +21,7 @@ impl Inspector<'_> {
         object.into_iter().chain(discovered).filter(|key| self.layer.records().contains_key(key)).collect()
     }
 
-    /// Returns the names that a record asks for, without levels. Another record may have them.
+    /// Returns the names that a record claims, except region and availability-zone names. Another record may own them.
     pub fn claimed_names(&self, key: &RecordId) -> Vec<OwnerName> {
         let Some(state) = self.layer.records().get(key) else { return Vec::new() };
         let is_level = |name: &OwnerName| {
@@ -31,8 +31,8 @@ impl Inspector<'_> {
         state.claims.iter().map(|claim| claim.name.clone()).filter(|name| !is_level(name)).collect()
     }
 
-    /// Whether a host without a name was clearly meant for mcdns: it is in `mcdns.io/hostname`, or it is the first host of
-    /// a labelled Ingress whose hosts all get no name.
+    /// Whether the user clearly wanted mcdns to publish a host that gets no DNS name. That is the case if the host is
+    /// in `mcdns.io/hostname`, or if it is the first host of a labelled Ingress none of whose hosts gets a name.
     pub(super) fn is_requested_host(&self, key: &RecordId) -> bool {
         let all = &self.facts.model().discovered;
         if !all.get(key).is_some_and(|one| one.exports().any(|one| one.export.source == SourceKind::Labels)) {

@@ -1,4 +1,4 @@
-//! Queries about zones and the names in them.
+//! Read-only lookups of zones and the names in them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +34,7 @@ impl<'a> Inspector<'a> {
         self.layer.snapshot().zones().map(Zone::apex)
     }
 
-    /// Apexes of the zones that a parent may delegate, which excludes that of the cluster set.
+    /// Apexes of the zones that a parent may delegate, which excludes the zone of the cluster set.
     pub fn delegable_apexes(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
         self.layer.zones().list.iter().filter(|zone| !zone.is_cluster_set).map(|zone| &zone.apex)
     }
@@ -42,16 +42,18 @@ impl<'a> Inspector<'a> {
     /// Returns the serial in a zone's master file, unless a Domain or dynamic updates add names to the zone.
     pub fn static_serial(&self, apex: &OwnerName) -> Option<Serial> {
         let zone = self.layer.zones().by_apex(apex)?;
-        let zone =
-            (zone.is_presigned || zone.domains.is_empty() && !self.layer.dynamic().has_zone(apex)).then_some(zone)?;
+        let is_static = zone.is_presigned || zone.domains.is_empty() && !self.layer.dynamic().has_zone(apex);
+        if !is_static {
+            return None;
+        }
         Some(zone.static_zone.as_ref()?.soa.serial)
     }
 
-    /// Name of the Domain that the zone `apex` belongs to (the oldest of several), in the system namespace; none for a
-    /// zone of static records alone.
+    /// Returns the name of the Domain in the system namespace that the zone `apex` belongs to, or of the oldest if
+    /// there are several. Returns `None` for a zone that has only static records.
     ///
-    /// A Domain stores the serial of one zone. While an edit of its zone is held, that is the original one, which
-    /// secondaries follow, and the new zone has no Domain here.
+    /// A Domain stores the serial of only one zone. While the deletion guard holds a change of the Domain's apex, that
+    /// is the original zone, which secondaries follow, and this method returns `None` for the new zone.
     pub fn domain_of(&self, apex: &OwnerName) -> Option<&'a Arc<str>> {
         let name = &self.layer.zones().by_apex(apex)?.domains.first()?.name;
         (self.original_apex(name)? == apex).then_some(name)
@@ -62,8 +64,8 @@ impl<'a> Inspector<'a> {
         Some(&zones.get(1).or(zones.first())?.apex)
     }
 
-    /// Apex of the zone of this Domain in the system namespace; none if there is no such Domain, or if an older one has
-    /// the same apex.
+    /// Returns the zone apex of a Domain in the system namespace; `None` if there is no such Domain, or if an older
+    /// Domain has the same apex.
     pub fn apex_of(&self, domain: &str) -> Option<&'a OwnerName> {
         let apex = self.original_apex(domain)?;
         self.domain_of(apex).is_some_and(|oldest| **oldest == *domain).then_some(apex)
@@ -90,7 +92,8 @@ impl<'a> Inspector<'a> {
         if owner.label_count() == global.label_count() + 1 {
             return Some(alias_rrset(global, ttl));
         }
-        // An availability zone: its label is the first that the global name does not share.
+        // `owner` is an availability-zone name, which falls back to its region name. To get that name, remove the first
+        // label that differs from the global name.
         let shared: usize =
             owner.labels().zip(global.labels()).take_while(|(a, b)| a == b).map(|(label, _)| label.len() + 1).sum();
         let wire = owner.as_wire();
@@ -115,7 +118,8 @@ impl<'a> Inspector<'a> {
     ) -> Option<UpdateTarget> {
         let zones = self.layer.zones();
         let zone = zones.zone_of(name).map(|index| &zones.list[index]).filter(|zone| zone.apex == *apex)?;
-        let (layer, served) = (self.layer, self.layer.snapshot().authoritative(apex)?);
+        let layer = self.layer;
+        let served = self.layer.snapshot().authoritative(apex)?;
         let dynamic: BTreeSet<_> = layer.dynamic_rrsets(zone, name).map(|rrset| rrset.record_type).collect();
         let mut fixed = self.shown(name, served.entry(name).as_ref());
         fixed.retain(|rrset| !dynamic.contains(&rrset.record_type));

@@ -58,7 +58,7 @@ impl ServedView<'_> {
             if !self.layer.holds(&state.claimant, &name) {
                 continue;
             }
-            let label = service_name.clone().filter(|_| !prefix_names.contains(&name));
+            let label = if prefix_names.contains(&name) { None } else { service_name.clone() };
             endpoints.extend(rrsets.iter().map(|rrset| endpoint(&name, rrset, label.clone())));
         }
         endpoints.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));

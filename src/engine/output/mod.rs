@@ -18,8 +18,8 @@ pub use self::{
 };
 use crate::{inspect::Inspector, names::NameSet};
 
-/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine returns none for
-/// the union of several views, so code cannot serve or publish that by mistake.
+/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine never returns
+/// this type for the union of several views, so code cannot serve or publish the union by mistake.
 ///
 /// ```
 /// # let engine = mcdns_engine::Engine::new(Default::default());
@@ -74,10 +74,10 @@ impl<'a> ServedView<'a> {
     pub fn unread_cluster_set(&self) -> Option<Arc<Views>> {
         let zone = &self.facts.cluster_set()?.zone;
         // A server without zones is not ready, and this zone alone must not make it ready.
-        self.layer
-            .cluster_views()
-            .cloned()
-            .filter(|_| !self.facts.clusters().states.is_empty() && self.layer.zones().by_apex(zone).is_none())
+        if self.facts.clusters().states.is_empty() || self.layer.zones().by_apex(zone).is_some() {
+            return None;
+        }
+        self.layer.cluster_views().cloned()
     }
 }
 

@@ -39,8 +39,10 @@ pub struct ChangedNames {
 type TargetCache = BTreeMap<RecordId, BTreeMap<OwnerName, Vec<ClusterTarget>>>;
 
 impl ServedView<'_> {
-    /// Every name of the zone that has records or is not settled yet, in canonical order; empty if there is no such
-    /// zone. [`Options::empty_levels`](crate::options::Options::empty_levels) decides whether empty levels are
+    /// Returns every name of the zone that has records or is still unresolved, in canonical order; empty if there is no
+    /// such zone.
+    ///
+    /// [`Options::empty_levels`](crate::options::Options::empty_levels) decides whether empty levels are
     /// included; a publisher that omits them leaves out names for which [`Self::is_empty_level`] is true.
     pub fn wanted_names(&self, apex: &OwnerName) -> Vec<WantedName> {
         let Some(zone) = self.authoritative(apex) else { return Vec::new() };
@@ -62,7 +64,7 @@ impl ServedView<'_> {
         names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut cache)).collect()
     }
 
-    /// One name of the zone, as in [`Self::wanted_names`]; none if it holds nothing.
+    /// Returns one name of the zone, as in [`Self::wanted_names`]; `None` if it has no records and is not unresolved.
     pub fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<WantedName> {
         let zone = self.authoritative(apex)?;
         let rrsets = zone.rrsets_at(owner);
@@ -72,9 +74,11 @@ impl ServedView<'_> {
     /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.
     pub fn is_empty_level(&self, wanted: &WantedName) -> bool {
         let Some(record) = wanted.record.as_ref().and_then(|_| self.owner_of(&wanted.owner)) else { return false };
-        // While a host name has no answer, the name may hold less than before.
-        let settled = wanted.unsettled.is_none();
-        let Some(alias) = wanted.rrset(RecordType::CNAME).filter(|_| settled) else { return false };
+        // While a target's host name is unresolved, the level may only appear to be empty.
+        if wanted.unsettled.is_some() {
+            return false;
+        }
+        let Some(alias) = wanted.rrset(RecordType::CNAME) else { return false };
         let Some(global) = self.layer.records().get(&record).and_then(|state| state.global_of(&wanted.owner)) else {
             return false;
         };
@@ -83,7 +87,7 @@ impl ServedView<'_> {
         above.contains(global) && target.is_some_and(|target| target != wanted.owner)
     }
 
-    /// Returns the apex of the zone in which this is the regional or availability zone name of a service.
+    /// If `name` is the region or availability-zone name of a service, returns the apex of its zone.
     ///
     /// An unused name counts if a service could get it, so the result does not change when that service appears.
     pub fn level_zone(&self, name: &OwnerName) -> Option<&OwnerName> {
@@ -195,7 +199,9 @@ impl ServedView<'_> {
         if owner == apex {
             rrsets.push(Rrset::new(RecordType::SOA, zone.soa().ttl, vec![zone.soa().data().into()]));
         }
-        if let Some(view) = self.view().filter(|_| self.layer.zones().is_generated(&apex, &owner)) {
+        if let Some(view) = self.view()
+            && self.layer.zones().is_generated(&apex, &owner)
+        {
             rrsets = rrsets.into_iter().filter_map(|rrset| without_hidden_addresses(&rrset, view)).collect();
         }
         rrsets.sort_by_key(|rrset| rrset.record_type);
@@ -258,7 +264,8 @@ impl ServedView<'_> {
     }
 }
 
-/// Removes the private addresses outside a view. The zone itself serves them for a name server that has no others.
+/// Removes the private addresses that are outside a view, so that they are not published. The served zone has such
+/// addresses for a name server that has no others.
 fn without_hidden_addresses(rrset: &Rrset, view: &View) -> Option<Rrset> {
     let is_hidden = |data: &[u8]| {
         rdata_address(rrset.record_type, data).is_some_and(|one| is_private(one) && !view.has_address(one))
@@ -267,7 +274,7 @@ fn without_hidden_addresses(rrset: &Rrset, view: &View) -> Option<Rrset> {
     (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
 }
 
-/// Adds names that are not there yet.
+/// Adds changed names to a zone. A name that is already listed keeps its cause.
 fn note(
     changed: &mut BTreeMap<OwnerName, ChangedNames>,
     apex: &OwnerName,

@@ -1,4 +1,5 @@
-//! Changes published names while a member is unread: the known targets are replaced, and all others stay.
+//! Updates published names while a member is unread. The known targets, which the engine has seen for a record, are
+//! replaced with the wanted ones. All other published targets stay, because they may belong to the unread member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ impl ServedView<'_> {
     }
 
     /// Whether a DNSEndpoint must be [amended](Self::amend_endpoint). `endpoint` is the
-    /// [`RecordId::system_endpoint_name`] of its records, also if it has another name.
+    /// [`RecordId::system_endpoint_name`] of its records, even if the DNSEndpoint itself has another name.
     pub fn amends_endpoint(&self, endpoint: &str) -> bool {
         self.facts.unknown_lists().next().is_some() && self.known_in(endpoint).values().any(|record| record.has_lost)
     }
@@ -78,6 +79,8 @@ impl ServedView<'_> {
         result
     }
 
+    /// Collects by name the known targets of those `records` that have lost a target. The result is empty if all object
+    /// lists have been read.
     fn targets_after_loss<'r>(
         &self,
         records: impl Iterator<Item = (&'r RecordId, &'r RecordTargets)>,

@@ -57,11 +57,11 @@ pub struct RoutedRule {
     pub candidates: Vec<RoutedPool>,
 }
 
-/// The decisions among some pools that publishers follow.
+/// The two decisions that publishers follow, for all pools of a record or for those of one client rule.
 struct PublishedDecisions {
-    /// With the leader's verdicts.
+    /// The decision with the leader's health check verdicts.
     checked: Decision,
-    /// As if every failing address passed.
+    /// The decision as if every failing address passed, for a provider that runs the check itself.
     unchecked: Decision,
 }
 
@@ -91,8 +91,8 @@ pub struct DrainedNames {
 }
 
 impl Evaluation {
-    /// Returns the pools at a name: the active ones with rank 0 or, `with_standbys`, all that may answer with their
-    /// ranks.
+    /// Returns the active pools at a name, all with rank 0. If `with_standbys` is set, returns every pool that may
+    /// answer there, each with its real rank.
     fn routed_pools(
         &self,
         decision: &Decision,
@@ -144,7 +144,8 @@ impl ServedView<'_> {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
-            let (published, unchecked_decision) = (&evaluation.published, self.unchecked_decision(record, &evaluation));
+            let published = &evaluation.published;
+            let unchecked_decision = self.unchecked_decision(record, &evaluation);
             let convert = || Arc::new(TrafficPolicy::from(&*evaluation.policy));
             // The records of a policy share one spec, unless their exports add weights to it.
             let is_as_written = self.facts.policy(source).is_some_and(|one| Arc::ptr_eq(one, &evaluation.policy));
@@ -206,7 +207,7 @@ impl ServedView<'_> {
         all
     }
 
-    /// Returns the [`AddedField`]s of those of these policies that have any.
+    /// Returns the [`AddedField`]s of each of these policies. Policies without any are omitted.
     #[doc(hidden)]
     pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
         let mut all = BTreeMap::new();
@@ -219,17 +220,17 @@ impl ServedView<'_> {
         all
     }
 
-    /// Returns the targets of a name's record that fail their check, that it no longer has, or whose cluster is
-    /// withdrawn or has no ready backend.
+    /// Returns the failed targets of the record that owns a name: those that fail their health check, those that the
+    /// record no longer has, and those whose cluster is withdrawn or has no ready backend.
     #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
         let Some(record) = self.owner_of(name) else { return failed };
-        let (model, context) = (self.layer.model(), self.layer.context());
+        let model = self.layer.model();
+        let context = self.layer.context();
         let loopback = context.evaluator().loopback();
-        let (Some(workload), Some(computed)) = (model.workload(&record), context.compute(&record, false)) else {
-            return failed;
-        };
+        let Some(workload) = model.workload(&record) else { return failed };
+        let Some(computed) = context.compute(&record, false) else { return failed };
         failed.extend(self.layers.target_history().former(&record, &computed));
         let traffic = &computed.traffic;
         for one in &traffic.clusters {
@@ -249,7 +250,9 @@ impl ServedView<'_> {
             let failing =
                 addresses.filter(|address| traffic.published_health.verdict(*address) == AddressVerdict::Failing);
             let failing: Vec<_> = failing.map(Target::Address).collect();
-            failed.extend((failing.len() == one.addresses.len()).then(|| one.target.clone()));
+            if failing.len() == one.addresses.len() {
+                failed.insert(one.target.clone());
+            }
             failed.extend(failing);
         }
         failed
@@ -328,7 +331,8 @@ impl PublishedDecisions {
 
 /// Decides as if every failing address passed. A drain that is blocked in the `published` decision stays blocked.
 fn decide_unchecked(decider: Decider<'_>, health: &HealthView, published: &Decision, withdrawn: &[&Drain]) -> Decision {
-    // The pools that would pass are in no better class than those that are kept although their backends are down.
+    // If a pool is kept although its backends are down, the pools that would pass are in no better state than that
+    // pool, so the published decision stands.
     if decider
         .pools
         .iter()
@@ -347,7 +351,8 @@ fn decide_unchecked(decider: Decider<'_>, health: &HealthView, published: &Decis
     let mut decision = Decider { has_all_pools: true, ..decider }.decide(&view, &drains);
     // Callers compare the effects of two decisions, so each drain keeps its position.
     decision.drains.clone_from(&published.drains);
-    // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
+    // If only IPv4 has a published answer, omit IPv6. Otherwise a provider would fail open to the IPv6 addresses of
+    // pools that are no longer in the IPv4 answer.
     if matches!(&published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {
         decision.families.pop();
     }

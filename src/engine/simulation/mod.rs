@@ -1,4 +1,5 @@
-//! What a failure or a drain would do, computed by a second engine that shares the objects of the first.
+//! Simulates a failure, a drain or a cordon: applies it to a copy of the engine, and compares the answers before and
+//! after. The copy shares the objects of the original.
 
 mod result;
 mod scenario;
@@ -44,14 +45,14 @@ pub struct Simulator(Engine);
 /// What happens to the pools, which decides how soon answers change.
 #[derive(Clone, Copy)]
 enum PoolEvent<'a> {
-    /// They fail. Probes of a cluster take this long to make it unready.
+    /// The pools fail. The duration is the time that probes need to mark a failed cluster unready.
     Failure(Duration),
     Drain(&'a Drain),
     /// An action that takes effect at once.
     Action,
 }
 
-/// The pools in the answers at a name for each family, each with whether it is healthy.
+/// The pools in the answers at a name for each address family, each with whether it is healthy.
 type AnsweringPools = SmallMap<(ClusterName, Family), bool>;
 
 /// A name, and the client rule whose clients ask for it.
@@ -67,7 +68,7 @@ type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 #[derive(Debug, Default)]
 struct RecordAnswers {
     names: SmallMap<Audience, AnsweringPools>,
-    /// The records that share a host with this one, if it is their lead.
+    /// The records on a shared host, if this record is the lead of that host.
     members: Vec<RecordId>,
     ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
@@ -76,7 +77,7 @@ struct RecordAnswers {
     checked: SmallMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
-    /// The addresses of the removed pools that others serve.
+    /// The addresses of the removed pools that other pools still serve.
     remaining: BTreeSet<RemainingAddress>,
 }
 
@@ -256,13 +257,14 @@ impl Simulator {
         self.answers_after(&BTreeSet::new())
     }
 
-    /// Like [`Simulator::answers`], and finds the addresses that remain of the `removed` pools.
+    /// Like [`Simulator::answers`], but also finds the addresses of the `removed` pools that other pools still serve.
     fn answers_after(&self, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
         self.0.served().flat_map(|inspector| self.answers_in(&inspector, removed)).collect()
     }
 
     fn answers_in(&self, inspector: &Inspector<'_>, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
-        let (layer, mut all) = (inspector.layer, BTreeMap::new());
+        let layer = inspector.layer;
+        let mut all = BTreeMap::new();
         for (key, computed) in computed_records(inspector) {
             let evaluation = &computed.traffic;
             let mut names = layer.context().coverage(&computed);
@@ -315,7 +317,8 @@ impl Simulator {
         pools.map(|pool| (pool.name.clone(), time)).collect()
     }
 
-    /// Returns what notices the failure of a pool, and how long it takes to leave the answers then.
+    /// Returns what detects the failure of a pool, and how long it takes until the pool leaves the answers. `has_host`
+    /// is false if nothing is left to mark a cluster unready, because the host cluster has failed too.
     fn detect(
         &self,
         record: &RecordAnswers,
@@ -364,10 +367,12 @@ impl Simulator {
         };
         let is_host =
             |pool: &&ClusterName| self.0.facts().clusters().states.get(*pool).is_some_and(|state| state.fact().is_host);
-        let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, PoolEvent::Failure(_))).cloned();
-        // Linked servers notice that a site is silent.
-        let failed_host = failed_host.filter(|_| !self.0.traffic().drains().are_shared());
-        let (mut all, mut names) = (self.answers_after(pools), Vec::new());
+        let is_failure = matches!(cause, PoolEvent::Failure(_));
+        // With linked sites, a failed host does not hide the failure: the other servers notice that its site is silent.
+        let is_linked = self.0.traffic().drains().are_shared();
+        let failed_host = if is_failure && !is_linked { pools.iter().find(is_host).cloned() } else { None };
+        let mut all = self.answers_after(pools);
+        let mut names = Vec::new();
         let covered = || before.iter().filter(|((key, _), record)| is_covered(key, &record.members));
         let in_pools =
             covered().filter(|(_, record)| record.names.values().flat_map(pools_in).any(|pool| pools.contains(pool)));
@@ -400,12 +405,15 @@ impl Simulator {
                     (slowest.map(|(detection, _)| detection), time)
                 }
                 PoolEvent::Drain(drain) => {
+                    // Before a drain moves traffic, answers with the longest previous TTL must expire.
                     let lowering = if longest_ttl > drain.ttl { longest_ttl } else { 0 };
                     (None, drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl))))
                 }
                 PoolEvent::Action => (None, Some(seconds(record.ttl))),
             };
-            let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
+            let time = if outcome == SimulatedOutcome::Moved { time } else { None };
+            // An address family is named only if the other one still has a healthy target.
+            let lost_family = if is_lost(&after) { None } else { lost };
             let remaining = all.get(key).into_iter().flat_map(|record| &record.remaining);
             let remaining = remaining.filter(|one| pools_in(&after).any(|pool| *pool == one.pool));
             let (name, rule) = audience;
@@ -418,7 +426,7 @@ impl Simulator {
                 after: pools_in(&after).cloned().collect(),
                 outcome,
                 remaining_addresses: remaining.map(|one| one.address.clone()).collect(),
-                lost_type: lost.filter(|_| !is_lost(&after)).map(|family| family.record_type().to_string()),
+                lost_type: lost_family.map(|family| family.record_type().to_string()),
                 ttl: Some(record.ttl),
                 detection,
                 move_seconds: time.and_then(|time| time.as_millis().div_ceil(1000).try_into().ok()),

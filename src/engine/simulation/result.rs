@@ -156,7 +156,7 @@ impl Simulation {
         self.names.iter().filter(|name| name.outcome == outcome).count()
     }
 
-    /// Whether every name that discovery may give was examined.
+    /// Whether the simulation has covered every workload that discovery could find.
     pub fn has_all_workloads(&self) -> bool {
         self.unread_workloads.is_empty() && self.unknown_lists.is_empty()
     }
@@ -191,12 +191,12 @@ impl Simulation {
 }
 
 impl SimulatedName {
-    /// Returns the name with its client rule, for people.
+    /// Returns the name with its client rule, for display.
     pub fn title(&self) -> String {
         self.client_rule.as_ref().map_or_else(|| self.name.to_string(), |rule| format!("{} (rule {rule})", self.name))
     }
 
-    /// Says how soon the name would move, for people.
+    /// Says how soon the name would move, for display.
     pub fn timing(&self) -> String {
         let time = self.move_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)));
         match (time, self.detection) {

@@ -39,7 +39,7 @@ impl Survival {
         !self.name_servers.is_empty() && self.publishers.iter().all(|one| !one.sites.is_empty())
     }
 
-    /// Returns sentences for people, each with whether it is a warning.
+    /// Returns sentences for display, each with whether it is a warning.
     pub fn sentences(&self) -> Vec<(String, bool)> {
         let survivors = |what: &str, sites: &[String]| match sites {
             [] => (format!("{what} survives at no site"), true),

@@ -1,5 +1,5 @@
-//! Why names changed. People see this in logs, and publishers count lost names by cause, so that they notice a source
-//! that breaks slowly.
+//! Records why names changed. The causes appear in logs. Publishers also count deleted names by cause, so that they
+//! notice a source that loses its names gradually.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -14,7 +14,7 @@ pub struct Causes {
     /// The cause of all other changes; empty if there is none.
     others: Arc<str>,
     updated_zone: Option<OwnerName>,
-    /// What has happened, if no object but the status of a policy or a drain has changed.
+    /// Describes the change in traffic management, for updates in which only the status of a policy or a drain changed.
     pub(crate) transition: Option<String>,
 }
 
@@ -107,6 +107,7 @@ fn entry(key: &ObjectKey, object: Option<&Object>) -> Option<ObjectKey> {
     if let Resource::Cluster(fact) = &object?.resource { fact.entry_key(&key.name) } else { None }
 }
 
+/// Returns the cause under which publishers count the changes that this object brings about.
 pub(crate) fn cause(key: &ObjectKey) -> Arc<str> {
     match &key.scope {
         Scope::Member(cluster) => of_cluster(cluster),

@@ -2,7 +2,7 @@
 //!
 //! Each entry is hashed by itself and the hashes are added up, so that a change costs one subtraction and one
 //! addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same in every
-//! build, and nobody gains anything by making two zones collide.
+//! build, and need not be cryptographic, because nobody gains anything by making two zones collide.
 
 use std::collections::BTreeMap;
 
@@ -53,6 +53,7 @@ pub fn zone_digest(zone: &AuthoritativeZone) -> u128 {
     entries.fold(head_hash(zone.soa(), zone.levels()), u128::wrapping_add)
 }
 
+/// Hashes what a zone has besides its entries: the SOA without its serial, and the levels.
 fn head_hash(soa: &Soa, levels: &Levels) -> u128 {
     let mut hash = Fnv::default();
     let soa = Soa { serial: Serial(0), ..soa.clone() };

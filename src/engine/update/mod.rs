@@ -1,4 +1,4 @@
-//! The result of one step of the engine.
+//! The result of one step of the engine: what changed in the answers, and why.
 
 mod causes;
 mod digest;
@@ -30,12 +30,12 @@ pub struct Update {
     pub refused: Vec<PatchError>,
     /// True if the names of [`Inspector::host_names`](crate::Inspector::host_names) have changed.
     pub host_names_changed: bool,
-    /// Request to this replica that caused the update, if it was not an observation.
+    /// Describes the request to this replica that caused the update; `None` if no request caused it.
     pub asked: Option<String>,
     /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
     pub records: BTreeSet<RecordId>,
-    /// Names that publishers must check even if their RRsets are unchanged, because they were unsettled or have routing
-    /// properties.
+    /// Names that publishers must check even if their RRsets are unchanged, because they were unresolved or have
+    /// routing properties.
     pub resettled: NameSet,
     /// Objects whose entries in the report may have changed.
     pub exporters: BTreeSet<ObjectKey>,
@@ -70,7 +70,7 @@ impl Update {
         self.changes.iter().chain(self.views.iter().flat_map(|part| &part.changes))
     }
 
-    /// The cause of the update, as text for people: `Service shop/web in us-east-1 changed, and 3 more`.
+    /// Describes the cause of the update, for example `Service shop/web in us-east-1 changed, and 3 more`.
     pub fn reason(&self) -> String {
         let objects: Option<BTreeSet<&ObjectKey>> =
             self.all_changes().map(|change| self.causes.object(&change.owner)).collect();
