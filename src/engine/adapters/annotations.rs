@@ -13,7 +13,7 @@ use mcdns_model::{
 
 use super::view::View;
 
-/// The keys that have an effect, each with where it has one.
+/// The supported annotation keys, each with the objects that it applies to.
 const KEYS: [(&str, &str); 10] = [
     ("hostname", "a Service, an Ingress or a route"),
     ("internal-hostname", "a Service"),
@@ -33,7 +33,8 @@ impl<'a> View<'a> {
     pub(super) fn apply_own_annotations(&mut self) {
         let workload = self.object_of_workload();
         let ttl = self.object.ttl.or_else(|| workload?.ttl);
-        // A missing template may have confined the names of its binding, so they are in no view.
+        // If the template of a Karmada binding is missing, its views are unknown. It may have confined the names to
+        // some views, so they are put in none.
         let is_binding = self.key.kind == ResourceKind::KarmadaBinding;
         let inherited = || workload.map_or_else(|| is_binding.then(ViewNames::default), |object| object.views.clone());
         let views = self.object.views.clone().or_else(inherited);
@@ -72,7 +73,7 @@ impl<'a> View<'a> {
         seconds.map_or(0, i64::from)
     }
 
-    /// Returns the meaning of a value that must be one of two words.
+    /// Parses an annotation that has two allowed values, and reports any other value.
     pub(super) fn choice<T: Copy>(
         &mut self,
         annotations: &Annotations,
@@ -80,7 +81,7 @@ impl<'a> View<'a> {
         choices: [(&str, T); 2],
     ) -> Option<T> {
         let (key, value) = annotations.entry(key)?;
-        let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(value));
+        let found = choices.iter().find(|(allowed, _)| allowed.eq_ignore_ascii_case(value));
         if found.is_none() {
             let message = format!("`{}` is not a known value, and is ignored", shorten(value));
             self.report(
@@ -107,7 +108,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Reports those of `keys` that would apply if the source `annotations` read an object that another source publishes.
+    /// For an object that another source publishes, reports the annotations in `keys` that have no effect because the
+    /// source `annotations` does not read the object.
     pub(super) fn report_unread(&mut self, annotations: &Annotations, keys: &[&str]) {
         let (why, help) = if !self.options.has(SourceKind::Annotations) {
             ("the source `annotations` is off", "add `annotations` to `sources.discovery.from`, or remove it")
@@ -121,7 +123,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Reports a wildcard that the author of the object may not have meant to publish, as external-dns does.
+    /// Reports a wildcard that is published, as external-dns would do, although the author of the object may not have
+    /// intended it.
     pub(super) fn report_wildcard(&mut self, host: &str, field: &str, why: &str, help: &str) {
         let finding =
             Diagnostic::new(Reason::ImpliedWildcard, format!("{} is published, because {why}", shorten(host)));

@@ -10,7 +10,8 @@ use mcdns_model::{
 
 use super::view::View;
 
-/// The most Services that are listed for one host. Others only add to its total, and may count once for each rule.
+/// The maximum number of Services that are listed for one host. Further Services only add to the host's total, where
+/// one Service may be counted once for each rule.
 const MAX_LISTED: usize = 32;
 
 /// The counted backends of some rules.
@@ -19,7 +20,7 @@ pub(super) struct Backends {
     pub(super) services: BTreeMap<NamespacedName, EndpointCount>,
     /// The endpoints of the Services that are not listed; `None` if no Service needs to be ready.
     unlisted: Option<EndpointCount>,
-    /// Whether they work without a counted endpoint.
+    /// Whether the rules can serve requests without a counted endpoint, as with an `ExternalName` Service.
     pub(super) has_others: bool,
 }
 
@@ -68,7 +69,7 @@ impl Backends {
 pub(super) struct RuleTable {
     exact: BTreeMap<String, Matched>,
     prefixes: BTreeMap<String, Matched>,
-    /// Of the rules that match any host.
+    /// The backends of the rules that match any host.
     common: Backends,
     all: Backends,
 }
@@ -125,7 +126,8 @@ impl RuleTable {
 }
 
 impl View<'_> {
-    /// Counts the endpoints of Services. An empty list has no ready endpoint, because all its weights are 0.
+    /// Counts the endpoints of Services. An empty list means that all backends have weight 0, so it counts as having no
+    /// ready endpoint.
     pub(super) fn count_services(&mut self, services: Option<&[NamespacedName]>) -> Backends {
         let unlisted = services.filter(|all| all.is_empty()).map(|_| EndpointCount::default());
         let mut backends = Backends { unlisted, ..Backends::default() };

@@ -56,8 +56,8 @@ pub(super) fn export_levels(
     export
 }
 
-/// Gives the hosts in `mcdns.io/hostname` the export of the three-level names. Where the annotations of external-dns
-/// have already given a host, they apply.
+/// Exports the hosts in `mcdns.io/hostname` with the addresses of the three-level names. A host that the annotations of
+/// external-dns have already exported is skipped.
 fn export_hostnames(view: &mut View<'_>, hosts: &[String], levels: &Export) {
     let annotated: BTreeSet<_> = view.output.exports.iter().filter_map(|(record, _)| record.host().cloned()).collect();
     let workload = view.workload(WorkloadKind::Service);
@@ -112,8 +112,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
             let help = "if that is not wanted, list the hosts of the rules there; the certificate still matches them";
             view.report_wildcard(host, "spec.tls[].hosts", "it is a TLS host, although no rule has it", help);
         }
-        let defined = hosts.iter().chain(tls_wildcards).filter(|_| uses_spec);
-        exports.extend(defined.map(|host| (host.clone(), export.clone())));
+        if uses_spec {
+            exports.extend(hosts.iter().chain(tls_wildcards).map(|host| (host.clone(), export.clone())));
+        }
         let export = Export { field: "metadata.annotations", ..export };
         exports.extend(annotated.into_iter().map(|host| (host, export.clone())));
     } else {
@@ -136,7 +137,8 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
             report_kept_by_default(view, cluster, ingress, &host);
             (count(view, cluster, &written), written.is_idle_canary)
         });
-        (export.endpoints, export.allows_unready) = (backends.total(), backends.has_others);
+        export.endpoints = backends.total();
+        export.allows_unready = backends.has_others;
         forwarding.services.clone_from(&backends.services);
         forwarding.path.is_unmatched = rule.is_none() && !backends.is_empty();
         if *is_idle_canary {
@@ -155,11 +157,13 @@ pub(super) fn carry_over(new: &Ingress, previous: &Ingress, now: Timestamp) -> O
     })
 }
 
-/// Counts the endpoints behind a host of an Ingress. Kubernetes keeps an empty slice for a Service without pods, so a
-/// name without any slice is no backend: several controllers use such names as placeholders.
+/// Counts the endpoints behind a host of an Ingress. Kubernetes keeps an empty EndpointSlice for a Service without
+/// Pods, so a Service name without any slice is not counted as a backend. Several controllers use such names as
+/// placeholders.
 fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> Backends {
-    let (scope, mut backends) = (&view.key.scope, Backends::default());
-    backends.has_others = written.allows_unready;
+    let scope = &view.key.scope;
+    let mut backends = Backends::default();
+    backends.has_others |= written.allows_unready;
     for name in &written.services {
         let name = NamespacedName::new(&view.key.namespace, name);
         backends.has_others |= view.allows_unready(&name);

@@ -1,4 +1,4 @@
-//! What the adapters ask for. These values borrow from the stored objects.
+//! The claims for DNS names and the placements that adapters produce. These values borrow from the stored objects.
 
 use std::sync::Arc;
 
@@ -13,9 +13,9 @@ pub(crate) struct NameClaim<'a> {
     pub(crate) namespace: &'a str,
     /// The oldest claim wins a contested name.
     pub(crate) created: Option<Timestamp>,
-    /// Whether it leaves its name to the lead of a shared host, whatever their ages.
+    /// Whether the claim gives way to the lead record of a shared host, regardless of their ages.
     pub(crate) follows: bool,
-    /// Whether it only answers ACME challenges, and so leaves its name to any other object.
+    /// Whether the source object only answers ACME challenges, so that the claim gives way to any other object.
     pub(crate) is_challenge: bool,
     pub(crate) names: Names<'a>,
     /// The field of the source object that the names come from, for findings.
@@ -30,15 +30,16 @@ pub(crate) struct NameClaim<'a> {
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the rules are independent")]
 pub(crate) struct ClaimRules {
-    /// Whether it loses a name to every claim that does not yield, whatever their ages.
+    /// Whether the claim loses a name to every claim that does not yield, regardless of their ages.
     pub(crate) yields: bool,
-    /// Whether its hosts must be in the zone of a Domain.
+    /// Whether the claim's hosts must be in the zone of a Domain.
     pub(crate) needs_domain: bool,
-    /// Whether it has no conflict with a record of its namespace that answers with all its addresses.
+    /// Whether the claim can share a name with a record of the same namespace that answers with all the claim's
+    /// addresses.
     pub(crate) shares_names: bool,
-    /// Whether its wildcards are meant to match every name below them, as those of a route do.
+    /// Whether the claim's wildcards are meant to match every name below them, as the wildcards of a route do.
     pub(crate) has_deep_wildcards: bool,
-    /// The terms of its messages.
+    /// The vocabulary for messages about the claim.
     pub(crate) terms: Terms,
 }
 

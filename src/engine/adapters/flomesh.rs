@@ -18,7 +18,10 @@ use crate::store::Model;
 const DEFAULT_WEIGHT: u32 = 100;
 
 pub(super) fn derive(view: &mut View<'_>, fact: &FlomeshFact) {
-    let Some(member) = view.member().filter(|_| view.options.has(SourceKind::Flomesh)) else { return };
+    if !view.options.has(SourceKind::Flomesh) {
+        return;
+    }
+    let Some(member) = view.member() else { return };
     match fact {
         FlomeshFact::Gateway { .. } => {}
         FlomeshFact::Export { rejection: Some(reason), .. } => {
@@ -62,7 +65,8 @@ fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     report_path(view, cluster, target.path.as_deref(), field);
 }
 
-/// Removes the clusters whose exports are known from an import. The site that reported it may not know them.
+/// Removes from the output of an import the clusters whose own exports are known here. The site that reported the
+/// import may not know those exports.
 pub(super) fn drop_known_exporters(output: &mut Output, model: &Model) {
     let Output { exports, objects, dependencies, .. } = output;
     dependencies.extend(exports.iter().map(|(_, export)| Dependency::Cluster(export.cluster.clone())));
@@ -74,12 +78,17 @@ pub(super) fn drop_known_exporters(output: &mut Output, model: &Model) {
 
 fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing, targets: &BTreeMap<ClusterName, u32>) {
     let mut weights: BTreeMap<ClusterName, u32> = BTreeMap::new();
-    for (cluster, weight) in targets.iter().filter(|_| balancing != FlomeshBalancing::Locality) {
-        if view.cluster(cluster).is_none() {
-            let finding = Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {}", shorten(cluster)));
-            view.report(finding.field("spec.targets[].clusterKey").help("write REGION/ZONE/GROUP/NAME of a Cluster"));
+    if balancing != FlomeshBalancing::Locality {
+        for (cluster, weight) in targets {
+            if view.cluster(cluster).is_none() {
+                let finding =
+                    Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {}", shorten(cluster)));
+                view.report(
+                    finding.field("spec.targets[].clusterKey").help("write REGION/ZONE/GROUP/NAME of a Cluster"),
+                );
+            }
+            weights.insert(cluster.clone(), if *weight == 0 { DEFAULT_WEIGHT } else { *weight });
         }
-        weights.insert(cluster.clone(), if *weight == 0 { DEFAULT_WEIGHT } else { *weight });
     }
     weights.insert(local.clone(), DEFAULT_WEIGHT);
     let mut pools = Some(weights.keys().cloned().collect());

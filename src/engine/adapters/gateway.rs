@@ -26,7 +26,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     let is_route = matches!(*object.fact, GatewayFact::Route(_));
     let keys: &[&str] =
         if is_route { &["hostname", "ttl", "controller", "gateway-hostname-source"] } else { &["target"] };
-    let (mut annotations, none) = (object.annotations(), Annotations::default());
+    let none = Annotations::default();
+    let mut annotations = object.annotations();
     if !view.options.has(SourceKind::Annotations) {
         view.report_unread(annotations, keys);
         annotations = &none;
@@ -45,7 +46,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
 fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotations: &Annotations) {
     let (Some(cluster), Some(kind)) = (view.member(), WorkloadKind::parse(view.key.kind.as_str())) else { return };
     let (uses_spec, annotated) = view.host_sources(annotations, "gateway-hostname-source");
-    // Each host has the ports of its listeners.
+    // How each host is served, and the ports of its listeners.
     let mut hosts: BTreeMap<String, (Served<'_>, Vec<u32>)> = BTreeMap::new();
     // The hosts of the route, each with whether a listener serves it.
     let mut requested: BTreeMap<&str, bool> = BTreeMap::new();
@@ -77,7 +78,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
     report_parents(view, route, details);
     for (host, _) in requested.iter().filter(|(_, is_served)| !**is_served) {
         let message = format!("{} is omitted: it matches no listener of the route's parents", shorten(host));
-        let key = annotations.entry("hostname").filter(|_| annotated.contains(*host));
+        let key = if annotated.contains(*host) { annotations.entry("hostname") } else { None };
         let field = key.map_or("spec.hostnames".to_owned(), |(key, _)| format!("metadata.annotations[{key}]"));
         let finding = Diagnostic::new(Reason::HostWithoutListener, message).field(field);
         view.report(finding.help("add a listener for this host that its controller accepts, or remove the host"));
@@ -86,7 +87,8 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         let finding = Diagnostic::new(Reason::NoHosts, "neither the route nor its listeners have a host name");
         report(view, Severity::Info, finding.field("spec.hostnames").help("list the hosts that the route serves"));
     }
-    let (workload, ttl) = (view.workload(kind), view.ttl(annotations));
+    let workload = view.workload(kind);
+    let ttl = view.ttl(annotations);
     let mut proxies = KnownProxies::default();
     for (host, (mut served, ports)) in hosts {
         served.forwarding.path.is_challenge = details.is_challenge;
@@ -118,7 +120,8 @@ impl<'a> Served<'a> {
     }
 }
 
-/// Returns the port of a listener in the Service of its proxy. The listeners in Traefik's chart have those of its Pods.
+/// Returns the port of a listener in the Service of its proxy. The listeners in Traefik's Helm chart specify the ports
+/// of the Pods (8000 and 8443), so those are mapped to 80 and 443.
 fn service_port(listener: &Listener) -> Option<u32> {
     Some(match (&*listener.name, listener.port?) {
         ("web", 8000) => 80,
@@ -133,7 +136,13 @@ fn intersection<'h>(route: Option<&'h str>, listener: Option<&'h str>) -> Option
     let covers = |pattern: &str, host: &str| {
         pattern == host || pattern.strip_prefix('*').is_some_and(|suffix| host.ends_with(suffix))
     };
-    covers(listener, route).then_some(route).or_else(|| covers(route, listener).then_some(listener))
+    if covers(listener, route) {
+        Some(route)
+    } else if covers(route, listener) {
+        Some(listener)
+    } else {
+        None
+    }
 }
 
 /// Reports the parents that are not supported, or have not accepted a route.

@@ -36,24 +36,25 @@ pub(crate) struct Discovery {
     pub(crate) imports: Imports,
     /// The result of [`Discovery::choose_domain`].
     domain: Arc<str>,
-    /// By object whose adapter has produced or read anything.
+    /// The last result for each object whose adapter has produced or read anything.
     derived: BTreeMap<ObjectKey, Derived>,
     readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
     children: Children,
     references: References,
     deadlines: BTreeSet<(Timestamp, ObjectKey)>,
-    /// Objects whose adapters must run, each with the object that has caused that.
+    /// The objects whose adapters must run again, each with the object whose change made that necessary.
     stale: BTreeMap<ObjectKey, ObjectKey>,
-    /// The latest report, and its entries in the lists that are taken from it.
+    /// This site's latest report.
     report: Arc<SiteReport>,
+    /// The report's entries that stand in for objects, for the lists that are taken from the report.
     substitutes: BTreeMap<ObjectKey, Arc<Entry>>,
     /// The entries of other sites, the preferred one first.
     remote: BTreeMap<ObjectKey, Vec<RemoteEntry>>,
-    /// The own entries of objects whose exports are merged with those of other sites, or displaced by them.
+    /// This site's own entries for the objects whose exports are merged with, or displaced by, those of other sites.
     unmerged: BTreeMap<ObjectKey, Arc<Entry>>,
     /// The members, Services and Ingresses whose reported entries must be stored in the model again.
     stale_backends: BTreeSet<ObjectKey>,
-    /// What other sites have changed since the last update, in words.
+    /// A message that describes what other sites have changed since the last update.
     pub(crate) remote_change: Option<String>,
     /// The objects whose entries in the report may have changed since the last update.
     pub(crate) changed_exporters: BTreeSet<ObjectKey>,
@@ -117,7 +118,8 @@ impl Discovery {
 
     /// Notes a resource that has changed in the model.
     pub(crate) fn note_changed(&mut self, key: &ObjectKey, before: Option<&Object>, model: &Model) {
-        let (kind, name) = (key.kind, key.name.clone());
+        let kind = key.kind;
+        let name = key.name.clone();
         if !kind.is_discovered() && !key.is_template_backends() {
             return;
         }
@@ -125,8 +127,10 @@ impl Discovery {
         let group = |parent| Dependency::Children(kind, key.scope.clone(), qualified(parent));
         let versions = [before.map(|object| &object.resource), model.resource_at(key).map(|(_, resource)| resource)];
         let parents = versions.map(|version| version.and_then(parent));
-        for service in parents.iter().flatten().filter(|_| kind == ResourceKind::DiscoveredSlice) {
-            self.invalidate(&Dependency::ProxySlices(key.scope.clone(), qualified(service.clone())), key);
+        if kind == ResourceKind::DiscoveredSlice {
+            for service in parents.iter().flatten() {
+                self.invalidate(&Dependency::ProxySlices(key.scope.clone(), qualified(service.clone())), key);
+            }
         }
         let [previous, current] = parents.map(|parent| parent.map(group));
         if let Some(previous) = &previous {
@@ -171,18 +175,16 @@ impl Discovery {
                 self.substitute(&key)
             } else {
                 model.resource_at(&key).map(|(object, fact)| {
-                    let (children, references, output) = (&self.children, &self.references, Output::default());
-                    let (engine_options, options) = (options, &self.options);
                     let mut view = View {
                         key: &key,
                         object,
-                        options,
-                        engine_options,
+                        options: &self.options,
+                        engine_options: options,
                         model,
-                        children,
-                        references,
+                        children: &self.children,
+                        references: &self.references,
                         now,
-                        output,
+                        output: Output::default(),
                         lists: RecentLists::default(),
                     };
                     derive(&mut view, fact);
@@ -209,11 +211,12 @@ impl Discovery {
         changed
     }
 
-    /// Runs every adapter that waits for a time again, because the clock or the grace period has changed.
+    /// Marks every adapter with a deadline as stale, because the clock or the grace period has changed.
     pub(crate) fn review_deadlines(&mut self) {
         self.stale.extend(self.deadlines.iter().map(|(_, key)| (key.clone(), key.clone())));
     }
 
+    /// Removes the last result of an object's adapter from the model and the indexes. Returns the affected records.
     fn withdraw(&mut self, key: &ObjectKey, model: &mut Model) -> Vec<RecordId> {
         let Derived { records, client_policies, dependencies, deadline, .. } =
             self.derived.remove(key).unwrap_or_default();
@@ -239,6 +242,7 @@ impl Discovery {
         records.into_iter().chain(client_policies).map(|(record, _)| record).collect()
     }
 
+    /// Adds the result of an object's adapter to the model and the indexes.
     fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
         let Output { exports, objects, client_policies, imported, findings, mut dependencies, deadline } = output;
         let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.names.is_empty();
@@ -267,7 +271,8 @@ impl Discovery {
             (record, cluster)
         });
         let client_policies = client_policies.collect();
-        let (findings, dependencies) = (findings.into(), dependencies.into());
+        let findings = findings.into();
+        let dependencies = dependencies.into();
         self.derived.insert(key.clone(), Derived { records, client_policies, findings, dependencies, deadline });
     }
 }

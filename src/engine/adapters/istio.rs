@@ -1,7 +1,7 @@
 //! The adapter of Istio.
 //!
-//! Istio writes no addresses into its objects. A host of a VirtualService gets those of each Gateway that serves it, and
-//! a Gateway those of the Services that select its pods.
+//! Istio writes no addresses into its objects. A host of a VirtualService gets the addresses of each Gateway that
+//! serves it, and a Gateway gets the addresses of the Services that select its Pods.
 
 mod parent;
 
@@ -31,7 +31,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
     if !view.reads_route(SourceKind::Istio, object) {
         return;
     }
-    let (wanted, targets) = (&route.hosts | &object.annotations.hosts("hostname"), object.annotations.targets());
+    let wanted = &route.hosts | &object.annotations.hosts("hostname");
+    let targets = object.annotations.targets();
     if wanted.is_empty() {
         if !route.gateways.is_empty() {
             view.report_no_hosts(FIELD);
@@ -47,7 +48,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
     let rules = route.all_rules();
     let counted = count(view, &rules);
     let tables: Vec<_> = parents.iter().map(|parent| table(&counted, Some(parent.name))).collect();
-    let (unattached, mut hosts) = (table(&counted, None), Vec::new());
+    let unattached = table(&counted, None);
+    let mut hosts = Vec::new();
     for host in if targets.is_some() { wanted } else { narrow_wildcards(wanted, &parents) } {
         let serving = parents.iter().zip(&tables).filter(|(parent, _)| parent.serves(&host));
         let mut serving: Vec<_> = serving.map(|(parent, table)| (parent, table.of(&host))).collect();
@@ -56,7 +58,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
             if !object.allows_unready && !serving.iter().all(|(_, backends)| backends.is_down()) {
                 serving.retain(|(_, backends)| !backends.is_down());
             }
-            let (mut served, mut working) = (Served::default(), BTreeSet::new());
+            let mut served = Served::default();
+            let mut working = BTreeSet::new();
             for (parent, backends) in serving {
                 served.backends.add(&backends);
                 working.extend(parent.add_to(&mut served, &host));
@@ -97,7 +100,8 @@ fn count<'r>(view: &mut View<'_>, rules: &'r [IstioRule]) -> Vec<(&'r IstioRule,
     rules.iter().map(count).collect()
 }
 
-/// Istio allows one level of delegation. A delegate that is not known may just lack the labels of the selector.
+/// Counts the backends of a delegate VirtualService; Istio allows only one level of delegation. With a discovery
+/// selector, an unknown delegate may exist and merely lack the selected labels, so it is assumed to work.
 fn count_delegate(view: &mut View<'_>, name: &NamespacedName) -> Backends {
     let (mut backends, has_others) = match view.router(ResourceKind::VirtualService, name) {
         Some(RouterObject { fact: RouterFact::VirtualService(delegate), allows_unready, .. }) => {
@@ -110,11 +114,12 @@ fn count_delegate(view: &mut View<'_>, name: &NamespacedName) -> Backends {
     backends
 }
 
-/// Collects the rules that a Gateway applies, or all if it applies none.
+/// Collects the rules that apply at a Gateway. If none does, all rules are used.
 fn table(rules: &[(&IstioRule, Backends)], gateway: Option<&NamespacedName>) -> RuleTable {
     let applies =
         |rule: &IstioRule| rule.gateways.is_empty() || gateway.is_none_or(|name| rule.gateways.contains(name));
-    let (mut table, has_own) = (RuleTable::default(), rules.iter().any(|(rule, _)| applies(rule)));
+    let mut table = RuleTable::default();
+    let has_own = rules.iter().any(|(rule, _)| applies(rule));
     for (rule, backends) in rules.iter().filter(|(rule, _)| !has_own || applies(rule)) {
         table.push(&rule.hosts, rule.is_final, backends);
     }

@@ -82,7 +82,8 @@ pub(super) fn restrict(view: &mut View<'_>) {
     view.output.exports = exports;
 }
 
-/// Keeps the last status where a template was not applied, because the object that was applied before may still serve.
+/// Keeps the previous status of each cluster in which the template was not applied, because the object that was applied
+/// earlier may still serve.
 pub(super) fn carry_over(new: &KarmadaFact, previous: &KarmadaFact, _: Option<Timestamp>) -> Option<KarmadaFact> {
     let (KarmadaFact::Binding(new), KarmadaFact::Binding(previous)) = (new, previous) else { return None };
     let mut merged = new.clone();
@@ -109,8 +110,10 @@ impl<'a> Bound<'a> {
         host: Option<&str>,
         binding: &'a KarmadaBinding,
     ) -> Self {
-        let (mut rule, mut forwarding) = (None, None);
-        if let Some(host) = host.filter(|_| workload.kind == WorkloadKind::Ingress).map(normal_host)
+        let mut rule = None;
+        let mut forwarding = None;
+        if workload.kind == WorkloadKind::Ingress
+            && let Some(host) = host.map(normal_host)
             && let Some(template) = ingress_template(view, &workload.name)
         {
             let has_services = !rule.insert(template.backends_of(&host)).services.is_empty();
@@ -150,15 +153,16 @@ impl<'a> Bound<'a> {
         }
     }
 
-    /// Counts the endpoints of all backends. A backend that cannot be counted may serve, so it rules out a count of 0.
+    /// Counts the endpoints of all backends. Returns `None` instead of 0 ready endpoints if there is no backend, or if
+    /// one cannot be counted and so may still serve.
     fn endpoints(&self, view: &mut View<'_>, cluster: &ClusterName) -> Option<EndpointCount> {
         let counts: Vec<_> = self.backends.iter().map(|backend| backend.endpoints(view, cluster)).collect();
         let sum: EndpointCount = counts.iter().flatten().copied().sum();
         (sum.ready > 0 || !(counts.is_empty() || counts.contains(&None))).then_some(sum)
     }
 
-    /// Whether the template is placed in a cluster, but none of the workloads behind it. Their pods outlive an eviction
-    /// task, so the task alone does not show that they are leaving.
+    /// Whether the template is placed in a cluster, but none of the workloads behind it is. The Pods of a workload
+    /// outlive its eviction task, so the task alone does not show that they are leaving.
     fn lacks_workloads(&self, cluster: &ClusterName) -> bool {
         let is_elsewhere = |Backend { workloads, .. }: &Backend<'_>| {
             !workloads.is_empty() && !workloads.iter().any(|binding| binding.placed.contains(cluster))
@@ -166,7 +170,8 @@ impl<'a> Bound<'a> {
         self.binding.placed.contains(cluster) && !self.backends.is_empty() && self.backends.iter().all(is_elsewhere)
     }
 
-    /// Whether the placement lets an export have traffic. An evicted cluster keeps it until another one can take it.
+    /// Whether the placement lets an export receive traffic. An evicted cluster keeps its traffic until another cluster
+    /// can take over.
     fn gets_traffic(&self, view: &mut View<'_>, export: &Export) -> bool {
         let is_ready = |export: &Export| export.allows_unready || export.endpoints.is_none_or(|count| count.ready > 0);
         let cluster = &export.cluster;
@@ -183,7 +188,7 @@ impl<'a> Bound<'a> {
                     && !(needs_address && export.addresses.is_empty())
             });
         }
-        // Karmada has no say about clusters that it does not know.
+        // The placement does not apply to clusters that Karmada does not know.
         is_placed
             || !(self.binding.statuses.contains_key(cluster)
                 || view.cluster(cluster).is_some_and(|cluster| cluster.inventory == Some(Inventory::Karmada)))
@@ -197,7 +202,8 @@ struct Backend<'a> {
 }
 
 impl Backend<'_> {
-    /// Kubernetes keeps an empty slice for a Service without pods, so no slice means that none has been read yet.
+    /// Whether current EndpointSlices of the Service are known in a member. Kubernetes keeps an empty slice for a
+    /// Service without Pods, so having no slice means that none has been read yet.
     fn has_current_slices(&self, view: &mut View<'_>, cluster: &ClusterName) -> bool {
         current_service(view, cluster, &self.service).is_some()
             && !view.slices(&Scope::Member(cluster.clone()), &self.service).is_empty()
@@ -228,7 +234,8 @@ fn ingress_template<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'
     if let Resource::Ingress(template) = found { Some(template) } else { None }
 }
 
-/// Returns `KIND/NAME` of the workloads whose pods a Service selects. Without templates, those of its name are assumed.
+/// Returns `KIND/NAME` of the workloads whose Pods a Service selects. If the templates are not known, the Service is
+/// assumed to select the Deployment and the `StatefulSet` of the same name.
 fn selected_by(view: &mut View<'_>, service: &NamespacedName) -> Vec<Arc<str>> {
     let all = NamespacedName { namespace: service.namespace.clone(), name: ALL_WORKLOADS.clone() };
     let templates: Vec<_> = WORKLOADS.into_iter().flat_map(|kind| view.children(kind, &Scope::Host, &all)).collect();

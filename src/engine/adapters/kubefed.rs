@@ -37,7 +37,7 @@ const RULES: ClaimRules = ClaimRules {
 #[derive(Clone, Copy)]
 pub(super) struct Objects<'a> {
     pub(super) name: &'a NamespacedName,
-    /// Without a record object, the others claim no names.
+    /// The record object. Without one, the other objects claim no names.
     pub(super) record: Option<&'a Arc<Object>>,
     placement: Option<&'a Object>,
     status: Option<&'a Object>,
@@ -54,7 +54,8 @@ enum Members<'a> {
 
 impl<'a> Objects<'a> {
     pub(super) fn service((name, facts): (&'a NamespacedName, &'a ServiceFacts)) -> Self {
-        let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
+        let placement = facts.placement.as_deref();
+        let status = facts.status.as_deref();
         Self {
             name,
             record: facts.record.as_ref(),
@@ -66,7 +67,8 @@ impl<'a> Objects<'a> {
     }
 
     pub(super) fn ingress((name, facts): (&'a NamespacedName, &'a IngressFacts)) -> Self {
-        let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
+        let placement = facts.placement.as_deref();
+        let status = facts.status.as_deref();
         Self {
             name,
             record: facts.record.as_ref(),
@@ -178,7 +180,7 @@ impl<'a> Objects<'a> {
         spec.hosts.iter().filter_map(count).collect()
     }
 
-    /// The kinds that an export is derived from. The first has its addresses.
+    /// The kinds that an export is derived from. The first kind supplies the addresses.
     pub(super) fn member_kinds(self) -> &'static [ResourceKind] {
         self.by_kind(
             &[ResourceKind::Service, ResourceKind::EndpointSlice, ResourceKind::Endpoints],

@@ -26,7 +26,10 @@ pub(super) fn derive(view: &mut View<'_>, fact: &McsFact) {
 }
 
 fn export(view: &mut View<'_>, invalid: Option<&str>) {
-    let Some(cluster) = view.member().filter(|_| view.options.has(SourceKind::ServiceExports)) else { return };
+    if !view.options.has(SourceKind::ServiceExports) {
+        return;
+    }
+    let Some(cluster) = view.member() else { return };
     let name = view.name();
     let (why, field, help) = match (invalid, view.get(ResourceKind::DiscoveredService, &view.key.scope, &name)) {
         (Some(reason), _) => (

@@ -46,7 +46,8 @@ pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
         let ready = instances.iter().filter(|instance| instance.weight > 0);
         let listed = instances.iter().filter(|instance| is_outside || instance.weight > 0);
         let addresses = listed.map(|one| LoadBalancerItem { ip: Some(one.address.to_string().into()), hostname: None });
-        let outside = instances.first().filter(|_| is_outside).map(|instance| {
+        let outside_instance = if is_outside { instances.first() } else { None };
+        let outside = outside_instance.map(|instance| {
             Box::new(Outside { region: instance.region.clone(), availability_zone: instance.availability_zone.clone() })
         });
         let export = Export {
@@ -59,15 +60,15 @@ pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
     }
 }
 
-/// Of the services in use that map to a name, returns the one that is spelt like it, or else the first by ID. Unlike
-/// age, that is the same on all replicas.
+/// Returns the Nacos service that owns a name. Among the services in use that map to the name, that is the one with
+/// exactly this spelling, or else the first by ID. Unlike age, this order is the same on all replicas.
 fn owner<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'a NacosFact> {
     let rivals = view.children(ResourceKind::NacosService, &Scope::Host, name).into_iter();
     let rivals = rivals.filter_map(|fact| if let Resource::Nacos(rival) = fact { Some(&**rival) } else { None });
     rivals.filter(|rival| is_in_use(rival, view)).min_by_key(|rival| (rival.name != name.name, &rival.id))
 }
 
-/// Whether a service has instances, if only in their grace period.
+/// Whether a service has instances, counting those that are kept for the grace period.
 fn is_in_use(service: &NacosFact, view: &mut View<'_>) -> bool {
     !service.instances.is_empty() && service.empty_since.is_none_or(|since| view.is_in_grace(since))
 }

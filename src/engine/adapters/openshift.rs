@@ -14,7 +14,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
     }
     let verdicts: Vec<_> =
         route.routers.iter().filter(|router| view.keeps_status(router.lost, "status.ingress")).collect();
-    let (annotated, has_targets) = (object.annotations.hosts("hostname"), object.annotations.targets().is_some());
+    let annotated = object.annotations.hosts("hostname");
+    let has_targets = object.annotations.targets().is_some();
     let admitting = || verdicts.iter().copied().filter(|router| router.refusal.is_none());
     let mut routers: Vec<_> = admitting().filter(|router| has_targets || router.target.is_some()).collect();
     for router in admitting().filter(|router| routers.iter().all(|other| other.host != router.host)) {
@@ -26,7 +27,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
     let mut template = Served { backends: view.count(&route.backends), ..Served::default() };
     // The Routes that share a host can list their routers in different orders.
     template.forwarding.load_balancers.extend(targets(admitting().flat_map(|router| &router.target)));
-    // The Routes of one Ingress have other names in each cluster.
+    // The Routes that are generated from one Ingress have different names in each cluster.
     let ingress =
         route.ingress.iter().map(|name| NamespacedName::new(&view.key.namespace, &format!("openshift:{name}")));
     template.forwarding.gateways.extend(ingress);
@@ -35,8 +36,11 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
     for router in routers {
         let mut names = annotated.clone();
         names.insert(router.host.clone());
-        names
-            .extend(router.host.split_once('.').filter(|_| router.has_wildcard).map(|(_, above)| format!("*.{above}")));
+        if router.has_wildcard
+            && let Some((_, above)) = router.host.split_once('.')
+        {
+            names.insert(format!("*.{above}"));
+        }
         let served = Served { addresses: targets(&router.target).into_iter().collect(), ..template.clone() };
         hosts.extend(names.into_iter().map(|host| (host, served.clone())));
     }
@@ -67,7 +71,8 @@ fn choose(view: &mut View<'_>, route: &OpenShiftRoute, routers: &mut Vec<&Router
     }
 }
 
-/// Keeps the admissions of the Route's host that have disappeared from its status, each in its place.
+/// Keeps the admissions of the Route's host that have disappeared from its status, each at its previous position in the
+/// list.
 pub(super) fn carry_over(new: &RouterObject, previous: &RouterObject, now: Timestamp) -> Option<RouterObject> {
     let (RouterFact::OpenShiftRoute(route), RouterFact::OpenShiftRoute(before)) = (&new.fact, &previous.fact) else {
         return None;

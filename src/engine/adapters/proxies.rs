@@ -41,7 +41,8 @@ impl View<'_> {
         if self.key.scope == Scope::Host {
             return;
         }
-        let (mut exports, mut known) = (std::mem::take(&mut self.output.exports), KnownProxies::default());
+        let mut exports = std::mem::take(&mut self.output.exports);
+        let mut known = KnownProxies::default();
         for (_, export) in &mut exports {
             self.check_proxy(export, &WEB_PORTS, &mut known);
             self.lists.share(export);
@@ -107,10 +108,11 @@ impl View<'_> {
         all
     }
 
-    /// Describes the proxy at one address. Anyone can annotate any target, so only a status leads to a cluster IP in
-    /// another namespace.
+    /// Describes the proxy at one address. Anyone can annotate any target, so the cluster IP of a Service in another
+    /// namespace counts only if the address comes from a status.
     fn proxy_at(&mut self, address: &Arc<str>, is_in_status: bool, ports: &[u32]) -> Path {
-        let (mut external, mut internal) = (Vec::new(), Vec::new());
+        let mut external = Vec::new();
+        let mut internal = Vec::new();
         for name in self.referring(Reference::Address(address.clone())) {
             if let Some((_, Resource::Service(service))) =
                 self.model.resource(ResourceKind::DiscoveredService, &self.key.scope, name)
@@ -127,7 +129,7 @@ impl View<'_> {
         Path { is_internal, ..self.proxy(if is_internal { &internal } else { &external }) }
     }
 
-    /// Describes the proxy behind some Services. A Service without any EndpointSlice is no evidence.
+    /// Describes the proxy behind some Services. The state of a Service without any EndpointSlice is unknown.
     pub(super) fn proxy(&mut self, services: &[&NamespacedName]) -> Path {
         let mut path = Path::default();
         for &name in services {

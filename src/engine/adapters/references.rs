@@ -31,7 +31,7 @@ impl References {
         repack(&mut self.0);
     }
 
-    /// Follows the change of an object. Returns its former and its new references.
+    /// Updates the index from the previous and the new version of an object. Returns its former and its new references.
     pub(super) fn update(&mut self, key: &ObjectKey, versions: [Option<&Resource>; 2]) -> Vec<(Scope, Reference)> {
         let scoped = |reference| (key.scope.clone(), reference);
         let [former, new] =

@@ -33,7 +33,8 @@ impl Served<'_> {
 }
 
 impl View<'_> {
-    /// Whether the route of a router is meant for mcdns. If so, reports the annotations that have no effect.
+    /// Whether mcdns publishes a route of Istio, OpenShift or Traefik. If so, reports the annotations that have no
+    /// effect.
     pub(super) fn reads_route(&mut self, source: SourceKind, route: &RouterObject) -> bool {
         let is_read = self.options.has(source) && !route.annotations.is_excluded();
         if is_read {
@@ -43,7 +44,8 @@ impl View<'_> {
         is_read
     }
 
-    /// Exports the hosts of such a route, with its annotated targets and TTL. `field` has those that are not annotated.
+    /// Exports the hosts of such a route, with its annotated targets and TTL. `field` is the field that findings name
+    /// for the hosts that do not come from an annotation.
     pub(super) fn export_route<'r>(
         &mut self,
         source: SourceKind,
@@ -52,7 +54,8 @@ impl View<'_> {
         hosts: impl IntoIterator<Item = (String, Served<'r>)>,
     ) {
         let (Some(cluster), Some(kind)) = (self.member(), WorkloadKind::parse(self.key.kind.as_str())) else { return };
-        let (workload, ttl) = (self.workload(kind), self.ttl(&route.annotations));
+        let workload = self.workload(kind);
+        let ttl = self.ttl(&route.annotations);
         let annotated = route.annotations.hosts("hostname");
         for (host, mut served) in hosts {
             served.forwarding.path.is_challenge = route.is_challenge;
@@ -62,7 +65,8 @@ impl View<'_> {
         }
     }
 
-    /// Whether the stored status of the object applies. One that its controller has cleared does for the grace period.
+    /// Whether the stored status of the object applies. A status that the controller cleared at the time `lost` still
+    /// applies for the grace period.
     pub(super) fn keeps_status(&mut self, lost: Option<Timestamp>, field: &str) -> bool {
         let Some(since) = lost else { return true };
         let is_kept = self.is_in_grace(since);

@@ -31,13 +31,13 @@ impl<'a> View<'a> {
         (!is_uncounted).then(|| self.endpoints(&self.key.scope, &name))
     }
 
-    /// Whether a Service beside the object is of type `ExternalName`, which works without endpoints.
+    /// Whether a Service in the object's cluster is of type `ExternalName`, which works without endpoints.
     pub(super) fn is_external_name(&mut self, service: &NamespacedName) -> bool {
         let found = self.get(ResourceKind::DiscoveredService, &self.key.scope, service);
         matches!(found, Some(Resource::Service(service)) if service.kind == ServiceType::ExternalName)
     }
 
-    /// Whether a Service beside the object is annotated to work without a ready endpoint.
+    /// Whether a Service in the object's cluster is annotated to work without a ready endpoint.
     pub(super) fn allows_unready(&mut self, service: &NamespacedName) -> bool {
         let kind = if self.member().is_some() { ResourceKind::DiscoveredService } else { ResourceKind::KarmadaService };
         self.get_object(kind, &self.key.scope, service).is_some_and(|object| object.allows_unready)

@@ -32,13 +32,14 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
         return;
     }
     let Some(targets) = object.annotations.targets() else {
-        // It claims nothing, because an Ingress or the Service of Traefik often publishes these hosts.
+        // The route claims no name, because an Ingress or the Service of Traefik often publishes these hosts.
         return view.report_no_target("Traefik reports no address for an IngressRoute");
     };
-    // A Traefik serves the routes of all namespaces, and only the target identifies it.
+    // One Traefik instance serves the routes of all namespaces, and only the target identifies that instance.
     let names = targets.iter().filter_map(|target| target.ip.as_ref().or(target.hostname.as_ref()));
     let proxies: BTreeSet<_> = names.map(|name| NamespacedName::new("", &format!("traefik:{name}"))).collect();
-    let (mut table, children) = (RuleTable::default(), children(view));
+    let mut table = RuleTable::default();
+    let children = children(view);
     for rule in rules {
         let backends = view.count(&rule.backends);
         if rule.hosts.is_empty() {
@@ -66,9 +67,11 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     view.export_route(SourceKind::Traefik, object, FIELD, served);
 }
 
-/// Collects the rules of the routes below the viewed one, at any depth.
+/// Collects the rules of the child routes of the adapter's route, at any depth.
 fn children(view: &mut View<'_>) -> RuleTable {
-    let (mut table, mut seen, mut parents) = (RuleTable::default(), BTreeSet::from([view.name()]), vec![view.name()]);
+    let mut table = RuleTable::default();
+    let mut seen = BTreeSet::from([view.name()]);
+    let mut parents = vec![view.name()];
     while let Some(parent) = parents.pop() {
         for name in view.referring(Reference::Parent(parent)).into_iter().filter(|name| seen.insert((*name).clone())) {
             let Some(RouterObject { fact: RouterFact::IngressRoute(rules), allows_unready, .. }) =

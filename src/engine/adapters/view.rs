@@ -24,7 +24,8 @@ pub(super) enum Dependency {
     All(ResourceKind, Scope),
     Cluster(ClusterName),
     Referring(Box<(Scope, Reference)>),
-    /// The EndpointSlices of a proxy. No name is lost with them, so the deletion guard does not count their readers.
+    /// The EndpointSlices of a proxy. Deleting them removes no name, so the deletion guard does not count their
+    /// readers.
     ProxySlices(Scope, NamespacedName),
 }
 
@@ -42,11 +43,12 @@ pub(super) struct Output {
     pub(super) imported: Import,
     pub(super) findings: Vec<Diagnostic>,
     pub(super) dependencies: Vec<Dependency>,
-    /// When the result changes without any input.
+    /// The next time at which the result changes although no input does.
     pub(super) deadline: Option<Timestamp>,
 }
 
-/// The access of an adapter to one object and its surroundings.
+/// The context of one run of an adapter: its object, read access to other objects, and its output. The methods that
+/// read record a [`Dependency`]. This type is unrelated to split-horizon views.
 pub(super) struct View<'a> {
     pub(super) key: &'a ObjectKey,
     pub(super) object: &'a Arc<Object>,
@@ -112,15 +114,15 @@ impl<'a> View<'a> {
         if let Resource::Router(object) = self.get(kind, &self.key.scope, name)? { Some(object) } else { None }
     }
 
-    /// Finds the objects in the object's cluster that have a reference.
+    /// Finds the objects in the same cluster that have this reference.
     pub(super) fn referring(&mut self, reference: Reference) -> Vec<&'a NamespacedName> {
         let names = self.references.get(&self.key.scope, &reference).into_iter().flatten().collect();
         self.output.dependencies.push(Dependency::Referring((self.key.scope.clone(), reference).into()));
         names
     }
 
-    /// Finds the Services in the object's cluster whose selectors have all these labels, and at least one. The oldest
-    /// is first.
+    /// Finds the Services in the object's cluster whose selectors contain all these labels, the oldest first. An empty
+    /// `selector` finds none.
     pub(super) fn services_selecting(
         &mut self,
         selector: &BTreeMap<String, String>,

@@ -77,18 +77,18 @@ impl<'a> Workload<'a> {
         if let Adapter::KubeFed(objects) = self.adapter { Some(objects) } else { None }
     }
 
-    /// Returns the host that it serves together with other objects.
+    /// Returns the host that the workload serves together with other objects.
     pub(crate) fn shared_host(self) -> Option<&'a SharedHost> {
         let Adapter::Discovery(id, _) = self.adapter else { return None };
         self.model.shared_host_of(id)
     }
 
-    /// Returns the exports of its shared host, or else its own.
+    /// Returns the exports of the workload's shared host, or else `own`.
     fn effective(self, own: &'a Discovered) -> &'a Discovered {
         self.shared_host().map_or(own, |shared| &shared.pooled)
     }
 
-    /// Returns the exports of all that serve its names.
+    /// Returns the exports of all workloads that serve this workload's names.
     fn contributors(self) -> Vec<&'a Discovered> {
         match (self.adapter, self.shared_host()) {
             (_, Some(shared)) => shared.members.keys().filter_map(|id| self.model.discovered.get(id)).collect(),
@@ -97,7 +97,8 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Returns the object that asks for its names: the record object, or the oldest object that exports it.
+    /// Returns the object that asks for the workload's names: the record object, or the oldest object that exports the
+    /// workload.
     pub(crate) fn object(self) -> Option<&'a Arc<Object>> {
         match self.adapter {
             Adapter::KubeFed(objects) => objects.record,
@@ -105,7 +106,7 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Returns its record, if it claims names.
+    /// Returns the ID of the workload's record, if the workload claims names.
     pub(crate) fn record_id(self) -> Option<RecordId> {
         match self.adapter {
             Adapter::KubeFed(objects) => objects.record.map(|_| RecordId::object(objects.kind(), objects.name.clone())),
@@ -113,7 +114,7 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Returns the names that it claims, if any.
+    /// Returns the names that the workload claims, if any.
     pub(crate) fn claim(self) -> Option<NameClaim<'a>> {
         let (id, discovered) = match self.adapter {
             Adapter::KubeFed(objects) => return objects.claim(),
@@ -139,14 +140,15 @@ impl<'a> Workload<'a> {
         })
     }
 
-    /// Returns its placement. A workload without one is placed everywhere.
+    /// Returns the placement. A workload without one is placed everywhere.
     pub(crate) fn placement(self) -> Option<Placement<'a>> {
         self.objects()?.placement()
     }
 
     /// Returns the export that counts in a cluster or a pool, with its previous load balancer while that is kept.
     pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
-        let (mut found, kept) = (self.written_export_in(cluster), self.model.kept_load_balancers);
+        let mut found = self.written_export_in(cluster);
+        let kept = self.model.kept_load_balancers;
         if let Lookup::Found(export) = &mut found
             && !kept.is_empty()
             && let Some(one) =
@@ -174,7 +176,7 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Whether it has several stored exports in some cluster, of which one counts.
+    /// Whether the workload has several stored exports in some cluster, of which only one counts.
     pub(crate) fn has_alternatives(self) -> bool {
         matches!(self.adapter, Adapter::Discovery(_, own) if own.clusters.values().any(|all| all.len() > 1))
     }
@@ -186,14 +188,15 @@ impl<'a> Workload<'a> {
         discovered.into_iter().flat_map(Discovered::exports)
     }
 
-    /// Whether it has counted endpoints in some cluster, but does not need them.
+    /// Whether, in some cluster, the workload's endpoints are counted but need not be ready.
     pub(crate) fn allows_no_endpoints(self) -> bool {
         let stored = self.contributors().into_iter().flat_map(Discovered::exports).map(|one| one.export.borrowed());
         let derived = self.clusters().into_iter().filter_map(|cluster| self.objects()?.export(*self.model, cluster));
         stored.chain(derived).any(|export| export.allows_unready && export.endpoints.is_some())
     }
 
-    /// Counts its ready endpoints in a cluster. Other Services whose endpoints count are added to `services`.
+    /// Counts the workload's ready endpoints in a cluster. Other Services whose endpoints count are added to
+    /// `services`.
     pub(crate) fn ready_endpoints(
         self,
         cluster: &ClusterName,
@@ -219,7 +222,7 @@ impl<'a> Workload<'a> {
         self.objects().map_or(&[], Objects::member_kinds)
     }
 
-    /// Returns the keys of the objects that its targets are derived from, apart from [`Workload::inputs_in`].
+    /// Returns the keys of the objects that the targets are derived from, apart from [`Workload::inputs_in`].
     pub(crate) fn inputs(self, discovery: &Discovery) -> Vec<ObjectKey> {
         let mut keys = self.objects().map(Objects::host_inputs).unwrap_or_default();
         for Exported { key, .. } in self.contributors().into_iter().flat_map(Discovered::exports) {
@@ -229,18 +232,19 @@ impl<'a> Workload<'a> {
         keys
     }
 
-    /// Returns the keys of the objects that its export in a member is derived from on demand.
+    /// Returns the keys of the objects that the export in a member is derived from on demand.
     pub(crate) fn inputs_in(self, cluster: &ClusterName) -> Vec<ObjectKey> {
         self.objects().map(|objects| objects.member_inputs(*self.model, cluster)).unwrap_or_default()
     }
 
-    /// Names the one object that could export it in a cluster, if there is only one.
+    /// Describes the object that would export the workload in a cluster. Returns `None` for a discovered workload,
+    /// which several objects can export.
     pub(crate) fn expected_object(self, cluster: &ClusterName) -> Option<String> {
         let objects = self.objects()?;
         Some(format!("{} {} in cluster {cluster}", objects.member_kinds()[0].as_str(), objects.name))
     }
 
-    /// Names the sources and objects of its stored exports in a cluster.
+    /// Describes the sources and objects of the workload's stored exports in a cluster.
     pub(crate) fn exporters(self, cluster: &ClusterName) -> Option<String> {
         let exports = self.contributors().into_iter().filter_map(|one| one.clusters.get(cluster)).flatten();
         let exports = exports.map(|Exported { key, export, .. }| {
@@ -261,7 +265,7 @@ impl<'a> Workload<'a> {
         self.reported().iter().find(|(name, _)| name == cluster).map(|(_, items)| &items[..])
     }
 
-    /// Returns the clusters and pools where it has objects, exports or reported addresses.
+    /// Returns the clusters and pools where the workload has objects, exports or reported addresses.
     pub(crate) fn clusters(self) -> BTreeSet<&'a ClusterName> {
         let mut clusters = match self.adapter {
             Adapter::KubeFed(objects) => objects.clusters(),
@@ -279,7 +283,7 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Returns the label `serviceName` of the entries in its DNSEndpoint, if they have one.
+    /// Returns the label `serviceName` of the entries in the workload's DNSEndpoint, if they have one.
     pub(crate) fn service_label(self) -> Option<String> {
         self.objects()?.service_label()
     }

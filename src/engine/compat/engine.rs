@@ -24,9 +24,10 @@ use crate::{
     RecordStatus, RecordSummary, SharedHolds,
 };
 
-/// The released forms of what methods return by reference. Each is converted when it is first read after an update.
+/// A cache of the values that released methods return by reference. Each value is converted to its released type when
+/// it is first read after an update.
 #[derive(Default)]
-struct Views {
+struct ReleasedCache {
     records: OnceLock<BTreeMap<RecordKey, OnceLock<Option<Object>>>>,
     clusters: OnceLock<BTreeMap<ClusterName, ClusterState>>,
     domains: OnceLock<BTreeMap<NamespacedName, Object>>,
@@ -113,7 +114,7 @@ impl Engine {
         keys.iter().zip(self.traffic().probe_results().map(|(_, result)| result))
     }
 
-    /// Like [`Engine::apply_probes`]. A result applies whatever the `retryInterval`.
+    /// Like [`Engine::apply_probes`]. A result applies to all probes with its key, regardless of their `retryInterval`.
     pub fn observe_probes(&mut self, results: Vec<(ProbeKey, ProbeResult)>, now: Option<Timestamp>) -> Update {
         let by_key = BTreeMap::from_iter(results);
         let results = self
@@ -331,8 +332,8 @@ impl Engine {
             .get_or_init(|| self.inspect().record_ids().map(|record| (record.into(), OnceLock::new())).collect())
     }
 
-    fn released(&self) -> &Views {
-        let views = self.compat_cache.get_or_init(|| Box::new(Views::default()));
-        views.downcast_ref().expect("only this function fills the field")
+    fn released(&self) -> &ReleasedCache {
+        let cache = self.compat_cache.get_or_init(|| Box::new(ReleasedCache::default()));
+        cache.downcast_ref().expect("only this function fills the field")
     }
 }

@@ -40,7 +40,7 @@ pub struct ServiceShard {
     pub endpoints: Option<Arc<Object>>,
 }
 
-/// What an observation touches: the handle by which dependants are found.
+/// What an observation affects. The engine uses it to find what must be recomputed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Touched {
     /// A Domain: zones may come, go or change.

@@ -1,4 +1,4 @@
-//! The released methods that read the engine. Each delegates to the part that has it now.
+//! The released methods that read the engine. Each delegates to the part of the engine that implements it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +31,7 @@ use crate::{
 };
 
 impl Engine {
-    /// The released methods read the union, even if there are views.
+    /// Returns what the released methods read: the union of all addresses, even if split-horizon views are configured.
     pub(super) fn released_view(&self) -> ServedView<'_> {
         ServedView(self.inspect())
     }

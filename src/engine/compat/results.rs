@@ -21,7 +21,8 @@ use crate::{Causes, Holds, NameChange, NameSet, RecordCondition, TrafficEvent, Z
 pub struct Update {
     /// What changes in the answers; already applied to [`Engine::snapshot`](crate::Engine::snapshot).
     pub patch: Patch,
-    /// The observations that were applied: those given, without deletions that are held, with those that were released.
+    /// The observations that were applied: the given ones without the held deletions, plus the deletions that were
+    /// released.
     pub accepted: Vec<Observation>,
     /// Each name that changed, with what it held before; in canonical order.
     pub changes: Vec<NameChange>,
@@ -34,7 +35,7 @@ pub struct Update {
     pub asked: Option<String>,
     /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
     pub records: BTreeSet<RecordKey>,
-    /// Names that may have changed for publishers in more than their RRsets: they were not settled before, or have
+    /// Names that publishers must check even if their RRsets are unchanged, because they were unresolved before or have
     /// routing properties.
     pub resettled: BTreeSet<OwnerName>,
     /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
@@ -52,7 +53,7 @@ pub struct ClusterState {
     pub health: Health,
     /// How steering treats its targets.
     pub standing: Standing,
-    /// Taken out of all answers, by the annotation or by a request to this replica.
+    /// Whether the cluster is taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Where it is.
     pub locality: Locality,
@@ -86,7 +87,7 @@ pub struct DrainReport {
     pub object: Option<Arc<Object>>,
     /// The status that the leader is to write now; `None` while the drain cannot start.
     pub status: Option<DrainStatus>,
-    /// Accepted and Drained.
+    /// The conditions `Accepted` and `Drained`.
     pub conditions: Vec<RecordCondition>,
     /// The records that are in the cluster.
     pub records: Vec<(RecordKey, DrainEffect)>,
@@ -101,7 +102,7 @@ pub struct PolicyReport {
     pub object: Arc<Object>,
     /// This server's views of the records that it governs.
     pub status: PolicyStatus,
-    /// Accepted, Conflict, Degraded and Healthy.
+    /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`.
     pub conditions: Vec<RecordCondition>,
 }
 

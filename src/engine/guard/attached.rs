@@ -1,7 +1,8 @@
 //! Deletions of policies, drains and other attached resources.
 //!
-//! Each resource is *attached* to other objects, and stays in effect while one of those is settling or held. Otherwise a
-//! host that came back empty would keep its records, but send traffic to standby and drained clusters.
+//! Each such resource is *attached* to other objects, its *owners*: for example, a TrafficPolicy to its records, and a
+//! Drain to its KubeFedCluster. A deleted resource stays in effect while an owner is settling or held. Otherwise a host
+//! that came back empty would keep its records, but send traffic to standby and drained clusters.
 //!
 //! A policy or a drain can also be settling or held itself. It is removed once neither reason applies.
 
@@ -22,11 +23,14 @@ impl Holds {
         // Policies and drains have watches of their own, which may report a deletion before that of the records.
         let has_own_watch = !key.kind.is_companion();
         let guard = &self.transient.thresholds;
-        let could_follow = || {
+        let owner_could_be_held = || {
             let owners = owners(key, draft.model, draft.system_namespace);
             owners.iter().any(|owner| draft.could_hold(guard, &group_of(owner), 0))
         };
-        let wait = now.filter(|_| has_own_watch && could_follow()).map(|now| after(now, guard.settle));
+        let wait = match now {
+            Some(now) if has_own_watch && owner_could_be_held() => Some(after(now, guard.settle)),
+            _ => None,
+        };
         self.transient.deferred.entry(key.clone()).or_insert(wait);
     }
 

@@ -52,7 +52,9 @@ impl<'a> DraftModel<'a> {
         self.users(group, deleted, loses_all_children, deleted.len() >= self.count_of(group))
     }
 
-    /// Counts the users of some objects of a group, optionally with those that read them by parent or as a whole kind.
+    /// Counts the existing users of the objects `keys`. For each key that `by_parent` accepts, the users that look it
+    /// up by its parent count too, such as those of a Service's EndpointSlices. With `by_kind`, so do the users that
+    /// list the whole kind.
     fn users(
         &self,
         (scope, kind): &ObjectGroup,
@@ -62,14 +64,18 @@ impl<'a> DraftModel<'a> {
     ) -> usize {
         let mut users: BTreeSet<&ObjectKey> = BTreeSet::new();
         for &key in keys {
-            users.extend(self.discovery.gives_names(key).then_some(key));
+            if self.discovery.gives_names(key) {
+                users.insert(key);
+            }
             users.extend(self.discovery.users_by_name(key));
             for (record, cluster) in self.discovery.records_of(key) {
                 let routes = self.previous.target_users(record).into_iter();
                 let exports = routes.filter_map(|route| self.model.discovered.get(route)?.clusters.get(cluster));
                 users.extend(exports.flatten().map(|one| &one.key));
             }
-            if let Some(parent) = Discovery::parent_of(key, self.model).filter(|_| by_parent(key)) {
+            if let Some(parent) = Discovery::parent_of(key, self.model)
+                && by_parent(key)
+            {
                 users.extend(self.discovery.users_by_parent(key, parent));
             }
         }
@@ -99,7 +105,7 @@ impl<'a> DraftModel<'a> {
         self.discovery.most_users() == 0 && self.created().any(|(key, _)| key.kind.is_discovered())
     }
 
-    /// True for a new discovered object that takes the place of a held one: any Node, or a slice of the same Service.
+    /// True for a new discovered object that replaces a held one: any Node, or an EndpointSlice of the same Service.
     pub(super) fn replaces_discovered(&self, new: &Observation, held: &BTreeSet<ObjectKey>) -> bool {
         let parent = new.object.as_deref().and_then(Discovery::parent_of_new);
         new.key.kind == ResourceKind::NodeAddresses

@@ -1,7 +1,8 @@
 //! Holds the previous version of a Domain whose edit would remove most of its names.
 //!
-//! The edit itself applies at once, and the Domain has the names of all its versions. A further edit can add another
-//! held version. Returning to a held version undoes the edits since then, so their names go without a hold.
+//! The edit itself applies at once, and the Domain serves the names of its current and all its held versions. A further
+//! edit can add another held version. Returning to a held version undoes the later edits, so the names that they added
+//! are removed without a hold.
 
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
@@ -56,15 +57,16 @@ impl HeldVersion {
 }
 
 impl Guard {
-    /// Compares the stored Domains with those of the previous step, whose names `names` still has. Returns the held
-    /// versions, oldest first, if they differ from those in `facts`.
+    /// Compares the stored Domains with those of the previous step. `names` must still have the names of that step.
+    /// Returns the held versions, oldest first, if they differ from those in `facts`.
     pub(crate) fn review_edits(
         &mut self,
         facts: &Facts,
         names: &dyn PreviousNames,
         domains_touched: bool,
     ) -> Option<Vec<DomainVersion>> {
-        let (holds, model) = (&mut self.holds, facts.model());
+        let holds = &mut self.holds;
+        let model = facts.model();
         if domains_touched {
             let own = model.domains.keys().filter(|name| name.namespace == facts.options().system_namespace);
             let current = own.filter_map(|name| Some((name.name.clone(), model.domain_version(name)?))).collect();
@@ -114,19 +116,21 @@ impl Holds {
         self.versions.append(&mut own);
     }
 
-    /// `loss` counts the names of a version that `new` does not have.
+    /// Holds the version `old` if the edit to `new` removes most of its names. `loss` counts the names of a version
+    /// that `new` does not have.
     fn note_edit(&mut self, old: DomainVersion, new: &DomainVersion, loss: impl Fn(&DomainVersion) -> NameLoss) {
         if self.has_version(new) {
             return;
         }
         let threshold = self.transient.thresholds.threshold();
         let was_held = self.has_version(&old);
-        // A version without known names stays, because they may not have been read yet.
+        // A version without known names stays held, because its names may not have been read yet.
         let is_restored = |loss: NameLoss| loss.total > 0 && !loss.is_most(threshold);
         self.end_versions(|held| held.version.domain == new.domain && is_restored(loss(&held.version)));
         let mut checksums = version_checksums(serde_json::to_string(&old).unwrap_or_default());
         let checksum = checksums.find(|checksum| !self.released.contains(checksum)).unwrap_or_default();
-        // A starting replica may see its own site's unedited copy first, and the edit before any name.
+        // A starting replica may read its own site's unedited copy first, which ends the hold. If it then reads the
+        // edit before it knows any name, the hold resumes.
         let loss = loss(&old);
         let resumes = loss.total == 0 && self.transient.ended.contains(&checksum);
         if !was_held && (loss.is_most(threshold) || resumes) {
@@ -138,7 +142,9 @@ impl Holds {
     fn end_undone(&mut self, current: &BTreeMap<Arc<str>, DomainVersion>) {
         let mut undone = Vec::new();
         self.end_versions(|HeldVersion { version, .. }| {
-            undone.extend((current.get(&version.domain) == Some(version)).then(|| version.domain.clone()));
+            if current.get(&version.domain) == Some(version) {
+                undone.push(version.domain.clone());
+            }
             undone.contains(&version.domain)
         });
     }

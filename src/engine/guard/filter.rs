@@ -18,8 +18,8 @@ use crate::facts::Facts;
 pub(super) type Deletions = BTreeMap<ObjectGroup, BTreeSet<ObjectKey>>;
 
 impl Guard {
-    /// Returns the batch without the deletions that settle or are held, and with those that have become final. Without
-    /// a clock, nothing waits.
+    /// Returns the observations to apply now: the batch without the deletions that are settling or held, plus the
+    /// earlier deletions that have become final. Without a clock, no deletion waits.
     pub(crate) fn filter(
         &mut self,
         batch: &[Observation],
@@ -27,10 +27,12 @@ impl Guard {
         facts: &Facts,
         previous: &dyn PreviousNames,
     ) -> Vec<Observation> {
-        let (holds, now) = (&mut self.holds, facts.now());
+        let holds = &mut self.holds;
+        let now = facts.now();
         let mut draft = DraftModel::new(facts, previous, &mut self.counts);
         let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
-        let (revision, is_recovering) = (holds.transient.revision, holds.transient.is_recovering);
+        let revision = holds.transient.revision;
+        let is_recovering = holds.transient.is_recovering;
         holds.unwatched.extend(report.unwatched.iter().cloned());
         holds.transient.without_crd.extend(report.without_crd.iter().cloned());
         for restored in batch.iter().filter_map(Observation::restored) {
@@ -103,7 +105,8 @@ impl Holds {
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
                     keys.remove(key);
                 }
-                // Recovered objects come from the state directory, so they have not returned.
+                // Recovered objects come from the state directory, so they do not count as having returned to the
+                // cluster.
                 if !is_recovering || draft.exists(key) {
                     self.note_arrival(observation, draft, now);
                 }
@@ -129,7 +132,8 @@ impl Holds {
         deletions
     }
 
-    /// Takes a returning object out of its hold. The rest of that hold then waits for more to return.
+    /// Takes an object that exists again out of its hold. The other objects of that hold get a deadline, which each
+    /// further return extends.
     fn note_arrival(&mut self, observation: &Observation, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         let key = &observation.key;
         let until = Some(now.map_or(Timestamp(i64::MIN), mcdns_model::hold::return_deadline));
@@ -159,7 +163,7 @@ impl Holds {
         // If the KubeFedCluster is deleted too, its objects get no deadline until it returns.
         let waits = hold.reason != HoldReason::Leaving
             && !matches!(&key.scope, Scope::Member(cluster) if self.is_cluster_held(cluster, draft.system_namespace));
-        if let Some(hold) = self.held.get_mut(&group_of(key)).filter(|_| waits) {
+        if waits && let Some(hold) = self.held.get_mut(&group_of(key)) {
             hold.until = until;
         }
     }
@@ -172,7 +176,10 @@ impl Holds {
             Some(Resource::Domain(fact)) => &fact.release,
             _ => return,
         };
-        let Some(checksum) = release.as_ref().filter(|_| draft.is_guarded(key)) else { return };
+        let Some(checksum) = release.as_ref() else { return };
+        if !draft.is_guarded(key) {
+            return;
+        }
         let member = (key.kind == ResourceKind::Cluster).then(|| Scope::Member(key.name.clone()));
         let is_named = [Scope::Host].into_iter().chain(member).any(|scope| {
             let holds = self.held.range((scope.clone(), ResourceKind::Domain)..);
@@ -186,7 +193,8 @@ impl Holds {
         }
     }
 
-    /// Sets aside the deletions that wait for a restore or for another site, and returns those whose wait is over.
+    /// Takes the deletions that wait for a restore or for another site out of `deletions`, and adds those whose wait is
+    /// over.
     fn postpone(&mut self, deletions: &mut Deletions) {
         let is_postponed = |key: &ObjectKey| {
             self.restores.host.is_none() && self.restores.covers(key) || self.transient.settling_elsewhere.contains(key)
@@ -202,15 +210,17 @@ impl Holds {
 
     /// Adds deletions in the host to their series, then holds or removes the objects of each series that is due.
     fn settle(&mut self, deletions: Deletions, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
-        let (guard, is_restoring) = (self.transient.thresholds, self.restores.host.is_some());
+        let guard = self.transient.thresholds;
+        let is_restoring = self.restores.host.is_some();
         self.transient.series.retain(|_, series| !series.is_over(now));
         for (group, mut keys) in deletions {
             let series = self.transient.series.get(&group);
             let (settling, removed) = series.map_or((0, 0), |series| (series.keys.len(), series.removed));
             let has_lost_crd = self.has_lost_crd(&keys);
-            // Deleting a Drain is the normal way to end it, so their number does not matter.
-            let counts = group.1 != ResourceKind::Drain && (is_restoring || draft.could_hold(&guard, &group, removed));
-            if !counts && !has_lost_crd {
+            // Deleting a Drain is the normal way to end it, so the number of deleted Drains does not matter.
+            let could_hold =
+                group.1 != ResourceKind::Drain && (is_restoring || draft.could_hold(&guard, &group, removed));
+            if !could_hold && !has_lost_crd {
                 draft.remove(keys);
                 continue;
             }
@@ -229,11 +239,8 @@ impl Holds {
             if !keys.is_empty() {
                 let now = now.unwrap_or(Timestamp(0));
                 let kind = group.1;
-                self.transient
-                    .series
-                    .entry(group)
-                    .or_insert_with(|| DeletionSeries::new(now))
-                    .add(kind, keys, &guard, now);
+                let series = self.transient.series.entry(group).or_insert_with(|| DeletionSeries::new(now));
+                series.add(kind, keys, &guard, now);
             }
         }
         if is_restoring {
@@ -245,8 +252,8 @@ impl Holds {
                 let mut keys = std::mem::take(&mut series.keys);
                 let at = now.map(|_| series.first);
                 let others = self.split_off_other_teams(&group, &mut keys, series.removed, at, draft);
-                let is_left = others.is_empty() || !keys.is_empty();
-                let reason = if is_left { self.hold_reason(&group, &keys, series.removed, draft) } else { None };
+                let needs_decision = others.is_empty() || !keys.is_empty();
+                let reason = if needs_decision { self.hold_reason(&group, &keys, series.removed, draft) } else { None };
                 series.removed += others.len();
                 draft.remove(others);
                 if let Some(reason) = reason {
@@ -280,7 +287,7 @@ impl Holds {
                 continue;
             }
             // Nobody could release a hold in a cluster that does not exist.
-            let reason = self.hold_reason(&group, &keys, 0, draft).filter(|_| draft.exists(&cluster));
+            let reason = if draft.exists(&cluster) { self.hold_reason(&group, &keys, 0, draft) } else { None };
             match reason.or(self.contains(&cluster).then_some(HoldReason::Carried)) {
                 Some(reason) => {
                     self.extend_window(&group, now, now);
@@ -359,8 +366,8 @@ impl Holds {
         draft.remove(keys);
     }
 
-    /// Removes the objects of clusters whose KubeFedClusters are removed: the held ones, and all others too if the
-    /// cluster is no longer watched.
+    /// Removes the held objects of each member whose KubeFedCluster has been removed. If the member is no longer
+    /// watched, removes all its other objects too.
     fn follow_clusters(&mut self, draft: &mut DraftModel<'_>) {
         let namespace = draft.system_namespace;
         let (lost, unwatched): (_, BTreeSet<ClusterName>) = std::mem::take(&mut self.unwatched)
@@ -386,8 +393,8 @@ impl Hold {
         Arc::make_mut(&mut self.keys)
     }
 
-    /// True for a new object that takes the place of a held one under another name: any Node, or an EndpointSlice of
-    /// the same Service.
+    /// True for a new object that replaces a held one under another name: any Node, or an EndpointSlice of the same
+    /// Service.
     fn is_replaced_by(&self, new: &Observation, draft: &DraftModel<'_>) -> bool {
         !draft.exists(&new.key)
             && match new.object.as_deref().map(|object| &object.resource) {

@@ -1,5 +1,8 @@
-//! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are
-//! held. Host objects that vanish with their CRD are held however few.
+//! The deletion guard, which keeps answers stable when many objects vanish at once.
+//!
+//! By default, a deletion is *held* if it removes 10 or more objects that make up at least 80 % of a kind in one
+//! cluster. Host objects that vanish with their CRD are held regardless of their number. A deletion in the host first
+//! *settles*: it waits `deletionGuard.settle` for further deletions, so that they are judged together.
 //!
 //! ```text
 //!   deleted ─► settling (host only) ─┬─ below the thresholds ───────────────────────► removed
@@ -233,12 +236,12 @@ pub struct Holds {
 struct TransientState {
     thresholds: DeletionGuard,
     series: BTreeMap<ObjectGroup, DeletionSeries>,
-    /// Until when the deletions of any namespace count together with each hold.
+    /// The end of each hold's window. Until then, deletions in any namespace count together with the hold.
     open_until: BTreeMap<ObjectGroup, Timestamp>,
     restored: RestoredObjects,
     /// Deletions that begin to settle once their namespace is restored, or another site has decided on them.
     postponed: BTreeSet<ObjectKey>,
-    /// The objects whose deletion settles at their own site.
+    /// The objects whose deletion is still settling at another site.
     settling_elsewhere: BTreeSet<ObjectKey>,
     /// For the next batch: the objects whose deletion is final at another site.
     confirmed: BTreeSet<ObjectKey>,
@@ -248,7 +251,7 @@ struct TransientState {
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// The objects in effect whose copy in this host vanished with its CRD. Another site may still have a copy.
     without_crd: BTreeSet<ObjectKey>,
-    /// The deleted policies that yield to existing ones.
+    /// The deleted policies that are still in effect, and rank after existing policies.
     held_policies: BTreeSet<NamespacedName>,
     /// The policies that this batch added to `held_policies` (true), or removed from it.
     policy_changes: Vec<(NamespacedName, bool)>,
@@ -280,9 +283,10 @@ enum HoldReason {
     /// The number of deleted objects reaches the thresholds, or they vanished with their CRD.
     #[default]
     Many,
-    /// The number of objects that depend on them reaches the thresholds.
+    /// The number of objects that depend on the deleted ones reaches the thresholds.
     Needed,
-    /// They belong to another held object: to a KubeFedCluster, or as its status to a record.
+    /// The objects are held along with another object: a member's objects with its KubeFedCluster, or a status with its
+    /// record.
     #[serde(rename = "withCluster")]
     Carried,
     /// KubeFedClusters that were settling when an older version stored them.
@@ -348,7 +352,8 @@ impl Holds {
             || self.transient.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
     }
 
-    /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
+    /// Returns the holds that an operator sees and can release. The other holds end together with one of these, or by
+    /// themselves.
     fn releasable(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&ObjectGroup, &Hold)> {
         self.held.iter().filter(move |((scope, _), hold)| {
             let is_lost = matches!(scope, Scope::Member(cluster) if self.is_cluster_held(cluster, system_namespace));

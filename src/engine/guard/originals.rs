@@ -1,9 +1,9 @@
 //! Preserves two values that a restore from a backup resets: the age of an object, which decides name conflicts, and
 //! the locality that an operator has written to the status of a KubeFedCluster.
 //!
-//! The leader writes both next to the shared holds, where tenants cannot write and a backup includes them. A restored
-//! object gets its values from there or, failing that, from the version that this replica still has. Forging the label
-//! of a restore therefore gains no more than the age that the same object once had.
+//! The leader writes both values next to the shared holds, where tenants cannot write and a backup includes them. A
+//! restored object gets its values from there or, failing that, from the version that this replica still has. So a
+//! tenant who forges the label of a restore gains at most the age that the same object once had.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -62,7 +62,8 @@ impl RestoredObjects {
     /// Adopts the values that the leader has written. An empty set is ignored, because the shared copy may be lost.
     pub(super) fn adopt(&mut self, originals: OriginalValues) {
         if !originals.is_empty() && originals != self.originals {
-            (self.originals, self.has_changed) = (originals, true);
+            self.originals = originals;
+            self.has_changed = true;
         }
     }
 
@@ -91,8 +92,11 @@ impl RestoredObjects {
 
     /// Returns a restored object with its original values; `None` if that changes nothing.
     fn corrected(&self, key: &ObjectKey, object: &Object, model: &Model) -> Option<Arc<Object>> {
-        self.restored.get(key).filter(|uid| **uid == object.uid && object.origin.is_none())?;
-        let (OriginalValues { ages, places }, previous) = (&self.originals, model.host_object(key));
+        if !self.contains(key, object) || object.origin.is_some() {
+            return None;
+        }
+        let OriginalValues { ages, places } = &self.originals;
+        let previous = model.host_object(key);
         let written = ages.get(key).copied();
         let created = written.or(previous.and_then(|previous| previous.created)).or(object.created);
         // A copy at another site may be older.
@@ -102,15 +106,16 @@ impl RestoredObjects {
             && fact.region.is_none()
             && let Some((region, zones)) = places.get(&key.name).cloned().or_else(|| written_locality(previous?))
         {
-            (fact.region, fact.availability_zones) = (Some(region), zones);
+            fact.region = Some(region);
+            fact.availability_zones = zones;
         }
         (corrected != *object).then(|| Arc::new(corrected))
     }
 }
 
 impl GuardReader<'_> {
-    /// The values that a later restore would need. Those of deleted objects stay, because a restore may bring them
-    /// back.
+    /// Returns the values that a later restore would need. The values of deleted objects are kept, because a restore
+    /// may bring the objects back. `ranked` lists the objects whose age decides a conflict.
     pub(super) fn originals(&self, ranked: Vec<ObjectKey>) -> OriginalValues {
         let OriginalValues { mut ages, mut places } = self.holds.transient.restored.originals.clone();
         let object = |key: &ObjectKey| self.facts.model().host_object(key).filter(|object| object.origin.is_none());
@@ -127,7 +132,8 @@ impl GuardReader<'_> {
                 Resource::Cluster(fact) => fact.inventory.is_none(),
                 _ => false,
             };
-            match cluster.filter(|_| !has_nodes).filter(is_own).and_then(|cluster| written_locality(cluster)) {
+            let without_nodes = if has_nodes { None } else { cluster };
+            match without_nodes.filter(is_own).and_then(|cluster| written_locality(cluster)) {
                 Some(locality) => places.insert(name.clone(), locality),
                 None => places.remove(name),
             };

@@ -94,16 +94,11 @@ impl SharedHolds {
     /// One line for each hold: checksum, number, kind and cluster.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let edits = self.versions.iter().map(|held| format!("{} 1 edited Domain of the host", held.checksum));
-        let deletions = self.holds.iter().chain(&self.traffic).map(
-            |hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
-                format!(
-                    "{checksum} {} {} {}",
-                    objects.len(),
-                    hold.full_group().1.as_str(),
-                    super::report::describe_scope(scope)
-                )
-            },
-        );
+        let deletions = self.holds.iter().chain(&self.traffic).map(|hold| {
+            let SharedHold { group: (scope, _), checksum, objects, .. } = hold;
+            let kind = hold.full_group().1;
+            format!("{checksum} {} {} {}", objects.len(), kind.as_str(), super::report::describe_scope(scope))
+        });
         deletions.chain(edits)
     }
 
@@ -120,8 +115,8 @@ impl SharedHolds {
         self
     }
 
-    /// Adds a follower's `own` holders for the names that have none. It skips those that it has `offered` before, so
-    /// that it does not keep adding what the leader removes.
+    /// Adds a follower's `own` holders for the names that have no holder yet. Entries that the follower has `offered`
+    /// before are skipped, so that it does not keep adding what the leader removes.
     #[doc(hidden)]
     #[must_use]
     pub fn with_new_holders(self, own: &NameHolders, offered: &NameHolders) -> Self {
@@ -138,8 +133,8 @@ impl SharedHolds {
         &self.former_holders
     }
 
-    /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold is skipped if some of its
-    /// objects have returned.
+    /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold of `other` is skipped if some
+    /// of its objects have returned.
     #[must_use]
     pub fn merged(mut self, other: Self, wanted: impl Fn(&str) -> bool) -> Self {
         self.released.extend(other.released);
@@ -184,7 +179,8 @@ impl GuardReader<'_> {
         holders: NameHolders,
         former_holders: FormerNameHolders,
     ) -> SharedHolds {
-        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let model = self.facts.model();
+        let namespace = &self.facts.options().system_namespace;
         let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
         if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == ResourceKind::Cluster) {
             for observation in member_objects(model).into_iter().chain(self.discovered_in_members()) {
@@ -194,7 +190,8 @@ impl GuardReader<'_> {
         let in_member = |scope: &Scope| in_members.get(scope).into_iter().flatten();
         let is_from_file = |key: &ObjectKey| model.host_object(key).is_some_and(|object| object.origin.is_some());
         let holds = self.holds.releasable(namespace).filter_map(|(group, hold)| {
-            let (mut objects, mut carried) = (Vec::new(), Vec::new());
+            let mut objects = Vec::new();
+            let mut carried = Vec::new();
             if let Scope::Member(cluster) = &group.0 {
                 if is_from_file(&cluster_key(cluster, namespace)) {
                     return None;
@@ -209,7 +206,8 @@ impl GuardReader<'_> {
                 }
             }
             let attached = self.attached_to(&hold.keys, records);
-            let (group, checksum) = ((group.0.clone(), group.1.into()), hold.checksum.clone());
+            let group = (group.0.clone(), group.1.into());
+            let checksum = hold.checksum.clone();
             let shared =
                 SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried, attached };
             (!shared.objects.is_empty()).then_some(shared)

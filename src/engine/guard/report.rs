@@ -20,7 +20,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct HoldSummary {
-    /// Releases this hold, once.
+    /// The checksum that releases this hold. It works only once.
     pub checksum: String,
     /// What is held: `objects`, `skydns` or `publisher`.
     pub kind: String,
@@ -59,10 +59,11 @@ impl<'a> GuardReader<'a> {
         holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect()
     }
 
-    /// Condition `Held` of the KubeFedClusters that have one: for holds in their member, and for those in the host if
-    /// no Domain is left to show them.
+    /// Returns the condition `Held` for each KubeFedCluster that needs one. It describes the holds in that member, and
+    /// also the holds in the host if no Domain is left to show them.
     pub fn held_members(&self) -> BTreeMap<ClusterName, RecordCondition> {
-        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let model = self.facts.model();
+        let namespace = &self.facts.options().system_namespace;
         let mut texts: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
         let has_domain = self.holds.first_live(ResourceKind::Domain, namespace, model).is_some();
         for (group, hold) in self.holds.releasable(namespace) {
@@ -120,18 +121,22 @@ impl<'a> GuardReader<'a> {
         conditions
     }
 
-    /// Describes some held edits of Domains, each with the way to release it.
+    /// Describes the held edits of Domains that `is_wanted` selects, each with the way to release it.
     fn describe_edits(&self, is_wanted: impl Fn(&DomainVersion) -> bool) -> impl Iterator<Item = String> {
-        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let model = self.facts.model();
+        let namespace = &self.facts.options().system_namespace;
         let wanted = self.holds.versions.iter().filter(move |held| is_wanted(&held.version));
         wanted.map(|held| {
             format!("{}; {}", held.message(namespace, model), help(&held.checksum, Some(&held.key(namespace)), model))
         })
     }
 
-    /// One condition for each hold with any of these objects, and for each that is settling.
+    /// Returns one condition for each hold that contains any of these objects, and one for each object that is
+    /// settling.
     fn conditions_of<'k>(&self, keys: impl IntoIterator<Item = &'k ObjectKey>) -> Vec<RecordCondition> {
-        let (holds, model, namespace) = (&self.holds, self.facts.model(), &self.facts.options().system_namespace);
+        let holds = &self.holds;
+        let model = self.facts.model();
+        let namespace = &self.facts.options().system_namespace;
         let mut conditions = Vec::new();
         for key in keys {
             let found = match holds.hold_of(key) {
@@ -154,15 +159,16 @@ impl<'a> GuardReader<'a> {
 
     /// Returns a finding for each hold and restore. The subject of a hold in a member is its KubeFedCluster.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
-        let (model, system_namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let model = self.facts.model();
+        let system_namespace = &self.facts.options().system_namespace;
         let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
             let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
             let finding = for_team(finding, self.holds.team_of(hold, system_namespace));
             let finding = finding.help(help(&hold.checksum, annotated.as_ref(), model));
-            match annotated.filter(|_| group.0 != Scope::Host) {
-                Some(cluster) => finding.with_subject(model.cluster_subject(cluster)),
-                None => finding,
+            match annotated {
+                Some(cluster) if group.0 != Scope::Host => finding.with_subject(model.cluster_subject(cluster)),
+                _ => finding,
             }
         });
         let edits = self.holds.versions.iter().map(|held| {
@@ -217,11 +223,9 @@ pub(super) fn describe_scope(scope: &Scope) -> String {
 }
 
 fn message(group: &ObjectGroup, hold: &Hold) -> String {
-    let (what, they_remain) = match hold.keys.first().filter(|_| hold.keys.len() == 1) {
-        Some(only) => (only.to_string(), "it remains"),
-        None => {
-            (format!("{} {} objects {}", hold.keys.len(), group.1.as_str(), describe_scope(&group.0)), "they remain")
-        }
+    let (what, they_remain) = match hold.keys.first() {
+        Some(only) if hold.keys.len() == 1 => (only.to_string(), "it remains"),
+        _ => (format!("{} {} objects {}", hold.keys.len(), group.1.as_str(), describe_scope(&group.0)), "they remain"),
     };
     match (hold.until, hold.reason) {
         (Some(_), _) => format!(
@@ -241,7 +245,8 @@ fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> String 
         !matches!(fact, Some(Resource::Cluster(fact)) if fact.inventory.is_some())
     };
     let annotate = annotated.filter(can_annotate).map(|key| {
-        let (kind, name) = (key.kind.as_str(), &key.name);
+        let kind = key.kind.as_str();
+        let name = &key.name;
         match model.host_object(key).and_then(|object| object.origin.as_ref()) {
             Some(origin) => format!(
                 "add the annotation `{RELEASE_ANNOTATION}: {checksum}` to {kind} {name} ({}:{}), or run ",

@@ -41,9 +41,9 @@ pub(super) struct Restores {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Restore {
     name: Arc<str>,
-    /// When it is over, unless more objects arrive.
+    /// When the restore ends, unless more objects arrive.
     until: Timestamp,
-    /// When it is over in any case. Earlier releases did not store this.
+    /// When the restore ends at the latest; `None` in the state that an earlier release has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     limit: Option<Timestamp>,
     /// Whether this replica knew no names before the restore, and so has only those restored so far.
@@ -51,13 +51,14 @@ pub(super) struct Restore {
 }
 
 impl GuardReader<'_> {
-    /// True while the host is being restored and this replica knows only the part that has arrived. It must not write
-    /// names anywhere, because a missing name would count as deleted.
+    /// True while the host is being restored and this replica knows only the part that has arrived. The replica must
+    /// not write names anywhere, because a missing name would count as deleted.
     pub fn awaits_restore(&self) -> bool {
         let Restores { host, namespaces } = &self.holds.restores;
         // The system namespace need not be the first to arrive.
         let lacks_federation = self.facts.model().domains.is_empty() || self.facts.clusters().states.is_empty();
-        host.iter().chain(namespaces.values().filter(|_| lacks_federation)).any(|restore| restore.is_partial)
+        host.as_ref().is_some_and(|restore| restore.is_partial)
+            || lacks_federation && namespaces.values().any(|restore| restore.is_partial)
     }
 
     /// Whether the deletion of a DNSEndpoint is held, and no restore may bring it back.
@@ -84,9 +85,11 @@ impl Holds {
         {
             return;
         }
-        let (Restores { host, namespaces }, namespace) = (&mut self.restores, &restored.key.namespace);
+        let Restores { host, namespaces } = &mut self.restores;
+        let namespace = &restored.key.namespace;
         let is_of_host = namespace == draft.system_namespace;
-        if let Some(restore) = host.as_mut().or_else(|| namespaces.get_mut(namespace).filter(|_| !is_of_host)) {
+        let of_namespace = if is_of_host { None } else { namespaces.get_mut(namespace) };
+        if let Some(restore) = host.as_mut().or(of_namespace) {
             let limit = *restore.limit.get_or_insert(now.plus_seconds(LIMIT_SECONDS));
             restore.until = restore.until.max(until).min(limit);
             return;
@@ -99,8 +102,8 @@ impl Holds {
         if is_of_host {
             // Objects of other namespaces may have come first.
             for earlier in std::mem::take(namespaces).into_values() {
-                (restore.until, restore.is_partial) =
-                    (restore.until.max(earlier.until), restore.is_partial || earlier.is_partial);
+                restore.until = restore.until.max(earlier.until);
+                restore.is_partial |= earlier.is_partial;
             }
             *host = Some(restore);
         } else {

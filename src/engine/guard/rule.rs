@@ -15,9 +15,9 @@ use crate::{adapters::Discovery, facts::Facts, store::Model};
 /// The thresholds of the deletion guard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeletionGuard {
-    /// Fewest deleted or dependent objects that are held; 0 turns the guard off.
+    /// The minimum number of deleted or dependent objects for a hold; 0 turns the guard off.
     pub min_objects: u32,
-    /// Share of a kind in one cluster that must be deleted.
+    /// The minimum percentage of a kind in one cluster that must be deleted for a hold.
     pub percent: u32,
     /// How long a deletion in the host waits for more to follow.
     pub settle: Duration,
@@ -85,7 +85,8 @@ impl Deletion<'_> {
 
 /// What depends on deleted Domains.
 struct DomainLoss {
-    /// The objects with names in each of them, by Domain. A Domain without any is missing.
+    /// For each deleted Domain, how many objects have names in it, and how many would lose them. A Domain without such
+    /// objects has no entry.
     by_domain: BTreeMap<Arc<str>, NameLoss>,
     /// No valid Domain would remain.
     is_last: bool,
@@ -93,10 +94,16 @@ struct DomainLoss {
 
 impl<'a> DraftModel<'a> {
     pub(super) fn new(facts: &'a Facts, previous: &'a dyn PreviousNames, counts: &'a mut GroupCounts) -> Self {
-        let (model, discovery, system_namespace) =
-            (facts.model(), facts.discovery(), &facts.options().system_namespace);
-        let (accepted, shrunk, changed) = Default::default();
-        Self { model, discovery, system_namespace, accepted, shrunk, previous, counts, changed }
+        Self {
+            model: facts.model(),
+            discovery: facts.discovery(),
+            system_namespace: &facts.options().system_namespace,
+            accepted: Vec::new(),
+            shrunk: BTreeSet::new(),
+            previous,
+            counts,
+            changed: BTreeMap::new(),
+        }
     }
 
     pub(super) fn exists(&self, key: &ObjectKey) -> bool {
@@ -163,7 +170,7 @@ impl<'a> DraftModel<'a> {
         if group.1.is_discovered() {
             return guard.is_many(self.discovery.most_users() + removed);
         }
-        // `domain_loss` visits every dependant, so it comes last, when they are known to be few.
+        // `domain_loss` visits every dependant, so it runs last, when the dependants are known to be few.
         guard.is_many(self.count_of(group) + removed)
             || self.has_many_dependants(guard, group)
             || group.1 == ResourceKind::Domain
@@ -208,7 +215,8 @@ impl<'a> DraftModel<'a> {
             return self.has_many_dependants(guard, group);
         }
         let loss = self.domain_loss(|key| held.contains(key));
-        // Without any known dependant, the hold ends only if one has just gone. Otherwise they may not have been read.
+        // If no dependant is known, the hold ends only if one has just been deleted. Otherwise the dependants may not
+        // have been read yet.
         let gives_names =
             |key| RecordId::of(key).is_some() || key.endpoint().is_some() || self.discovery.gives_names(key);
         let has_lost_dependant = || self.changed.iter().any(|(key, object)| object.is_none() && gives_names(key));
@@ -242,24 +250,28 @@ impl<'a> DraftModel<'a> {
     /// kinds whose objects all count.
     fn without_ignored(&self, deletion: &Deletion<'_>) -> Option<(usize, usize)> {
         let kind = deletion.group.1;
-        matches!(
+        if !matches!(
             kind,
             ResourceKind::Domain
                 | ResourceKind::ServiceRecord
                 | ResourceKind::IngressRecord
                 | ResourceKind::DnsEndpoint(_)
-        )
-        .then(|| {
-            let in_use = self.in_use(kind).filter(|(key, _)| !deletion.apart.contains(key));
-            in_use.fold((deletion.removed, deletion.removed), |(deleted, total), (key, _)| {
-                (deleted + usize::from(deletion.contains(&key)), total + 1)
-            })
-        })
+        ) {
+            return None;
+        }
+        let mut deleted = deletion.removed;
+        let mut total = deletion.removed;
+        for (key, _) in self.in_use(kind).filter(|(key, _)| !deletion.apart.contains(key)) {
+            deleted += usize::from(deletion.contains(&key));
+            total += 1;
+        }
+        Some((deleted, total))
     }
 
     fn domain_loss(&self, is_deleted: impl Fn(&ObjectKey) -> bool) -> DomainLoss {
         // Whether each Domain is deleted, and the Domains of each zone.
-        let (mut deleted, mut zones) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut deleted = BTreeMap::new();
+        let mut zones = BTreeMap::<_, Vec<_>>::new();
         for (key, object) in self.in_use(ResourceKind::Domain) {
             let held = self.model.held_domains.iter().filter(|version| version.domain == key.name);
             for apex in held.map(|version| version.zone.clone()).chain(apex_of(object)) {
@@ -267,7 +279,7 @@ impl<'a> DraftModel<'a> {
             }
             deleted.insert(key.name.clone(), is_deleted(&key));
         }
-        // These return whether a name would be lost, and the deleted Domain that it belongs to.
+        // Both closures return whether a name would be lost, and the deleted Domain that it belongs to.
         let of_service = |domain: &Arc<str>| (*deleted.get(domain)?).then(|| (true, domain.clone()));
         let of_host = |name: &str| {
             let mut above = std::iter::successors(name.parse().ok(), OwnerName::parent)

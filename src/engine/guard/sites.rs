@@ -14,7 +14,8 @@ impl Guard {
 
     /// Tells the next update which deletions are final at other sites, and which are held there.
     pub(crate) fn follow_deletions(&mut self, confirmed: BTreeSet<ObjectKey>, held: BTreeSet<ObjectKey>) {
-        (self.holds.transient.confirmed, self.holds.transient.held_elsewhere) = (confirmed, held);
+        self.holds.transient.confirmed = confirmed;
+        self.holds.transient.held_elsewhere = held;
     }
 
     /// Releases the holds with these checksums in the next update.
@@ -26,10 +27,9 @@ impl Guard {
 impl<'a> GuardReader<'a> {
     /// Returns an object of the host, unless it is deleted and only the guard keeps it in effect.
     pub fn existing_object(&self, key: &ObjectKey) -> Option<&'a Arc<Object>> {
-        self.facts
-            .model()
-            .host_object(key)
-            .filter(|_| !self.holds.contains(key) && !self.holds.transient.deferred.contains_key(key))
+        let object = self.facts.model().host_object(key)?;
+        let is_deleted = self.holds.contains(key) || self.holds.transient.deferred.contains_key(key);
+        if is_deleted { None } else { Some(object) }
     }
 
     /// Returns the existing objects for which [`ObjectKey::is_shared`] is true.
@@ -84,7 +84,8 @@ impl<'a> GuardReader<'a> {
 impl Holds {
     /// Applies the decisions of other sites to the deletions that are new, settling or held.
     pub(super) fn follow_sites(&mut self, deletions: &mut Deletions, draft: &mut DraftModel<'_>) {
-        let (mut confirmed, mut held) = (take(&mut self.transient.confirmed), take(&mut self.transient.held_elsewhere));
+        let mut confirmed = take(&mut self.transient.confirmed);
+        let mut held = take(&mut self.transient.held_elsewhere);
         confirmed.retain(|key| !self.restores.covers(key));
         held.retain(|key| !self.restores.covers(key) && self.transient.thresholds.min_objects > 0);
         for group in confirmed.iter().chain(&held).map(group_of).collect::<BTreeSet<ObjectGroup>>() {
@@ -92,15 +93,16 @@ impl Holds {
             draft.remove(new.extract_if(.., |key| confirmed.contains(key)));
             let mut to_hold: BTreeSet<_> = new.extract_if(.., |key| held.contains(key)).collect();
             if let Some(series) = self.transient.series.get_mut(&group) {
-                let settled: Vec<_> = series.keys.extract_if(.., |key| confirmed.contains(key)).collect();
-                series.removed += settled.len();
-                draft.remove(settled);
+                let finalized: Vec<_> = series.keys.extract_if(.., |key| confirmed.contains(key)).collect();
+                series.removed += finalized.len();
+                draft.remove(finalized);
                 to_hold.extend(series.keys.extract_if(.., |key| held.contains(key)));
             }
             if let Some(hold) = self.held.get_mut(&group).filter(|hold| !hold.keys.is_disjoint(&confirmed)) {
-                let (ended, reason) =
-                    (hold.keys_mut().extract_if(.., |key| confirmed.contains(key)).collect(), hold.reason);
-                // The rest gets the checksum that it has at the other sites. Replicas may still list the old one.
+                let ended = hold.keys_mut().extract_if(.., |key| confirmed.contains(key)).collect();
+                let reason = hold.reason;
+                // The rest of the hold gets the checksum that it has at the other sites. Replicas may still list the
+                // old checksum.
                 self.transient.ended.insert(hold.checksum.clone());
                 self.hold(&group, BTreeSet::new(), reason);
                 self.remove_with_statuses(&group, ended, draft);

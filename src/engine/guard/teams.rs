@@ -13,7 +13,8 @@ use super::{
 };
 
 impl Holds {
-    /// The application namespace that has all objects of a hold, unless others depend on them or their CRD is lost.
+    /// Returns the application namespace that contains all objects of a hold. Returns `None` if there is no such
+    /// namespace, if the objects are held for the sake of other objects, or if they vanished with their CRD.
     pub(super) fn team_of<'a>(&self, hold: &'a Hold, system_namespace: &str) -> Option<&'a Arc<str>> {
         if hold.reason != HoldReason::Many || !self.transient.without_crd.is_disjoint(&hold.keys) {
             return None;
@@ -21,8 +22,9 @@ impl Holds {
         only_namespace(&hold.keys, system_namespace)
     }
 
-    /// Takes those `keys` out that must not join the hold of another namespace, and returns them. They were deleted
-    /// at the time `at`, after `removed` others of the same series.
+    /// If one namespace has the group's hold, takes the objects of other namespaces out of `keys` and returns them,
+    /// unless their deletion would be held on its own. `keys` were deleted at the time `at`, after `removed` other
+    /// objects of the same series.
     pub(super) fn split_off_other_teams(
         &self,
         group: &ObjectGroup,
@@ -55,7 +57,8 @@ impl Holds {
         }
     }
 
-    /// Whether a deletion at this time belongs to the deletions of the group's hold. Without a clock, all do.
+    /// Whether a deletion at this time falls within the window of the group's hold. Without a clock, every deletion
+    /// does.
     fn is_open(&self, group: &ObjectGroup, at: Option<Timestamp>) -> bool {
         at.is_none_or(|at| self.transient.open_until.get(group).is_some_and(|until| at <= *until))
     }

@@ -24,27 +24,27 @@ use super::{
 pub(crate) struct RuleEvaluation {
     /// The rule's pools and this server's decisions among them. It has no published decision and no clusters.
     pub(crate) narrowed: Evaluation,
-    /// The percentage of the answers in which the clients get their next less specific rule. It is 0 or 100, except
-    /// while a drain empties the rule.
+    /// The percentage of answers in which the clients *leave* the rule: they fall back to the next less specific rule
+    /// that matches them. It is 0 or 100, except while a drain empties the rule.
     pub(crate) leaving_percent: u8,
     /// False while a member that has never been read may have a further pool for the rule.
     pub(crate) has_all_pools: bool,
 }
 
-/// Why the clients of a rule do not get what it promises.
+/// Why a client rule cannot serve its clients as configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RuleFault {
     /// The record has pools, but the rule selects none.
     NoPool,
-    /// The clients may leave, and always do, because the policy gives none of their pools a weight.
+    /// The rule allows a fallback, and its clients always fall back, because all its pools have weight 0.
     NoWeight,
-    /// The clients must stay, and none of their pools has an address to answer with.
+    /// The rule has `whenDown: Stay`, and none of its pools has an address to answer with.
     NoAddress,
-    /// The clients must stay, and get pools that are down.
+    /// The rule has `whenDown: Stay`, so its clients get pools that are down.
     Down,
 }
 
-/// The evaluation of a record for the clients without a rule, as far as the rules need it.
+/// The parts of a record's general evaluation (for clients that match no rule) that the client rules build on.
 #[derive(Clone, Copy)]
 pub(super) struct General<'a> {
     pub(super) candidates: &'a Candidates,
@@ -91,8 +91,10 @@ impl Evaluator<'_> {
     }
 }
 
-/// Whether the clients of a rule get their next less specific one. `own` is the decision among the rule's `pools`, and
-/// `general` the decision among all. Both families leave together, or dual-stack clients would use two regions at once.
+/// Whether the clients of a rule fall back to the next less specific rule. `own` is the decision among the rule's
+/// `pools`, and `general` is the decision among all pools of the record.
+///
+/// Both address families fall back together. Otherwise dual-stack clients would use two regions at once.
 pub(crate) fn leaves(rule: &ClientRule, pools: &[Pool], own: &Decision, general: &Decision) -> bool {
     if rule.is_strict() {
         return false;
@@ -129,7 +131,7 @@ pub(super) fn add_drain_effects(results: &mut [DrainResult], rules: &[ClientRule
 }
 
 impl RuleEvaluation {
-    /// Returns what the record's health view keeps of it.
+    /// Returns the rule's tiers and active pools, which the record's health view stores for each rule.
     pub(super) fn tiers(&self) -> HealthView {
         let HealthView { tiers, ipv6, active_pools, .. } = &self.narrowed.health;
         HealthView {
@@ -140,12 +142,12 @@ impl RuleEvaluation {
         }
     }
 
-    /// Whether all its clients get their next less specific rule.
+    /// Whether all clients of the rule fall back to the next less specific rule.
     pub(crate) fn is_left(&self) -> bool {
         self.leaving_percent == 100
     }
 
-    /// Returns the inputs of a further decision among its pools.
+    /// Returns a decider for the pools of the rule.
     pub(crate) fn decider(&self) -> Decider<'_> {
         Decider {
             has_all_pools: self.has_all_pools,
@@ -200,8 +202,11 @@ impl Evaluation {
         })
     }
 
-    /// Returns the evaluations that the clients of a rule can get: its own, or, if they have left it, those of the next
-    /// less specific rules. Only the database knows the countries of a network, so all country rules count for one.
+    /// Returns the evaluations that can answer the clients of a rule: the rule's own or, if the clients have left the
+    /// rule, those of the next less specific rules.
+    ///
+    /// Only the geolocation database knows where a network is. So the clients of a network without an enclosing rule
+    /// may reach any rule that matches by location, or the general evaluation.
     pub(crate) fn destinations(&self, index: usize) -> Vec<&Self> {
         if !self.by_rule[index].is_left() {
             return vec![&self.by_rule[index].narrowed];
@@ -219,8 +224,8 @@ impl Evaluation {
             if let Some((_, one)) = enclosing.max_by_key(|(outer, _)| outer.prefix_len()) {
                 destinations.push(&one.narrowed);
             } else {
-                let by_place = serving().filter(|(rule, _)| rule.clients.needs_database());
-                destinations.extend(by_place.map(|(_, one)| &one.narrowed).chain([self]));
+                let by_location = serving().filter(|(rule, _)| rule.clients.needs_database());
+                destinations.extend(by_location.map(|(_, one)| &one.narrowed).chain([self]));
             }
         }
         if !clients.continents.is_empty() {

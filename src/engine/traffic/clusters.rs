@@ -12,18 +12,18 @@ use super::pools::ClusterPool;
 /// The result for one cluster, and why.
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterResult {
-    /// Its pool, before a policy applies.
+    /// The cluster's pool, before a policy applies.
     pub(crate) pool: Pool,
-    /// Its load balancer, used or not; empty if it has none.
+    /// The cluster's load balancer, used or not; empty if the cluster has none.
     pub(crate) load_balancer: LoadBalancer,
     /// Whether the state of the cluster and of the workload there allows its addresses, and why.
     pub(crate) choice: Choice,
-    /// Whether it is in the zone's content although its backends are down.
+    /// Whether the cluster is in the zone's content although its backends are down.
     is_last_resort: bool,
 }
 
 impl ClusterResult {
-    /// Describes the listed ones of `clusters`. `published` is the decision among `pools`.
+    /// Returns a result for each cluster that has `is_listed` set. `published` is the decision among `pools`.
     pub(super) fn all(
         clusters: Vec<ClusterPool>,
         best: BestCluster,
@@ -57,8 +57,8 @@ impl ClusterResult {
         &self.pool.name
     }
 
-    /// Returns the limit that its host names put on the TTL. They count whenever the state of the cluster allows its
-    /// addresses, even if a better pool, a policy or a drain keeps them out of the answers.
+    /// Returns the limit that the host names of the load balancer put on the TTL. They count whenever the state of the
+    /// cluster allows its addresses, even if a better pool, a policy or a drain keeps them out of the answers.
     pub(super) fn ttl_limit(&self, best: BestCluster) -> Option<Ttl> {
         let is_allowed = best.choice(&self.pool, None).is_used() || self.is_last_resort;
         if is_allowed { self.load_balancer.ttl } else { None }

@@ -37,7 +37,7 @@ pub(super) struct Rules<'a> {
     pub(super) governing: Option<GoverningPolicy<'a>>,
     /// The spec of the governing policy; the default without one.
     pub(super) policy: Arc<Policy>,
-    /// Its check, with the record's default host.
+    /// The policy's health check, with the record's default host.
     pub(super) check: Option<Arc<CheckPolicy>>,
     /// Whether the record's sources imply pools, weights or policies for clients.
     pub(super) is_implied: bool,
@@ -79,7 +79,8 @@ impl<'a> Evaluator<'a> {
         add_drain_effects(&mut drain_results, client_rules, &by_rule);
         let rule_deadlines = by_rule.iter().filter_map(|one| one.narrowed.deadline);
         let (published, published_health) = self.published_decision(&rules, decider, &health.view, &drains.withdrawn());
-        let failback = stages.last().filter(|_| rules.policy.failover.delays_failback()).map(|(_, decision)| {
+        let least_drained = if rules.policy.failover.delays_failback() { stages.last() } else { None };
+        let failback = least_drained.map(|(_, decision)| {
             let mut failback = self.record_failback(&rules, &candidates, &health, decision, &drains.complete());
             failback.add_client_rules(client_rules, &by_rule, &health);
             Box::new(failback)
@@ -136,8 +137,8 @@ impl<'a> Evaluator<'a> {
         Rules { key, governing, policy, check, is_implied, drains, is_steered }
     }
 
-    /// Returns the decision for the zone's content, and the health that it is based on. That is the health in the
-    /// policy's status, so that all replicas have the same content.
+    /// Returns the decision for the zone's content, and the health that the decision is based on. This is normally the
+    /// health in the policy's status, so that all replicas have the same content.
     fn published_decision(
         &self,
         rules: &Rules<'_>,
@@ -154,8 +155,8 @@ impl<'a> Evaluator<'a> {
         let decision = decider.decide(&of_leader, drains);
         let Some(check) = &rules.check else { return (decision, of_leader) };
 
-        // The leader's verdicts are not updated while the host is down. This server's own take their place if the
-        // leader's prefer an address that fails here to one that passes.
+        // The leader's verdicts are not updated while the host cluster is down. So this server uses its own verdicts if
+        // the leader's select an address that fails here, and leave out one that passes here.
         let has = |verdict, address: &IpAddr| {
             let probe = Probe { address: *address, check: Arc::clone(check) };
             self.traffic.probes.result(&probe).is_some() && own.verdict(*address) == verdict
@@ -167,7 +168,8 @@ impl<'a> Evaluator<'a> {
                 return (own_decision, own.clone());
             }
         }
-        // The same goes for a pool that fails here, if the clients of a rule have it only in the leader's view.
+        // This server also uses its own verdicts if a pool fails here, and is active for a client rule only according
+        // to the leader.
         let fails = |pool: &&Pool| pool.addresses().iter().any(|address| has(AddressVerdict::Failing, address));
         let is_outdated = |(rule, theirs): (&Arc<str>, &HealthView)| {
             let mut failing =
@@ -195,14 +197,20 @@ fn live_addresses(decision: &Decision) -> BTreeSet<IpAddr> {
     pools.filter(|(_, pool)| pool.is_live()).flat_map(|(_, pool)| &pool.addresses).copied().collect()
 }
 
-/// An ingress controller routes by host, so a request without one would not reach the application. If all hosts
-/// are wildcards, the default is a name that the first one covers.
+/// Gives an HTTP or HTTPS check without a host the first host of the record. An ingress controller routes by host, so a
+/// request without one would not reach the application.
+///
+/// If all hosts are wildcards, the default is a name that the first one covers: `*.example.com` gives
+/// `mcdns-health-check.example.com`.
 fn with_default_host(check: &Arc<CheckPolicy>, names: Names<'_>) -> Arc<CheckPolicy> {
     let Names::Hosts(hosts) = names else { return check.clone() };
+    if check.host.is_some() || check.protocol == Protocol::Tcp {
+        return check.clone();
+    }
     let parse = |host: &str| OwnerName::parse_host(host, false).ok();
     let covered = hosts.iter().filter_map(|host| parse(&format!("mcdns-health-check.{}", host.strip_prefix("*.")?)));
     let mut hosts = hosts.iter().filter_map(|host| parse(host)).chain(covered);
-    match hosts.next().filter(|_| check.host.is_none() && check.protocol != Protocol::Tcp) {
+    match hosts.next() {
         Some(host) => Arc::new(CheckPolicy { host: Some(host.to_string()), ..CheckPolicy::clone(check) }),
         None => check.clone(),
     }

@@ -28,7 +28,7 @@ const IDLE_TTL: Ttl = 30;
 pub(crate) struct DrainResult {
     pub(crate) name: Arc<str>,
     pub(crate) effect: DrainEffect,
-    /// The client rule that blocks it, if nothing else does.
+    /// The client rule that blocks the drain, if nothing else does.
     pub(crate) blocking_rule: Option<Arc<str>>,
     /// The addresses of the drained cluster that other pools would still serve.
     pub(crate) remaining: BTreeSet<RemainingAddress>,
@@ -43,11 +43,11 @@ pub(crate) struct Evaluation {
     pub(crate) is_steered: bool,
     /// The TrafficPolicy that governs the record.
     pub(crate) source: Option<NamespacedName>,
-    /// Its spec; the default without one.
+    /// The spec of that policy; the default spec if the record has none.
     pub(crate) policy: Arc<Policy>,
-    /// Its check, with the record's default host.
+    /// The policy's health check, with the record's default host.
     pub(crate) check: Option<Arc<CheckPolicy>>,
-    /// Clusters by name, then external targets.
+    /// The pools of clusters, sorted by name, followed by the external targets.
     pub(crate) pools: Vec<Pool>,
     /// Filled in only if weights follow ready endpoints.
     pub(crate) ready: BTreeMap<ClusterName, ReadyEndpoints>,
@@ -63,7 +63,7 @@ pub(crate) struct Evaluation {
     pub(crate) best_cluster: BestCluster,
     /// This server's health verdicts and active tiers, without `active_pools`; see [`Evaluation::answering`].
     pub(crate) health: HealthView,
-    /// The addresses that are held down after an edit of `retryInterval`, each with the end of that.
+    /// The addresses that are held down after an edit of `retryInterval`, each with the end of its hold-down.
     pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
     /// This server's decisions with their shares of the answers, the most drained first. Never empty.
     pub(crate) stages: Vec<(u8, Decision)>,
@@ -85,7 +85,7 @@ pub(crate) struct Evaluation {
     pub(crate) client_policy: Option<Arc<ClientPolicy>>,
     /// Whether empty levels fall back to the level above.
     pub(crate) climbs: bool,
-    /// When the result changes without any input.
+    /// The next time at which the result changes although no input does.
     pub(crate) deadline: Option<Timestamp>,
 }
 
@@ -142,12 +142,13 @@ impl Evaluation {
         !self.is_steered && (self.has_ready_cluster() || self.pools.iter().all(|pool| pool.targets.is_empty()))
     }
 
-    /// Returns what statuses say about a pool. The values of `clients` have no such result.
+    /// Returns what statuses say about a pool. Do not call this on the values of `clients`, which have no published
+    /// decision.
     pub(crate) fn choice(&self, index: usize) -> Choice {
         self.best_cluster.choice(&self.pools[index], self.published.pools[index].removal.as_ref())
     }
 
-    /// Returns the limit that its pools put on the TTL.
+    /// Returns the limit that the record's pools put on the TTL.
     pub(crate) fn ttl_limit(&self) -> Option<Ttl> {
         let of_host_names = self.clusters.iter().filter_map(|one| one.ttl_limit(self.best_cluster));
         let idle = self.pools.iter().filter(|pool| pool.backends.are_idle() && pool.exclusion.is_none());
@@ -162,9 +163,13 @@ impl Evaluation {
             && (!self.is_partial || active.any(|(_, last)| self.pools.iter().any(|pool| pool.tier < last)))
     }
 
-    /// Warns of an address family that only standbys have. Clients that prefer it never reach the preferred pools.
+    /// Warns if only standby pools have addresses of one family. Clients that prefer this family never reach the
+    /// preferred pools.
     pub(crate) fn family_finding(&self) -> Option<Diagnostic> {
-        let (policy, [_, _]) = (self.source.as_ref()?, &self.own().families[..]) else { return None };
+        let policy = self.source.as_ref()?;
+        if self.own().families.len() != 2 {
+            return None;
+        }
         let rank = |pool: &Pool| (pool.tier, pool.weight == 0);
         let best =
             |family: Family| self.pools.iter().filter(|pool| family.may_be_in(pool)).min_by_key(|pool| rank(pool));
@@ -173,7 +178,8 @@ impl Evaluation {
         let [(preferred, _), (standby, family)] = firsts;
         (rank(preferred) < rank(standby) && self.own().families.iter().all(FamilyDecision::has_answer)).then(|| {
             let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };
-            let (preferred, standby) = (&preferred.name, &standby.name);
+            let preferred = &preferred.name;
+            let standby = &standby.name;
             let message = format!(
                 "{field} of TrafficPolicy {policy} prefers {preferred}, which has no {family} address, so {family} \
                  clients go to {standby}"

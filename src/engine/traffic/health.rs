@@ -31,7 +31,7 @@ pub(super) struct OwnHealth {
 }
 
 impl OwnHealth {
-    /// Returns when it changes without any input.
+    /// Returns the next time at which the health changes although no input does.
     pub(super) fn deadline(&self) -> Option<Timestamp> {
         self.kept_failing.values().copied().chain(self.next_failback).min()
     }
@@ -98,7 +98,7 @@ impl Evaluator<'_> {
             view.drop_reordered_delays(pools);
         }
         view.active_pools.clear();
-        // Other clients can leave the rule instead.
+        // The clients of a rule without `whenDown: Stay` can fall back to another rule, so its hold-downs remain.
         if rule.is_strict() {
             view.lift_hold_downs(decider, &whole.held_down);
         }
@@ -107,7 +107,7 @@ impl Evaluator<'_> {
         (view, next_failback)
     }
 
-    /// Without a clock, every delay that can run out has done so.
+    /// Returns the time to compare failback delays with. Without a clock, every finite delay counts as expired.
     fn time_of_delays(&self) -> Timestamp {
         self.facts.now().unwrap_or(Timestamp(i64::MAX))
     }

@@ -36,7 +36,9 @@ impl<'a> Evaluator<'a> {
             |pool: &ClusterName| if let Lookup::Found(export) = workload.export_in(pool) { Some(export) } else { None };
         for export in workload.clusters().into_iter().filter_map(export) {
             let is_taken = candidates.policy.external_targets.iter().any(|target| target.name == export.cluster);
-            candidates.pools.extend(self.outside_pool(&export, &candidates.policy).filter(|_| !is_taken));
+            if !is_taken {
+                candidates.pools.extend(self.outside_pool(&export, &candidates.policy));
+            }
         }
         let is_weighted = |pool: &Pool| export(&pool.name).is_some_and(|export| export.weight.is_some());
         if candidates.policy.weights.is_some() || !candidates.pools.iter().any(is_weighted) {
@@ -52,7 +54,10 @@ impl<'a> Evaluator<'a> {
     }
 
     fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &Policy) -> Option<Pool> {
-        let outside = export.outside.as_ref().filter(|_| export.is_placed)?;
+        if !export.is_placed {
+            return None;
+        }
+        let outside = export.outside.as_ref()?;
         let endpoints = export.endpoints.unwrap_or_default();
         let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);
         let target = ExternalTarget {
@@ -97,7 +102,7 @@ impl<'a> Evaluator<'a> {
 }
 
 impl Evaluation {
-    /// Applies a policy to the same pools.
+    /// Evaluates the record's pools again under the policy for the clients of one cluster.
     fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &RecordDrains<'_>) -> Self {
         let policy = Arc::clone(&implied.policy);
         let mut pools = self.pools.clone();
@@ -108,7 +113,7 @@ impl Evaluation {
                 pool.exclusion = Some(Exclusion::NotPlaced);
                 pool.backends = Backends::Enough;
             } else if let Some(Removal::Ineligible(exclusion)) = general.removal {
-                // The class is that of the whole workload.
+                // Eligibility is decided among all pools of the workload, not only among those that this policy allows.
                 pool.exclusion = Some(exclusion);
                 pool.targets.clear();
             }

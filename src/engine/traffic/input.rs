@@ -27,7 +27,9 @@ impl Traffic {
 
     /// Adds to `touched` the records that are affected by changed resources, touched Services or expired deadlines.
     pub(crate) fn touch(&mut self, facts: &Facts, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
-        let (mut records, mut policies, mut may_start_drains) = (BTreeSet::new(), BTreeSet::new(), false);
+        let mut records = BTreeSet::new();
+        let mut policies = BTreeSet::new();
+        let mut may_start_drains = false;
         for key in std::mem::take(&mut self.changed) {
             let name = key.namespaced_name();
             match key.kind {

@@ -86,7 +86,7 @@ pub struct TrafficOptions {
 pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
     pub probes: BTreeMap<Probe, bool>,
-    /// The lane of each probe that starts, or that other namespaces use now.
+    /// The lane of each probe that starts, or whose lane has changed because different namespaces use the probe now.
     pub probe_lanes: BTreeMap<Probe, mcdns_model::turns::Lane>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
@@ -106,7 +106,7 @@ pub struct TrafficChanges {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TrafficMemory {
-    /// The health of the records that would be answered differently without it.
+    /// The health of the records that would be answered differently if a restart lost it.
     views: Vec<(RecordId, HealthView)>,
     drains: DrainMemory,
     /// Like `views`, for each of `serve.views`.
@@ -141,7 +141,7 @@ pub struct Traffic {
     changes: TrafficChanges,
 }
 
-/// Identifies a layer.
+/// Identifies a layer: the records as computed for one split-horizon view, or with all addresses.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LayerId {
     /// The layer with all addresses.

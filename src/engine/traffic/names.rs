@@ -28,7 +28,7 @@ pub(crate) enum Coverage {
     Level {
         region: Box<str>,
         availability_zone: Option<Box<str>>,
-        /// The name that it falls back to.
+        /// The name that this level falls back to when it has no pool.
         above: OwnerName,
     },
 }
@@ -120,7 +120,7 @@ impl Evaluation {
         remaining.into_iter().map(|one| PoolAtName { weight: one.weight.max(1), ..one }).collect()
     }
 
-    /// Returns a pool and those that were drained to it, as far as they are located at a name.
+    /// Returns a pool and the pools that were drained to it, leaving out any that are not located at the name.
     pub(crate) fn merged<'a>(
         &'a self,
         decided: &'a PoolDecision,
@@ -205,19 +205,18 @@ impl Evaluation {
             selection.proximity = false;
             let rrsets = vec![alias_rrset(above, ttl)];
             let fallback = AnswerPool { name: "".into(), locations: Vec::new(), weight: 1, rrsets };
-            stages
-                .iter_mut()
-                .filter(|stage| stage.pools.is_empty())
-                .for_each(|stage| stage.pools = vec![fallback.clone()]);
+            for stage in stages.iter_mut().filter(|stage| stage.pools.is_empty()) {
+                stage.pools = vec![fallback.clone()];
+            }
         }
         stages.dedup_by(|later, earlier| {
             let is_same = later.pools == earlier.pools;
             earlier.percent += if is_same { later.percent } else { 0 };
             is_same
         });
-        let clients = self.clients.iter().filter(|_| *coverage == Coverage::Global);
         let own = |evaluation: &Self| Arc::new(evaluation.steered(coverage, ttl, false).unwrap_or_default());
-        let by_cluster = clients.map(|(cluster, evaluation)| (cluster.clone(), own(evaluation))).collect();
+        let clients = self.clients.iter().map(|(cluster, evaluation)| (cluster.clone(), own(evaluation)));
+        let by_cluster = if *coverage == Coverage::Global { clients.collect() } else { BTreeMap::new() };
         stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages, by_cluster })
     }
 }
@@ -227,9 +226,9 @@ impl Evaluation {
 pub(crate) fn merge_addresses<'a, Key: Ord>(
     entries: impl IntoIterator<Item = (Key, &'a PoolDecision)>,
 ) -> BTreeMap<Key, BTreeSet<IpAddr>> {
-    let mut united = BTreeMap::<Key, BTreeSet<IpAddr>>::new();
+    let mut merged = BTreeMap::<Key, BTreeSet<IpAddr>>::new();
     for (key, decided) in entries {
-        united.entry(key).or_default().extend(&decided.addresses);
+        merged.entry(key).or_default().extend(&decided.addresses);
     }
-    united
+    merged
 }

@@ -13,10 +13,11 @@ use mcdns_model::{
 use super::{Evaluator, Traffic};
 use crate::{facts::Facts, small::SmallSet};
 
-/// Sorts existing policies before held ones. Within each, the oldest is first, and one without a creation time last.
+/// The sort key of a policy: whether it is held, whether it lacks a creation time, that time, and its name. So existing
+/// policies come before held ones, and within each group the oldest comes first.
 type PolicyRank = (bool, bool, Option<Timestamp>, NamespacedName);
 
-/// The policies by [`Policy::records`], whether or not those exist.
+/// The policies, indexed by the records in [`Policy::records`], whether or not those records exist.
 #[derive(Debug, Default)]
 pub(super) struct Policies {
     by_record: BTreeMap<RecordId, SmallSet<PolicyRank>>,
@@ -32,7 +33,8 @@ pub(super) struct GoverningPolicy<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Arc<Policy>,
     pub(super) is_file: bool,
-    /// False for a file, a held policy, and an object at another site until the site's report has its status.
+    /// Whether a leader publishes the record's health. False for a policy from a file, for a held policy, and for a
+    /// policy at another site until that site's report has its status.
     pub(super) has_status: bool,
     /// The record's health, as the leader has published it.
     published: Option<&'a HealthView>,
@@ -120,14 +122,14 @@ impl Traffic {
     }
 
     fn index_policy(&mut self, facts: &Facts, name: &NamespacedName) {
-        let (now, is_held) = (facts.policy_with_object(name), self.policies.held.contains(name));
-        let now = now.map(|(object, policy)| {
+        let is_held = self.policies.held.contains(name);
+        let current = facts.policy_with_object(name).map(|(object, policy)| {
             ((is_held, object.created.is_none(), object.created, name.clone()), policy.clone())
         });
         let Policies { by_record, indexed, .. } = &mut self.policies;
         let digest =
             |entry: Option<&(PolicyRank, Arc<Policy>)>| entry.map_or(0, |(_, one)| one.client_rules.matches_digest());
-        self.changes.networks |= digest(indexed.get(name)) != digest(now.as_ref());
+        self.changes.networks |= digest(indexed.get(name)) != digest(current.as_ref());
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
                 if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
@@ -135,7 +137,7 @@ impl Traffic {
                 }
             }
         }
-        if let Some((rank, policy)) = now {
+        if let Some((rank, policy)) = current {
             for record in policy.records() {
                 by_record.entry(record).or_default().insert(rank.clone());
             }
@@ -153,7 +155,8 @@ impl<'a> Evaluator<'a> {
             _ => self.traffic.policies.reported.get(name),
         };
         let has_status = object.origin.is_none() && (status.is_some() || !object.is_remote());
-        let published = status.filter(|_| has_status).and_then(|status| {
+        let leader_status = if has_status { status } else { None };
+        let published = leader_status.and_then(|status| {
             let in_view = self.model.view.as_ref().and_then(|view| status.views.get(&view.name));
             let records = in_view.unwrap_or(&status.records);
             // The leader writes the records in order, but nothing enforces that.
@@ -164,7 +167,7 @@ impl<'a> Evaluator<'a> {
         // An older CRD drops `status.views`. This server then decides itself, starting from the tiers of the union.
         let lacks_view =
             status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
-        // The same goes for a held policy, whose status can no longer be written.
+        // This server also decides for a held policy, whose status can no longer be written.
         let has_status = has_status && !lacks_view && !self.traffic.policies.held.contains(name);
         Some(GoverningPolicy { name, policy, is_file: object.origin.is_some(), has_status, published })
     }

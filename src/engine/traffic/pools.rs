@@ -34,14 +34,14 @@ pub(super) struct ClusterPool {
     pub(super) load_balancer: LoadBalancer,
     /// Whether statuses and explanations list the cluster.
     pub(super) is_listed: bool,
-    /// Whether the decision considers it.
+    /// Whether the decision considers the pool.
     is_candidate: bool,
 }
 
 /// The pools that the decision about a record chooses from.
 #[derive(Default)]
 pub(super) struct Candidates {
-    /// Clusters by name, then external targets.
+    /// The pools of clusters, sorted by name, followed by the external targets.
     pub(super) pools: Vec<Pool>,
     /// The record's policy, with the weights that its exports imply.
     pub(super) policy: Arc<Policy>,
@@ -133,7 +133,8 @@ impl<'a> Evaluator<'a> {
         (pool.with_load_balancer(&load_balancer, targets, backends), load_balancer)
     }
 
-    /// Returns the working part of an export's load balancer, and what is behind it. If no part works, it returns all.
+    /// Returns the working addresses of an export's load balancer, and the state of its backends. If no address works,
+    /// returns all of them.
     fn follow_export<'e>(
         &self,
         workload: Workload<'_>,
@@ -229,8 +230,8 @@ impl<'a> Evaluator<'a> {
         all.pools.retain(|pool| !is_elsewhere(pool));
     }
 
-    /// Removes all pools if a member that has never been read may have a better one than each of them. A standby must
-    /// not answer just because the primary has not been read, but it may answer if a known primary fails.
+    /// Removes all pools if a member that has never been read may have a pool that ranks before all known ones. A
+    /// standby must not answer just because the primary has not been read, but it may answer if a known primary fails.
     /// `within` limits the members to those that a client rule selects.
     fn await_unknown_pools(&self, all: &mut Candidates, rules: &Rules<'_>, within: Option<&Tier>) {
         let unknown = self.best_unknown_rank(rules.key, &rules.policy, within);

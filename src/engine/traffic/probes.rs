@@ -16,7 +16,7 @@ use crate::store::Touched;
 pub(crate) struct Probes {
     probes: BTreeMap<Probe, ProbeState>,
     /// Probes that may have gained their first user or lost their last.
-    unsettled: BTreeSet<Probe>,
+    changed: BTreeSet<Probe>,
 }
 
 #[derive(Debug, Default)]
@@ -48,22 +48,22 @@ impl Probes {
         if probe.users.insert(user.clone()) {
             probe.namespaces.add(&user.0.name.namespace);
         }
-        self.unsettled.insert(key.clone());
+        self.changed.insert(key.clone());
     }
 
-    /// The probe keeps its result until [`Probes::settle`], because the user may return.
+    /// Removes a user. The probe keeps its result until [`Probes::reconcile`], because the user may return.
     pub(super) fn remove(&mut self, key: &Probe, user: &LayeredRecord) {
         if let Some(probe) = self.probes.get_mut(key)
             && probe.users.remove(user)
         {
             probe.namespaces.remove(&user.0.name.namespace);
-            self.unsettled.insert(key.clone());
+            self.changed.insert(key.clone());
         }
     }
 
     /// Forgets the probes without users, and notes which probes start and stop.
-    fn settle(&mut self, changes: &mut TrafficChanges) {
-        for key in std::mem::take(&mut self.unsettled) {
+    fn reconcile(&mut self, changes: &mut TrafficChanges) {
+        for key in std::mem::take(&mut self.changed) {
             let Some(probe) = self.probes.get_mut(&key) else { continue };
             let is_wanted = !probe.users.is_empty();
             if probe.lane.is_some() != is_wanted {
@@ -87,25 +87,22 @@ impl Traffic {
         self.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
     }
 
-    /// Stores the results of probes, and ignores those that no record uses. Returns the records to evaluate again,
-    /// and the reason.
+    /// Stores the results of probes, and ignores those that no record uses. Returns the records to evaluate again, and
+    /// a message that describes the change.
     pub(crate) fn apply_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,
         flags: &ProbeFlags,
     ) -> (BTreeSet<Touched>, String) {
-        let (mut records, mut reasons) = (BTreeSet::new(), Vec::new());
+        let mut records = BTreeSet::new();
+        let mut reasons = Vec::new();
         for (key, result) in results {
             let Some(probe) = self.probes.probes.get_mut(&key) else { continue };
             let was_held_down = std::mem::replace(&mut probe.is_held_down, flags.held_down.contains(&key));
             let was_redirected = std::mem::replace(&mut probe.is_redirected, flags.redirected.contains(&key));
-            if was_held_down != probe.is_held_down
-                || was_redirected != probe.is_redirected
-                || probe
-                    .result
-                    .as_ref()
-                    .is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason))
-            {
+            let has_new_result =
+                probe.result.as_ref().is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason));
+            if has_new_result || was_held_down != probe.is_held_down || was_redirected != probe.is_redirected {
                 records.extend(probe.users.iter().map(|(record, _)| Touched::Record(record.clone())));
                 reasons.push((result.verdict != AddressVerdict::Failing, key.socket_address(), result.verdict));
             }
@@ -127,7 +124,7 @@ impl Traffic {
 
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.
     pub(crate) fn settle_probes(&mut self) {
-        self.probes.settle(&mut self.changes);
+        self.probes.reconcile(&mut self.changes);
     }
 }
 

@@ -12,7 +12,7 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Most addresses in a message.
+/// The maximum number of addresses that a message lists.
 const MAX_LISTED: usize = 5;
 
 /// An address of a removed pool that another pool still serves.
@@ -32,7 +32,9 @@ impl RemainingAddress {
     pub(crate) fn warning(removed: &str, all: &BTreeSet<impl Borrow<Self>>) -> Option<String> {
         let describe = |Self { address, record, pool }: &Self| format!("{address} ({record} in {pool})");
         let mut listed: Vec<_> = all.iter().take(MAX_LISTED).map(|one| describe(one.borrow())).collect();
-        listed.extend((all.len() > MAX_LISTED).then(|| format!("and {} more", all.len() - MAX_LISTED)));
+        if all.len() > MAX_LISTED {
+            listed.push(format!("and {} more", all.len() - MAX_LISTED));
+        }
         (!all.is_empty()).then(|| {
             format!(
                 "{removed} may still receive traffic at addresses that other pools also have: {}; unless they are \

@@ -1,8 +1,7 @@
 //! How the traffic of a name is divided among its pools, for overviews.
 //!
-//! A share is computed, not measured. If an answer has one pool, it follows the weights. Otherwise it follows the
-//! number of addresses, because clients pick among those. With one pool per answer, both address families count
-//! equally.
+//! Shares are computed, not measured. If each answer has one pool, the shares follow the weights, and both address
+//! families count equally. Otherwise the shares follow the number of addresses, because clients pick among those.
 
 use std::collections::BTreeMap;
 
@@ -79,9 +78,9 @@ impl Evaluation {
         client: Option<&Position<'_>>,
         shares: &mut [f64],
     ) {
-        let client = client.filter(|_| self.policy.proximity && !matches!(coverage, Coverage::Level { .. }));
+        let uses_proximity = self.policy.proximity && !matches!(coverage, Coverage::Level { .. });
         let mut families: Vec<_> = families.filter(|candidates| !candidates.is_empty()).collect();
-        if let Some(client) = client {
+        if uses_proximity && let Some(client) = client {
             let proximity = |candidate: &ShareCandidate<'_>| {
                 let pools = candidate.replaces.iter().chain([&candidate.index]);
                 client.proximity(&pools.map(|index| Site::of(&self.pools[*index].location)).collect::<Vec<_>>())

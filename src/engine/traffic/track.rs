@@ -33,7 +33,7 @@ pub(crate) struct RecordTraffic {
     /// The regions that proximity may choose among.
     pub(crate) proximity_regions: BTreeSet<Box<str>>,
     policy: Option<NamespacedName>,
-    /// Set with a policy, until [`Traffic::register`] takes it.
+    /// The record's new health, if it has a policy. [`Traffic::register`] takes the value.
     tracked: Option<Box<TrackedHealth>>,
     probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
@@ -140,7 +140,8 @@ impl TrackedHealth {
 }
 
 impl Evaluation {
-    /// Whether the shares with these ready endpoints are close to the current ones.
+    /// Whether each pool's current share differs by less than [`DAMPING_PERCENT`] from its share with the ready
+    /// endpoints in `other`.
     fn is_close_to(&self, other: &BTreeMap<ClusterName, ReadyEndpoints>) -> bool {
         let hosts = self.ready.values().flat_map(|ready| ready.by_host.keys()).map(|host| Some(&**host));
         let is_close = |host: Option<&str>| {
@@ -177,13 +178,9 @@ impl Traffic {
         state.probes.iter().for_each(|probe| self.probes.remove(probe, &user));
         state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, &user, None));
         for service in &state.backends {
-            if self
-                .layer_mut(id)
-                .backend_users
-                .get_mut(service)
-                .is_some_and(|users| users.remove(key) && users.is_empty())
-            {
-                self.layer_mut(id).backend_users.remove(service);
+            let backend_users = &mut self.layer_mut(id).backend_users;
+            if backend_users.get_mut(service).is_some_and(|users| users.remove(key) && users.is_empty()) {
+                backend_users.remove(service);
             }
         }
         if let Some(at) = state.deadline {
@@ -193,7 +190,7 @@ impl Traffic {
         self.changes.policies.extend(state.policy.clone());
     }
 
-    /// Registers the new state of a record, or that it has none.
+    /// Adds the new state of a record to the indexes. With `None`, forgets the record's health.
     pub(crate) fn register(&mut self, id: LayerId, key: &RecordId, state: Option<&mut RecordTraffic>) {
         let Some(state) = state else { return self.track(id, key, None) };
         self.track(id, key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
@@ -253,7 +250,8 @@ impl Evaluator<'_> {
         steered: SmallMap<OwnerName, NameAnswers>,
         effects: Vec<(Arc<str>, RecordEffect)>,
     ) -> RecordTraffic {
-        let (mut probes, mut refused) = (Vec::new(), Vec::new());
+        let mut probes = Vec::new();
+        let mut refused = Vec::new();
         for probe in evaluation.probes() {
             match self.traffic.options.limits.refusal(probe.socket_address()) {
                 Some(reason) => refused.push((probe.socket_address(), reason)),
@@ -315,7 +313,8 @@ impl Evaluator<'_> {
                     ),
                     _ => continue,
                 };
-                let (target, reason) = (probe.socket_address(), reason.unwrap_or_default());
+                let target = probe.socket_address();
+                let reason = reason.unwrap_or_default();
                 let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
                 let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
                 findings.push(finding.with_severity(Severity::Warning).help(help));

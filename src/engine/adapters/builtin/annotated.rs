@@ -21,20 +21,29 @@ use super::{
 };
 use crate::adapters::{annotations::with_targets, view::View};
 
-/// The most names of single Pods that one headless Service gets in a cluster. Each host has one for each Pod.
+/// The maximum number of per-Pod names that one headless Service gets in a cluster. Each Pod gets one name under each
+/// host.
 const MAX_POD_NAMES: usize = 50_000;
 
 pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceObject, details: &AnnotatedService) {
     let annotations = &details.annotations;
-    let (public, internal) = (annotations.hosts("hostname"), annotations.hosts("internal-hostname"));
+    let public = annotations.hosts("hostname");
+    let internal = annotations.hosts("internal-hostname");
     let mut keys = vec!["hostname", "internal-hostname", "target", "ttl", "controller"];
-    keys.extend((service.kind == ServiceType::NodePort).then_some("access"));
-    keys.extend((service.kind == ServiceType::Headless).then_some("endpoints-type"));
+    if service.kind == ServiceType::NodePort {
+        keys.push("access");
+    }
+    if service.kind == ServiceType::Headless {
+        keys.push("endpoints-type");
+    }
     view.report_ignored(annotations, &keys);
     view.report_mislabelled(&details.labels);
     if public.is_empty() && internal.is_empty() {
         // Controllers copy the annotations of a Gateway to its Service, so only a labelled Service is reported.
-        for (key, _) in keys.iter().filter_map(|key| annotations.entry(key)).filter(|_| service.is_labelled) {
+        if !service.is_labelled {
+            return;
+        }
+        for (key, _) in keys.iter().filter_map(|key| annotations.entry(key)) {
             let finding = Diagnostic::new(Reason::IgnoredAnnotation, "has no effect on three-level names");
             let finding = finding.with_severity(Severity::Warning).field(format!("metadata.annotations[{key}]"));
             view.report(finding.help("it applies to the names in the annotations hostname and internal-hostname"));
@@ -86,8 +95,11 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
 
 /// Reports the external address of a `NodePort` Service, unless the annotation `access` asks for the nodes.
 fn report_unused_address(view: &mut View<'_>, service: &ServiceFact, annotations: &Annotations) {
+    if annotations.entry("access").is_some() {
+        return;
+    }
     let address = service.external_addresses().into_iter().find_map(|item| item.hostname.or(item.ip));
-    let Some(address) = address.filter(|_| annotations.entry("access").is_none()) else { return };
+    let Some(address) = address else { return };
     let prefix = annotations.prefix_of("hostname");
     let what = if service.external_ips.is_empty() { "load balancer" } else { "external IP" };
     let message =
@@ -163,7 +175,8 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
     }
 }
 
-/// Returns the hosts below which each of this many pods gets a name, and those for which [`MAX_POD_NAMES`] is too low.
+/// Splits the hosts that are not wildcards into those that get per-Pod names for this many Pods, and those that would
+/// exceed [`MAX_POD_NAMES`].
 fn parents_of_pod_names(hosts: &BTreeSet<String>, pods: usize) -> (Vec<&String>, Vec<&String>) {
     let mut parents: Vec<&String> = hosts.iter().filter(|host| !host.starts_with('*')).collect();
     let limit = MAX_POD_NAMES.checked_div(pods).unwrap_or(usize::MAX);

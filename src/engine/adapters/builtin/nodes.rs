@@ -31,7 +31,7 @@ pub(super) fn of_node_port(view: &mut View<'_>, details: &AnnotatedService) -> P
     let all: Vec<_> = facts.into_iter().filter_map(|(_, fact)| as_node(fact)).collect();
     let access = choose_access(view, &details.annotations, &all);
     let accepting = if details.is_local { nodes_with_pods(view) } else { all.clone() };
-    // Nodes that are all unready have probably only lost the control plane.
+    // If all nodes are unready, they have probably only lost contact with the control plane.
     let serving = prefer(accepting.clone(), is_available);
     let has_address = |node: &&NodeObject| !access.addresses(node).is_empty();
     let is_fallback = !serving.iter().any(has_address);
@@ -46,8 +46,8 @@ pub(super) fn of_node_port(view: &mut View<'_>, details: &AnnotatedService) -> P
     PublishedNodes { addresses: targets(chosen.into_iter().flat_map(|node| access.addresses(node))), is_fallback }
 }
 
-/// Returns the annotated kind of address, or else the one that the cluster has. All nodes count, so that the kind does not
-/// change when a node is cordoned or a Pod moves.
+/// Returns the kind of address that the annotation `access` selects. The default is public if any node has an external
+/// address. All nodes count, so that the kind does not change when a node is cordoned or a Pod moves.
 fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeObject]) -> Access {
     let has_external = all.iter().any(|node| !node.fact.external.is_empty());
     let access = view.choice(annotations, "access", [("public", Access::Public), ("private", Access::Private)]);

@@ -10,7 +10,8 @@ pub(in crate::adapters) fn carry_over(
     previous: &GatewayObject,
     now: Option<Timestamp>,
 ) -> Option<GatewayObject> {
-    let (fact, mut details) = (merge(&new.fact, &previous.fact, now)?, new.details.clone());
+    let fact = merge(&new.fact, &previous.fact, now)?;
+    let mut details = new.details.clone();
     if matches!(&fact, GatewayFact::Route(route) if !route.earlier.is_empty()) {
         details.allows_unready |= previous.details.allows_unready;
     }
@@ -44,8 +45,11 @@ fn gateway(new: &Gateway, previous: &Gateway, now: Option<Timestamp>) -> Gateway
     merged
 }
 
-/// A parent whose status is behind keeps what it served. A removed parent does so too while another one is behind, which
-/// may be its replacement, but only for the grace period: the replacement may never answer.
+/// Keeps a route's earlier attachments while the status of a parent lags the spec.
+///
+/// A parent whose status is behind keeps serving what it served before. A removed parent does too while another parent
+/// is behind, because that one may be its replacement. This lasts only for the grace period, since the replacement may
+/// never accept the route.
 fn route(new: &Route, previous: &Route, now: Option<Timestamp>) -> Option<Route> {
     if !new.parents.iter().any(|parent| parent.status.is_behind) {
         return None;

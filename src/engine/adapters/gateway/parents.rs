@@ -15,17 +15,17 @@ use crate::adapters::view::View;
 
 /// A parent of a route.
 pub(super) struct Attachment<'a> {
-    /// The name of its Gateway.
+    /// The name of the parent's Gateway.
     pub(super) name: NamespacedName,
     pub(super) gateway: &'a Gateway,
     pub(super) listeners: Vec<&'a Listener>,
     /// The addresses to publish.
     pub(super) addresses: Vec<LoadBalancerItem>,
-    /// The key of the annotation that they come from, if any.
+    /// The key of the annotation that `addresses` come from, if any.
     pub(super) target_annotation: Option<&'a str>,
 }
 
-/// Returns a parent with the listeners that admit the route; `None` after a finding.
+/// Returns a parent with the listeners that admit the route. If there are none, reports a finding and returns `None`.
 pub(super) fn attach<'a>(view: &mut View<'a>, parent: &ParentRef, kind: WorkloadKind) -> Option<Attachment<'a>> {
     let mut attachment = match find_parent(view, parent) {
         Ok(found) => found,
@@ -59,13 +59,16 @@ pub(super) fn attach<'a>(view: &mut View<'a>, parent: &ParentRef, kind: Workload
 
 /// Returns a parent with all its listeners, or why there are none.
 fn find_parent<'a>(view: &mut View<'a>, parent: &ParentRef) -> Result<Attachment<'a>, String> {
-    let (set, own_targets) = match parent.is_listener_set.then(|| get(view, ResourceKind::ListenerSet, &parent.name)) {
-        None => (None, None),
-        Some(Some((GatewayFact::ListenerSet(set), details))) if set.is_accepted => {
-            (Some(set), annotated_targets(view, &details.annotations))
+    let (set, own_targets) = if parent.is_listener_set {
+        match get(view, ResourceKind::ListenerSet, &parent.name) {
+            Some((GatewayFact::ListenerSet(set), details)) if set.is_accepted => {
+                (Some(set), annotated_targets(view, &details.annotations))
+            }
+            Some(_) => return Err(format!("{parent} is not accepted by its Gateway")),
+            None => return Err(format!("there is no {parent}")),
         }
-        Some(Some(_)) => return Err(format!("{parent} is not accepted by its Gateway")),
-        Some(None) => return Err(format!("there is no {parent}")),
+    } else {
+        (None, None)
     };
     let name = set.map_or(&parent.name, |set| &set.gateway).clone();
     let Some((GatewayFact::Gateway(gateway), details)) = get(view, ResourceKind::Gateway, &name) else {
@@ -92,10 +95,13 @@ fn addresses(view: &mut View<'_>, gateway: &Gateway) -> Vec<LoadBalancerItem> {
     if is_usable { gateway.addresses.clone() } else { Vec::new() }
 }
 
-/// Returns the annotation's key and targets. They need no `Programmed` condition, which a Gateway without an address of
-/// its own never gets.
+/// Returns the key and the targets of the annotation `target`. Annotated targets apply without the condition
+/// `Programmed`, because a Gateway without an address of its own never gets that condition.
 fn annotated_targets<'a>(view: &View<'_>, annotations: &'a Annotations) -> Option<(&'a str, Vec<LoadBalancerItem>)> {
-    let (key, _) = annotations.entry("target").filter(|_| view.options.has(SourceKind::Annotations))?;
+    if !view.options.has(SourceKind::Annotations) {
+        return None;
+    }
+    let (key, _) = annotations.entry("target")?;
     Some((key, annotations.targets()?))
 }
 

@@ -1,4 +1,5 @@
-//! Selects the findings of adapters that concern this installation. Members have many hosts that are not ours.
+//! Selects the findings of adapters that concern this installation. Members usually also have many hosts that mcdns
+//! does not serve.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +18,9 @@ impl Discovery {
         let mut findings = Vec::from_iter(self.selector_finding(model));
         for (key, derived) in self.derived.iter().filter(|(_, derived)| !derived.findings.is_empty()) {
             let routes = self.readers.get(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()));
-            let routes = routes.filter(|_| {
-                matches!(key.kind, ResourceKind::Gateway | ResourceKind::ListenerSet | ResourceKind::IstioGateway)
-            });
+            let is_gateway =
+                matches!(key.kind, ResourceKind::Gateway | ResourceKind::ListenerSet | ResourceKind::IstioGateway);
+            let routes = if is_gateway { routes } else { None };
             let mut hosts = routes.into_iter().flatten().chain([key]).flat_map(|key| self.hosts(key, model)).peekable();
             let is_ours = hosts.peek().is_none() || !hosts.all(|host| is_foreign(&host));
             // Three-level names are always ours, but the annotations of external-dns are about hosts.
@@ -70,12 +71,15 @@ impl Discovery {
     }
 
     fn selector_finding(&self, model: &Model) -> Option<Diagnostic> {
-        let selector = Some(&self.options.selector).filter(|selector| !selector.requirements.is_empty())?;
+        let selector = &self.options.selector;
+        if selector.requirements.is_empty() {
+            return None;
+        }
         let matches = |labels: &BTreeMap<_, _>| self.options.has(SourceKind::Annotations) && selector.matches(labels);
         let is_selected = |resource: &Resource| match resource {
             Resource::Service(service) => service.annotated.as_ref().is_some_and(|one| matches(&one.labels)),
             Resource::Ingress(ingress) => matches(&ingress.fact.labels),
-            // Other routes are not read.
+            // Routes that do not match the selector are not read, so every known route matches.
             Resource::Gateway(object) => matches!(*object.fact, GatewayFact::Route(_)),
             Resource::Router(object) => object.fact.is_route(),
             _ => false,

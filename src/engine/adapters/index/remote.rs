@@ -15,9 +15,10 @@ impl Discovery {
     /// Replaces what other sites report about an object.
     pub(crate) fn set_remote(&mut self, key: ObjectKey, entries: Vec<RemoteEntry>) {
         let before = self.remote.get(&key).map_or(&[][..], Vec::as_slice);
-        let Some(RemoteEntry { site, .. }) = entries.first().or(before.first()).filter(|_| *before != *entries) else {
+        if *before == *entries {
             return;
-        };
+        }
+        let Some(RemoteEntry { site, .. }) = entries.first().or(before.first()) else { return };
         self.remote_change.get_or_insert_with(|| format!("the report of site {site} changed"));
         if entries.is_empty() {
             self.remote.remove(&key);
@@ -27,7 +28,7 @@ impl Discovery {
         self.mark_stale(key);
     }
 
-    /// Has the next update look at an object or an entry again.
+    /// Marks an object or an entry as stale, so that the next update processes it again.
     pub(crate) fn mark_stale(&mut self, key: ObjectKey) {
         if key.kind.is_for_records() {
             self.stale_backends.insert(key);
@@ -43,7 +44,10 @@ impl Discovery {
 
     /// Returns the other site that reports an export of an object in a pool.
     pub(crate) fn site_of(&self, key: &ObjectKey, pool: &ClusterName) -> Option<&SiteName> {
-        let has_pool = |one: &&RemoteEntry| matches!(&*one.entry, Entry::Exporter(all) if all.exports.iter().any(|(_, export)| export.cluster == *pool));
+        let has_pool = |one: &&RemoteEntry| {
+            let Entry::Exporter(exporter) = &*one.entry else { return false };
+            exporter.exports.iter().any(|(_, export)| export.cluster == *pool)
+        };
         self.remote.get(key)?.iter().find(has_pool).map(|one| &one.site)
     }
 
@@ -52,7 +56,8 @@ impl Discovery {
         let mut all = Vec::new();
         for key in &std::mem::take(&mut self.stale_backends) {
             let remote = self.remote.get(key).and_then(|entries| entries.first()).map(|one| &one.entry);
-            let entry = remote.or_else(|| self.substitutes.get(key).filter(|_| !model.reported.is_displaced(key)));
+            let substitute = if model.reported.is_displaced(key) { None } else { self.substitutes.get(key) };
+            let entry = remote.or(substitute);
             all.extend(model.set_reported(key, entry.map(|entry| &**entry)).map(|touched| (key.clone(), touched)));
             self.changed_exporters.insert(key.clone());
         }
@@ -64,8 +69,8 @@ impl Discovery {
         self.is_remote(key) || model.reported.is_displaced(key)
     }
 
-    /// Combines the own result for an object with the entries of other sites. Each pool comes from one site: current
-    /// entries precede stale ones, and then the own one precedes the others.
+    /// Combines this site's result for an object with the entries of other sites. Each pool is taken from one site
+    /// only. Current entries take precedence over stale ones; among equally current entries, this site's comes first.
     pub(super) fn merge(
         &mut self,
         key: &ObjectKey,

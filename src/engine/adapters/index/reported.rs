@@ -24,7 +24,8 @@ impl Discovery {
     /// Uses the Domain in the settings if it exists, and otherwise the one in the report. A misspelt setting therefore
     /// removes no name, and a server without discovery settings follows its site.
     pub(super) fn choose_domain(&mut self, model: &Model, system_namespace: &str) {
-        let (wanted, reported) = (&self.options.domain, &self.report.domain);
+        let wanted = &self.options.domain;
+        let reported = &self.report.domain;
         let exists = || model.domains.contains_key(&NamespacedName::new(system_namespace, wanted));
         let chosen = if reported.is_empty() || reported == wanted || exists() { wanted } else { reported };
         if *chosen != self.domain {
@@ -35,7 +36,8 @@ impl Discovery {
 
     /// Returns a finding if the Domain in the settings is not in use.
     pub(crate) fn domain_finding(&self) -> Option<Diagnostic> {
-        let (wanted, used) = (&self.options.domain, self.domain());
+        let wanted = &self.options.domain;
+        let used = self.domain();
         (!wanted.is_empty() && wanted != used).then(|| {
             let message = format!(
                 "sources.discovery.domain is `{wanted}`, but no such Domain exists; services keep Domain {used}"
@@ -45,13 +47,16 @@ impl Discovery {
         })
     }
 
-    /// Takes the lists in `model.reported` from a report. `before` are those that were taken from the previous one.
+    /// Uses a report in place of the lists in `model.reported`. `before` has the lists that were taken from the
+    /// previous report.
     pub(crate) fn use_report(&mut self, report: Arc<SiteReport>, before: &BTreeSet<ListId>, model: &Model) {
-        let (previous, lists) = (std::mem::replace(&mut self.report, report), &model.reported.lists);
-        let visits_all = before != lists;
-        let mut gone = exporters(&previous, before, Some(&self.report).filter(|_| !visits_all));
+        let previous = std::mem::replace(&mut self.report, report);
+        let lists = &model.reported.lists;
+        // If the lists are the same, the shards that both reports share can be skipped.
+        let has_same_lists = before == lists;
+        let mut gone = exporters(&previous, before, has_same_lists.then_some(&self.report));
         let mut stale = Vec::new();
-        for (key, entry) in exporters(&self.report, lists, Some(&previous).filter(|_| !visits_all)) {
+        for (key, entry) in exporters(&self.report, lists, has_same_lists.then_some(&previous)) {
             if gone.remove(key) != Some(entry) {
                 self.substitutes.insert(key.clone(), Arc::clone(entry));
                 stale.push(key.clone());
@@ -95,7 +100,7 @@ impl Discovery {
         if key.kind.is_for_records() {
             let list = ListId::of(key);
             let is_own = model.reported.states.contains_key(&list) && !model.reported.lists.contains(&list);
-            return is_own.then(|| model.own_entry(key))?.map(Arc::new);
+            return if is_own { model.own_entry(key).map(Arc::new) } else { None };
         }
         if self.is_merged(key, model) {
             return self.unmerged.get(key).cloned();

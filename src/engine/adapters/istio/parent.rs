@@ -16,7 +16,7 @@ type Service<'a> = (&'a NamespacedName, &'a IstioService);
 /// A Gateway of a VirtualService.
 pub(super) struct Parent<'a> {
     pub(super) name: &'a NamespacedName,
-    /// Whether it has a target, an Ingress or an exposed Service.
+    /// Whether the Gateway has a target, an Ingress or an exposed Service.
     pub(super) is_exposed: bool,
     gateway: &'a IstioGateway,
     /// The namespace of the route.
@@ -24,7 +24,7 @@ pub(super) struct Parent<'a> {
     /// The annotated targets of the route, or else of the Gateway.
     targets: Option<Vec<LoadBalancerItem>>,
     target_annotation: Option<&'a str>,
-    /// The addresses of its Ingress or its Services.
+    /// The addresses of the Gateway's Ingress or Services.
     load_balancers: Vec<LoadBalancerItem>,
     /// The Services that those addresses belong to.
     services: Vec<Service<'a>>,
@@ -32,7 +32,8 @@ pub(super) struct Parent<'a> {
 }
 
 impl<'a> Parent<'a> {
-    /// Returns a Gateway that can see the route; `None` after a finding.
+    /// Looks up a Gateway of the route. If it is unknown or the route is not exported to it, reports a finding and
+    /// returns `None`.
     pub(super) fn find<'v: 'a>(
         view: &mut View<'v>,
         route: &VirtualService,
@@ -87,7 +88,7 @@ impl<'a> Parent<'a> {
         })
     }
 
-    /// Returns the hosts of its servers that the route may use.
+    /// Returns the hosts of the Gateway's servers that the route may use.
     pub(super) fn hosts(&self) -> impl Iterator<Item = &str> {
         let hosts =
             self.gateway.hosts.iter().filter(|(only, _)| only.as_ref().is_none_or(|only| only == self.namespace));
@@ -98,10 +99,10 @@ impl<'a> Parent<'a> {
         self.patterns(host).next().is_some()
     }
 
-    /// Returns the hosts of its servers that match a host of the route.
+    /// Returns the hosts of the Gateway's servers that match a host of the route.
     fn patterns(&self, host: &str) -> impl Iterator<Item = &String> {
         let of_namespace = move |only: Option<String>| {
-            // `+` follows `*` in ASCII.
+            // `+` follows `*` in ASCII, so this range has all hosts that start with `*`.
             let wildcards = self.gateway.hosts.range((only.clone(), "*".to_owned())..(only.clone(), "+".to_owned()));
             let wildcards = wildcards.filter(move |(_, pattern)| host.ends_with(&pattern[1..]));
             wildcards.chain(self.gateway.hosts.get(&(only, host.to_owned())))
@@ -109,7 +110,8 @@ impl<'a> Parent<'a> {
         [None, Some(self.namespace.to_owned())].into_iter().flat_map(of_namespace).map(|(_, pattern)| pattern)
     }
 
-    /// Adds its addresses and hops to a host. Returns the addresses through which requests reach a ready proxy.
+    /// Adds the Gateway's addresses and hops to a host. Returns the addresses through which requests reach a ready
+    /// proxy.
     pub(super) fn add_to(&self, served: &mut Served<'a>, host: &str) -> Vec<LoadBalancerItem> {
         let addresses = self.targets.as_ref().unwrap_or(&self.load_balancers);
         served.addresses.extend(addresses.iter().cloned());
@@ -141,7 +143,8 @@ impl<'a> Parent<'a> {
     }
 }
 
-/// Istio compares `exportTo` with the namespace of the Pods. If that is unknown, the Gateway's stands in for it.
+/// Whether the route is exported to a Gateway; reports a finding if not. Istio compares `exportTo` with the namespace
+/// of the Gateway's Pods. If that is unknown, the namespace of the Gateway is used.
 fn is_visible(
     view: &mut View<'_>,
     route: &VirtualService,
@@ -161,7 +164,8 @@ fn is_visible(
     is_visible
 }
 
-/// Returns the exposed Services of a Gateway. Anyone can copy its selector into a Service, so only one namespace counts.
+/// Returns the exposed Services of a Gateway. Anyone can copy the Gateway's selector into a Service, so only one
+/// namespace counts: the Gateway's own if it has such a Service, and otherwise that of the oldest Service.
 fn exposed<'a>(view: &mut View<'_>, namespace: &str, selecting: &[Service<'a>]) -> Vec<Service<'a>> {
     let all = || selecting.iter().copied().filter(|(_, service)| !service.is_internal);
     let own = all().find(|(name, _)| *name.namespace == *namespace);
@@ -177,7 +181,7 @@ fn exposed<'a>(view: &mut View<'_>, namespace: &str, selecting: &[Service<'a>]) 
     all().filter(|(name, _)| name.namespace == first.namespace).collect()
 }
 
-/// Returns the addresses of the Ingress in front of a Gateway, and what it means if there are none.
+/// Returns the addresses of the Ingress in front of a Gateway, and the explanation to report if there are none.
 fn of_ingress(view: &mut View<'_>, namespace: &str, ingress: &str) -> (Option<Vec<LoadBalancerItem>>, &'static str) {
     let (namespace, name) = ingress.split_once('/').unwrap_or((namespace, ingress));
     match view.get(ResourceKind::DiscoveredIngress, &view.key.scope, &NamespacedName::new(namespace, name)) {
@@ -189,8 +193,8 @@ fn of_ingress(view: &mut View<'_>, namespace: &str, ingress: &str) -> (Option<Ve
     }
 }
 
-/// Keeps the ready Services of a Gateway, or all if its proxy is down. Returns their addresses, and what it means if
-/// there are none.
+/// Keeps the ready Services of a Gateway, or all if its proxy is down. Returns their addresses, and the explanation to
+/// report if there are none.
 fn of_services(
     view: &mut View<'_>,
     services: &mut Vec<Service<'_>>,

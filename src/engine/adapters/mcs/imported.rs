@@ -1,4 +1,4 @@
-//! The names that the imports of each cluster give.
+//! The DNS names that the `ServiceImport` objects of each cluster produce.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ pub(super) type Exporters = BTreeMap<ClusterName, BTreeSet<Box<[u8]>>>;
 #[derive(Debug, Default)]
 pub(crate) struct Import {
     pub(crate) names: BTreeMap<OwnerName, Vec<Rrset>>,
-    /// The origin of the records at the names that all exporters share.
+    /// For each name that all exporters share, which cluster each record comes from.
     pub(crate) shared: BTreeMap<OwnerName, Exporters>,
     /// Whether clients get only the address of their own cluster, if it has one.
     pub(crate) prefers_local: bool,
@@ -35,12 +35,12 @@ impl Import {
 pub(crate) struct Imports {
     names: BTreeMap<(ClusterName, NamespacedName), Import>,
     by_exporter: BTreeMap<ClusterName, BTreeSet<(ClusterName, NamespacedName)>>,
-    /// The clusters whose views may have changed, each with the names that have.
+    /// The clusters whose views may have changed, each with the changed names.
     pub(crate) changed: BTreeMap<ClusterName, BTreeSet<OwnerName>>,
 }
 
 impl Imports {
-    /// Takes the result of the adapter of any object.
+    /// Stores the result of an object's adapter. Objects that are not about imports are ignored.
     pub(in crate::adapters) fn replace(&mut self, key: &ObjectKey, new: Import) {
         let (Scope::Member(cluster), kind @ (ResourceKind::ServiceImport | ResourceKind::ImportsListed)) =
             (&key.scope, key.kind)
@@ -68,7 +68,7 @@ impl Imports {
         }
     }
 
-    /// Notes the names as changed that depend on the state of these clusters.
+    /// Marks the names that depend on the state of these clusters as changed.
     pub(crate) fn change_exporters(&mut self, clusters: &[ClusterName]) {
         for key in clusters.iter().filter_map(|cluster| self.by_exporter.get(cluster)).flatten() {
             let names = self.names.get(key).into_iter().flat_map(|import| import.shared.keys());

@@ -48,7 +48,8 @@ pub(super) fn cluster_set_ip(view: &mut View<'_>, addresses: &[IpAddr], ports: &
 /// Lighthouse assigns no `ClusterSetIP` by default. Its DNS server answers with the cluster IP of a ready exporter,
 /// preferably the local one, and with the ports that all exporters have.
 fn cluster_ips(view: &mut View<'_>, mut service: Service) {
-    let (name, import) = (service.name.clone(), view.name());
+    let name = service.name.clone();
+    let import = view.name();
     let slices = view.children(ResourceKind::ImportedSlice, &view.key.scope, &import).into_iter();
     let slices: Vec<_> = slices
         .filter_map(|one| if let Resource::ClusterIpSlice(slice) = one { Some(&**slice) } else { None })
@@ -82,7 +83,8 @@ fn cluster_ips(view: &mut View<'_>, mut service: Service) {
 
 pub(super) fn headless(view: &mut View<'_>) {
     let Some(mut service) = Service::of(view) else { return };
-    let (name, import) = (service.name.clone(), view.name());
+    let name = service.name.clone();
+    let import = view.name();
     for slice in view.children(ResourceKind::ImportedSlice, &view.key.scope, &import) {
         let slice = match slice {
             Resource::Mcs(fact) if let McsFact::Slice(slice) = &**fact => slice,
@@ -144,9 +146,10 @@ fn address_label(address: IpAddr) -> String {
 }
 
 impl Service {
-    /// Begins the records of the viewed import; `None` if it can have none.
+    /// Starts collecting the records of the adapter's import; `None` if it can have none.
     fn of(view: &mut View<'_>) -> Option<Self> {
-        let (zone, import) = (&view.options.cluster_set.as_ref()?.zone, view.name());
+        let zone = &view.options.cluster_set.as_ref()?.zone;
+        let import = view.name();
         if !is_ldh_label(import.name.as_bytes()) {
             view.report(invalid_label(&import.name, "the import has no records").field("metadata.name"));
             return None;
@@ -192,7 +195,8 @@ impl Service {
         }
     }
 
-    /// Hands the records to the view. An RRset that no message could carry keeps its first records, in canonical order.
+    /// Adds the records to the adapter's output. An RRset that does not fit into a DNS message keeps its first records,
+    /// in canonical order.
     fn finish(self, view: &mut View<'_>) {
         if self.lacks_names {
             let message = format!("names below {} are omitted: they, or one of their labels, are too long", self.name);

@@ -29,7 +29,10 @@ pub(crate) struct DrainInputs<'a> {
 impl Traffic {
     /// Advances the drains by one step. Returns the records to compute again, or `None` if no drain needed a review.
     pub(crate) fn review_drains(&mut self, inputs: DrainInputs<'_>) -> Option<BTreeSet<Touched>> {
-        let names = Some(self.drains.take_unreviewed()).filter(|names| !names.is_empty())?;
+        let names = self.drains.take_unreviewed();
+        if names.is_empty() {
+            return None;
+        }
         self.drains.revision += 1;
         let mut records = BTreeSet::new();
         for name in names {
@@ -90,38 +93,38 @@ impl Traffic {
                 _ => return None,
             };
         let is_in_host = object.as_ref().is_some_and(|object| object.origin.is_none());
-        let shared = self.drains.shared.as_ref().filter(|_| is_in_host);
+        let shared = if is_in_host { self.drains.shared.as_ref() } else { None };
         let shared = shared.map(|all| all.get(name).cloned().unwrap_or_default());
         if shared.as_ref().is_some_and(|shared| shared.is_removed) {
             return None;
         }
         // A new spec has no effects until its records have been computed, so it is advanced in the next round.
         let scope = before.as_ref().filter(|before| before.spec == spec).map(|before| before.scope.clone());
-        let (is_new, scope) = (scope.is_none(), scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec))));
+        let is_new = scope.is_none();
+        let scope = scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec)));
         let (previous, status, confirmation, effects) = before
             .map(|before| (before.written, before.status, before.confirmation, before.effects))
             .unwrap_or_default();
-        let confirmation = confirmation.filter(|_| shared.is_none());
+        let confirmation = if shared.is_none() { confirmation } else { None };
         let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
-        let (name, percent, written, deadline) = (name.clone(), 0, None, None);
         let mut state = DrainState {
-            name,
+            name: name.clone(),
             spec,
-            percent,
+            percent: 0,
             object,
             generation,
             scope,
-            written,
+            written: None,
             shared,
             status,
             confirmation,
             effects,
-            deadline,
+            deadline: None,
         };
         let status = if state.is_local() {
             memory.statuses.get(&state.name).map(|(spec, status)| {
                 state.generation = status.observed_generation + i64::from(*spec != state.spec);
-                let recovered_at = facts.now().filter(|_| state.status.is_none());
+                let recovered_at = if state.status.is_none() { facts.now() } else { None };
                 state.spec.edited(state.generation, &clock::localize(status, None, recovered_at))
             })
         } else if let Some(mut status) = stored_status(&state, &key, facts.model()) {
@@ -180,7 +183,8 @@ impl Traffic {
     /// Returns why a drain must not start, each with the reason of its condition. A drain with a misspelt name would
     /// move nothing, and then report that the cluster can be stopped.
     pub(crate) fn diagnose_drain(&self, inputs: DrainInputs<'_>, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
-        let (mut problems, clusters) = (Vec::new(), &inputs.facts.clusters().states);
+        let mut problems = Vec::new();
+        let clusters = &inputs.facts.clusters().states;
         let error = |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Error);
         for (field, name) in [("spec.cluster", Some(&drain.cluster)), ("spec.to", drain.to.as_ref())] {
             let Some(name) = name else { continue };

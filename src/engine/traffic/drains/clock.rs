@@ -1,8 +1,8 @@
 //! Keeps the schedule of a drain in step with elapsed time, although it is stored in wall-clock time.
 //!
-//! A server whose clock steps shifts its copy of the schedule by as much, and the leader then writes that copy. The
-//! other servers recognise the shift and keep their own times. `start` never shifts: it identifies the schedule, and
-//! decides the order of drains.
+//! When the clock of a server steps, the server shifts its copy of the schedule by the same amount. If that server is
+//! the leader, it writes the shifted copy; the other servers recognise the shift and keep their own times. `start`
+//! never shifts: it identifies the schedule, and decides the order of drains.
 
 use mcdns_model::{
     Timestamp,
@@ -41,8 +41,11 @@ pub(super) fn localize(
     status
 }
 
-/// Whether a drain's first schedule, which arrives at `now`, was written before the clock stepped by `millis`. After a
-/// step back, a `start` just after that of the `latest` drain is no evidence: it was chosen to keep their order.
+/// Whether a drain's first schedule, which arrives at `now`, was written before the clock stepped by `millis`. That is
+/// assumed if the apparent age of the schedule is closer to `millis` than to 0.
+///
+/// After a step back, a `start` right after the start of the `latest` drain proves nothing, because the leader chooses
+/// such a time to keep the drains in order.
 pub(super) fn predates_step(start: Timestamp, latest: Option<Timestamp>, millis: i64, now: Timestamp) -> bool {
     let age = millis_between(start, now);
     age.abs_diff(millis) < age.unsigned_abs()

@@ -53,7 +53,7 @@ pub(crate) struct Drains {
 pub(super) struct DrainMemory {
     /// Drains requested at the admin port. They override a Drain of the same name.
     requested: BTreeMap<Arc<str>, Arc<Drain>>,
-    /// Each status, with the spec that it follows from.
+    /// The status of each local drain, with the spec that the status was computed from.
     statuses: BTreeMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
 }
 
@@ -63,13 +63,13 @@ pub(crate) struct DrainState {
     pub(crate) spec: Arc<Drain>,
     /// The share of this server's answers that has moved.
     pub(crate) percent: u8,
-    /// `None` for a drain from the admin port.
+    /// The Drain object; `None` for a drain from the admin port.
     pub(crate) object: Option<Arc<Object>>,
     generation: i64,
     scope: Arc<DrainScope>,
     /// The status as the leader wrote it; `None` for a local drain.
     written: Option<DrainStatus>,
-    /// `None` for a local drain, and without a link.
+    /// What the linked sites know about the drain; `None` for a local drain, or if this site is not linked.
     pub(crate) shared: Option<SharedDrain>,
     /// The status in force, in this server's time; `None` until the drain has started.
     pub(crate) status: Option<DrainStatus>,
@@ -106,7 +106,7 @@ impl RecordEffect {
         remaining: BTreeSet<RemainingAddress>,
     ) -> Self {
         let is_blocked = matches!(effect, DrainEffect::LastPool | DrainEffect::DestinationUnhealthy);
-        let blocked = names.filter(|_| is_blocked).map(OwnerName::to_string).collect();
+        let blocked = if is_blocked { names.map(OwnerName::to_string).collect() } else { Vec::new() };
         Self { effect, ttl, blocked, remaining }
     }
 }
@@ -157,8 +157,10 @@ impl DrainState {
     }
 
     fn checkpoint(&self) -> Option<DrainCheckpoint> {
-        let status =
-            self.status.as_ref().filter(|status| self.confirmation.is_none() && status.awaits_confirmation())?;
+        let status = self.status.as_ref()?;
+        if self.confirmation.is_some() || !status.awaits_confirmation() {
+            return None;
+        }
         let status = DrainStatus { percent: 0, blocked: Vec::new(), ..status.clone() };
         let shared_spec = self.shared.as_ref().map(|_| self.spec.clone());
         Some(DrainCheckpoint { name: self.name.clone(), status, shared_spec })
@@ -223,7 +225,7 @@ impl Drains {
         self.previous_effects.entry((name.clone(), record.clone())).or_insert(previous);
     }
 
-    /// Takes the drains to examine. A record that was computed again concerns a drain only if its effect differs.
+    /// Takes the drains to review. Recomputing a record queues a drain only if the drain's effect on it has changed.
     fn take_unreviewed(&mut self) -> BTreeSet<Arc<str>> {
         for ((name, record), previous) in std::mem::take(&mut self.previous_effects) {
             if self.states.get(&name).is_some_and(|state| state.effects.get(&record) != previous.as_ref()) {

@@ -15,13 +15,17 @@ use crate::traffic::{evaluation::DrainResult, remaining::remaining_addresses};
 pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
 
 impl<'a> RecordDrains<'a> {
-    /// Keeps those of the drains that name one of the pools.
+    /// Selects the drains in `applying` whose cluster is one of `pools`.
     pub(crate) fn new(applying: &[&'a DrainState], pools: &[Pool]) -> Self {
         let has_pool = |drain: &&DrainState| pools.iter().any(|pool| pool.name == drain.spec.cluster);
         Self(applying.iter().copied().filter(has_pool).collect())
     }
 
-    /// Divides the answers into stages, the most drained first. Returns the percentage of each, and its drains.
+    /// Divides the answers into stages, the most drained first. Returns the percentage of each stage, and the drains
+    /// that apply in it.
+    ///
+    /// For example, drain A at 30 % and drain B at 50 % give three stages: 30 % with both drains, 20 % with only B, and
+    /// 50 % with neither.
     pub(crate) fn stages(&self) -> Vec<(u8, Vec<&'a Drain>)> {
         let limits: BTreeSet<u8> = self.0.iter().map(|drain| drain.percent).chain([100]).collect();
         let mut stages = Vec::new();

@@ -12,7 +12,7 @@ use crate::traffic::Traffic;
 
 /// The records that exist.
 pub(crate) trait RecordIds {
-    /// Returns them in order, from `first` on.
+    /// Returns the IDs in sorted order, starting at `first`.
     fn starting_at(&self, first: RecordId) -> Box<dyn Iterator<Item = &RecordId> + '_>;
 }
 
@@ -51,7 +51,8 @@ impl RecordSelector {
 
     /// Returns all selectors that match a record.
     pub(super) fn matching(record: &RecordId) -> [Self; 6] {
-        let (namespace, kind) = (&record.name.namespace, Some(record.workload_kind()));
+        let namespace = &record.name.namespace;
+        let kind = Some(record.workload_kind());
         let named = |namespace: Option<&Arc<str>>, kind| Self {
             name: Some(record.name.name.clone()),
             namespace: namespace.cloned(),
@@ -89,7 +90,7 @@ impl DrainScope {
 }
 
 impl Traffic {
-    /// Returns the existing records that a drain covers; one that several entries name is repeated.
+    /// Returns the existing records that a drain covers. A record that matches several entries appears several times.
     pub(crate) fn records_in<'a>(&'a self, all: &'a dyn RecordIds, scope: &DrainScope) -> Vec<&'a RecordId> {
         let mut records = Vec::new();
         for RecordSelector { name, namespace, kind } in &scope.selectors {

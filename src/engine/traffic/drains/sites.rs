@@ -10,13 +10,13 @@ use crate::traffic::Traffic;
 /// What the linked sites know about one drain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SharedDrain {
-    /// An operator has removed all its copies.
+    /// Whether an operator has removed all copies of the Drain.
     pub is_removed: bool,
     /// The copy in this host is removed or superseded, so its status may be that of an earlier drain.
     pub has_stale_copy: bool,
-    /// The status for all sites, with the spec that it follows from.
+    /// The status for all sites, with the spec that the status was computed from.
     pub schedule: Option<(Arc<Drain>, DrainStatus)>,
-    /// The sites and publishers that have not confirmed it.
+    /// The sites and publishers that have not confirmed the schedule.
     pub awaited: Vec<String>,
     /// The silent servers, which the drain does not wait for. They may be partitioned rather than down.
     pub silent: Vec<Arc<str>>,
@@ -25,13 +25,13 @@ pub struct SharedDrain {
 /// A drain of linked sites, as this server applies it.
 #[derive(Debug)]
 pub struct AppliedDrain<'a> {
-    /// Its name.
+    /// The name of the drain.
     pub name: &'a Arc<str>,
     /// The spec in force.
     pub spec: &'a Arc<Drain>,
     /// The status in force, in this server's time.
     pub status: Option<&'a DrainStatus>,
-    /// Set while it waits for a confirmation.
+    /// Set while the drain waits for a confirmation.
     pub checkpoint: Option<DrainCheckpoint>,
 }
 
@@ -42,7 +42,8 @@ impl SharedDrain {
         let shared = self.schedule.as_ref().map(|(spec, status)| {
             state.spec.edited(status.observed_generation + i64::from(*spec != state.spec), status)
         });
-        let own = written.filter(|_| !self.has_stale_copy).map(|status| state.spec.edited(state.generation, status));
+        let written = if self.has_stale_copy { None } else { written };
+        let own = written.map(|status| state.spec.edited(state.generation, status));
         let all = shared.into_iter().chain(own);
         all.filter(|status| status.cluster == state.spec.cluster).min_by_key(|status| status.start)
     }
@@ -56,7 +57,7 @@ impl DrainState {
 }
 
 impl DrainCheckpoint {
-    /// Whether all linked servers confirm it together.
+    /// Whether all linked servers confirm the checkpoint together.
     pub fn is_shared(&self) -> bool {
         self.shared_spec.is_some()
     }
@@ -66,7 +67,8 @@ impl Traffic {
     /// Sets the drains of linked sites for the next update; `None` without a link. Returns whether that changes any.
     pub(crate) fn set_shared_drains(&mut self, shared: Option<BTreeMap<Arc<str>, SharedDrain>>) -> bool {
         let drains = &mut self.drains;
-        let (old, new) = (drains.shared.as_ref(), shared.as_ref());
+        let old = drains.shared.as_ref();
+        let new = shared.as_ref();
         let names = old.into_iter().chain(new).flat_map(BTreeMap::keys).chain(drains.states.keys());
         let changed = names.filter(|name| old.map(|all| all.get(*name)) != new.map(|all| all.get(*name)));
         drains.unreviewed.extend(changed.cloned());

@@ -1,4 +1,4 @@
-//! Applies the rules of [`mcdns_model::traffic::failback`], with what the other servers have said.
+//! Applies the rules of [`mcdns_model::traffic::failback`], taking the reports of the other servers into account.
 //!
 //! Delays advance when their record is evaluated (`record.rs`). Pins belong to a whole workload, so they are reviewed
 //! after its records (`review.rs`), which are evaluated again if that changes the pin in force.
@@ -21,17 +21,17 @@ use mcdns_model::{
 pub(crate) use self::record::RecordFailback;
 use super::Traffic;
 
-/// The part that this server has in the failbacks of its site.
+/// The role of this server in the failbacks of its site.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum FailbackRole {
-    /// It is not ready yet.
+    /// The server is not ready yet.
     Starting,
-    /// It is not the leader, and cannot read the status of one.
+    /// The server is not the leader, and cannot read a leader's status.
     #[default]
     Isolated,
-    /// It reads the status that another replica writes.
+    /// The server reads the status that another replica writes.
     Follower,
-    /// It writes the status and the report.
+    /// The server writes the status and the site's report.
     Leader,
 }
 
@@ -42,7 +42,7 @@ pub struct SiteContacts {
     pub own: SiteName,
     /// Whether a leader of this site has recently confirmed its report.
     pub is_running: bool,
-    /// The other servers whose leaders have.
+    /// The other servers whose leaders have recently confirmed their reports.
     pub in_contact: BTreeSet<SiteName>,
     /// The other servers whose release ignores `failback` and `clientRules`.
     pub outdated: BTreeSet<SiteName>,
@@ -55,7 +55,7 @@ pub(crate) struct Failbacks {
     /// When the role last changed.
     role_since: Option<Timestamp>,
     sites: SiteContacts,
-    /// The statements of all servers about each workload, including those of this site.
+    /// The reports of all servers about each workload, including the report of this site.
     reports: BTreeMap<RecordId, BTreeMap<SiteName, Arc<FailbackReport>>>,
     workloads: BTreeMap<RecordId, WorkloadFailback>,
     deadlines: BTreeSet<(Timestamp, RecordId)>,
@@ -69,9 +69,9 @@ pub(crate) struct Failbacks {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WorkloadFailback {
     pub(crate) pins: PinState,
-    /// Its entries of `status.pins`.
+    /// The workload's entries of `status.pins`.
     pub(crate) statuses: Vec<PinStatus>,
-    /// This site's statement about it.
+    /// This site's report about the workload.
     report: Option<Arc<FailbackReport>>,
 }
 
@@ -84,13 +84,13 @@ impl Failbacks {
         &self.sites
     }
 
-    /// Returns the statements of the other servers about a workload, current or not.
+    /// Returns the reports of the other servers about a workload, current or not.
     pub(crate) fn foreign_reports(&self, workload: &RecordId) -> impl Iterator<Item = (&SiteName, &FailbackReport)> {
         let reports = self.reports.get(workload).into_iter().flatten();
         reports.filter(|(site, _)| **site != self.sites.own).map(|(site, report)| (site, &**report))
     }
 
-    /// Returns the statements of the sites in contact about a workload.
+    /// Returns the reports about a workload from the sites that are in contact.
     pub(crate) fn current_reports(&self, workload: &RecordId) -> impl Iterator<Item = (&SiteName, &FailbackReport)> {
         self.foreign_reports(workload).filter(|(site, _)| self.sites.in_contact.contains(*site))
     }
@@ -149,7 +149,7 @@ impl Failbacks {
         Self { workloads: self.workloads.clone(), ..Self::default() }
     }
 
-    /// Returns whether any workload depends on the role or the sites.
+    /// Marks all workloads as outdated, after a change of the role or the sites. Returns whether any is outdated.
     fn outdate_all(&mut self) -> bool {
         self.outdated.extend(self.workloads.keys().chain(self.reports.keys()).cloned());
         !self.outdated.is_empty()
@@ -157,7 +157,7 @@ impl Failbacks {
 }
 
 impl Traffic {
-    /// Returns this site's statement about a workload.
+    /// Returns this site's report about a workload.
     pub fn failback_report(&self, workload: &RecordId) -> Option<&Arc<FailbackReport>> {
         self.failbacks.workloads.get(workload)?.report.as_ref()
     }

@@ -1,4 +1,5 @@
-//! What the evaluation of one record takes from the pins and the other servers, and what it tells them.
+//! The failback state of one record: how pins and the reports of other servers affect its evaluation, and what this
+//! server reports about it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +62,8 @@ fn family_report(serving: &[&Pool], pools: &[Pool], delays: &Delays) -> FamilyRe
     FamilyReport { serving, delayed: delayed.collect(), rules: BTreeMap::new() }
 }
 
-/// Returns the part of a report that is about a client rule, or with `None`, about the other clients.
+/// Returns the part of a report that is about a client rule. With `None`, returns the part about the clients that match
+/// no rule.
 fn within<'a>(report: &'a FamilyReport, client_rule: Option<&str>) -> Option<&'a FamilyReport> {
     client_rule.map_or(Some(report), |name| report.rules.get(name))
 }
@@ -83,7 +85,7 @@ fn tiers_of(pools: &[Pool]) -> BTreeMap<ClusterName, usize> {
     existing.map(|pool| (pool.name.clone(), pool.tier)).collect()
 }
 
-/// Converts the delays of another site, which names pools.
+/// Converts the delays in another site's report, which are keyed by pool, to delays by tier.
 fn delays_of(report: &FamilyReport, pools: &[Pool]) -> Delays {
     pools.iter().filter_map(|pool| Some((pool.tier, *report.delayed.get(&pool.name)?))).collect()
 }
@@ -106,8 +108,8 @@ impl Evaluator<'_> {
         if has_remaining { pinned } else { 0 }
     }
 
-    /// Returns what this server and the others have served of a record, or to the clients of one of its rules.
-    /// `published` is the leader's view of the same.
+    /// Returns the tiers that this server and the others have served for a record, or for one of its client rules.
+    /// `published` is the leader's view of that record or rule.
     pub(in crate::traffic) fn shared_tiers(
         &self,
         rules: &Rules<'_>,
@@ -117,9 +119,10 @@ impl Evaluator<'_> {
         family: Family,
     ) -> SharedTiers {
         let mut shared = SharedTiers::default();
-        let Some(governing) = rules.governing.as_ref().filter(|_| rules.policy.failover.delays_failback()) else {
+        let Some(governing) = &rules.governing else { return shared };
+        if !rules.policy.failover.delays_failback() {
             return shared;
-        };
+        }
         let before = self.layer.tracked.get(rules.key).and_then(|tracked| tracked.failback.as_ref());
         if let Some(before) = before.and_then(|before| within(&before.report[family as usize], client_rule)) {
             shared.served_here = serving_tiers(before, pools);
@@ -145,7 +148,8 @@ impl Evaluator<'_> {
         shared
     }
 
-    /// Returns what the sites in contact say about a record in this view. A site without the view speaks for all.
+    /// Returns what the sites in contact report about a record in this view. If a site does not have the view, its
+    /// report for all addresses is used.
     fn current_reports(&self, key: &RecordId, family: Family) -> Vec<&FamilyReport> {
         let view = self.model.view.as_ref().map_or("", |view| &view.name);
         let host = key.host().map_or("", AsRef::as_ref);
@@ -194,7 +198,8 @@ impl Evaluator<'_> {
     }
 }
 
-/// Returns the pools that serve a family. One that awaits its first probe is only assumed to be healthy.
+/// Returns the pools that serve a family. A pool whose addresses all await their first probe is left out, because it is
+/// only assumed to be healthy.
 fn serving_pools<'a>(decision: &Decision, family: Family, pools: &'a [Pool], health: &OwnHealth) -> Vec<&'a Pool> {
     let decided = decision.families.iter().filter(|one| one.family == family).flat_map(FamilyDecision::pools);
     let serving = decided.filter(|(_, pool)| pool.is_serving() && !pool.addresses.is_subset(&health.unprobed));

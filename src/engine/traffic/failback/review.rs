@@ -46,7 +46,7 @@ impl Traffic {
         let records = self.records_of(facts, workload);
 
         let own_report = if is_file { None } else { failbacks.own_report(workload) };
-        let current_report = own_report.filter(|_| failbacks.sites.is_running);
+        let current_report = if failbacks.sites.is_running { own_report } else { None };
         let in_status = name.and_then(|name| pin_in_status(facts, name, workload));
         let stored = in_status.max(own_report.and_then(|report| report.pin.as_ref()));
         let foreign = failbacks.foreign_reports(workload).filter_map(|(_, report)| report.pin.as_ref()).max();
@@ -196,7 +196,8 @@ fn pin_in_status<'a>(facts: &'a Facts, policy: &NamespacedName, workload: &Recor
     (entry.effect != PinEffect::Refused).then_some(&entry.pin)
 }
 
-/// Returns `resume` of the copy in force, and of the local copy if that is another.
+/// Returns the pins that a policy lists in `resume`. If the copy in force comes from another site, the entries of this
+/// site's own copy count too.
 fn resumed_pins(object: &Object) -> BTreeSet<PinId> {
     let local = object.sharing.as_ref().and_then(|sharing| sharing.displaced.as_ref());
     let copies = local.map(|local| &*local.object).into_iter().chain([object]);
