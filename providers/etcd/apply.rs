@@ -11,7 +11,7 @@
 //! the name may be newer. If a comparison fails or etcd refuses the transaction, the transaction is bisected until the
 //! failing name is found.
 //!
-//! A key is *owned* if its value carries the manager ID of this mcdns installation. `Standing` is the stored state of
+//! A key is *owned* if its value carries the manager ID of this mcdns installation. `CurrentName` is the stored state of
 //! one name: its record sets and who owns them.
 
 use std::{
@@ -22,7 +22,7 @@ use std::{
 use etcd_client::{Compare, CompareOp};
 use futures::StreamExt as _;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, Group, Ownership, Standing};
+use mcdns_plan::{Change, CurrentName, Group, Ownership};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
 use crate::{
@@ -48,7 +48,7 @@ struct NameWrite {
     /// Only a name with very many keys needs more than one transaction.
     transactions: Vec<Transaction>,
     /// The name's records after the write. The revision is filled in once the transaction has succeeded.
-    state_after: Option<Standing>,
+    state_after: Option<CurrentName>,
 }
 
 /// The results of a batch so far.
@@ -321,7 +321,7 @@ fn plan_write(
 }
 
 /// The records that a name has after a change, including those of other writers.
-fn state_after(change: &Change, names: &NameIndex) -> Option<Standing> {
+fn state_after(change: &Change, names: &NameIndex) -> Option<CurrentName> {
     let owner = change.owner();
     let foreign_sets = match change.before() {
         Some(before) => before.beside.iter().map(|beside| (beside.set.clone(), beside.ownership.clone())).collect(),
@@ -329,7 +329,7 @@ fn state_after(change: &Change, names: &NameIndex) -> Option<Standing> {
     };
     let owned = change.after().into_iter().flat_map(Group::sets).map(|set| (set.clone(), Ownership::Ours));
     let sets: Vec<_> = owned.chain(foreign_sets).collect();
-    (!sets.is_empty()).then(|| Standing::of_sets(owner.clone(), sets))
+    (!sets.is_empty()).then(|| CurrentName::of_sets(owner.clone(), sets))
 }
 
 /// Splits a transaction into parts within etcd's limits. The first part has the comparisons.

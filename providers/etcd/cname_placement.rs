@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Group, Ownership, RecordSet, Standing};
+use mcdns_plan::{CurrentName, Group, Ownership, RecordSet};
 use mcdns_skydns::Prefix;
 
 use crate::wire::Placement;
@@ -73,8 +73,13 @@ impl NameIndex {
 
     /// Records the current content of a name, and the placement of its CNAME if that is owned. Returns whether the
     /// CNAMEs of other names are affected.
-    pub(crate) fn set_current(&mut self, owner: &OwnerName, standing: Option<&Standing>, placement: Placement) -> bool {
-        let all = standing.map(|standing| standing.all_sets().collect::<Vec<_>>()).unwrap_or_default();
+    pub(crate) fn set_current(
+        &mut self,
+        owner: &OwnerName,
+        current_name: Option<&CurrentName>,
+        placement: Placement,
+    ) -> bool {
+        let all = current_name.map(|current_name| current_name.all_sets().collect::<Vec<_>>()).unwrap_or_default();
         let foreign: Vec<(RecordSet, Ownership)> = all
             .iter()
             .filter(|(_, ownership)| **ownership != Ownership::Ours)
@@ -85,7 +90,9 @@ impl NameIndex {
         } else {
             self.foreign_sets.insert(owner.clone(), foreign);
         }
-        let alias = standing.filter(|standing| standing.ownership == Ownership::Ours).map(|standing| &standing.group);
+        let alias = current_name
+            .filter(|current_name| current_name.ownership == Ownership::Ours)
+            .map(|current_name| &current_name.group);
         self.set(owner, all.iter().map(|(set, _)| set.record_type), alias, placement)
     }
 

@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!   Group ─ wire ─► keys, values ─ apply ─► transactions that compare revisions ─► etcd ─► CoreDNS
-//!   Standing ◄─ read ─ pages of keys ◄───────────────────────────────────────────── etcd
+//!   CurrentName ◄─ read ─ pages of keys ◄───────────────────────────────────────────── etcd
 //!   Drift ◄─ watch ──────────────────────────────────────────────────────────────── etcd
 //! ```
 //!
-//! A `Group` holds the desired record sets of one name, a `Standing` its stored sets and their owners, and a `Drift`
+//! A `Group` holds the desired record sets of one name, a `CurrentName` its stored sets and their owners, and a `Drift`
 //! reports a change by another writer.
 //!
 //! The `owner` field in a key's value holds the *manager*: the ID of the mcdns installation that wrote the key. A key
@@ -194,9 +194,9 @@ impl Etcd {
         let mut zones = self.state.zones();
         let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(&self.codec, apex));
         // If a key cannot be parsed, `Costly` makes the caller read the whole zone, which reports the key.
-        let Ok((standing, placement)) = reader.finish_name(owner, &zone.names) else { return Ok(ReadName::Costly) };
-        zone.names.set_current(owner, standing.as_ref(), placement);
-        Ok(ReadName::Standing(standing.map(Box::new)))
+        let Ok((current_name, placement)) = reader.finish_name(owner, &zone.names) else { return Ok(ReadName::Costly) };
+        zone.names.set_current(owner, current_name.as_ref(), placement);
+        Ok(ReadName::Standing(current_name.map(Box::new)))
     }
 
     /// Whether the last zone read found no foreign records at this name.

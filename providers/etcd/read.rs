@@ -1,12 +1,12 @@
 //! Parses etcd keys into the records of each name, and determines who owns them.
 //!
-//! The result for each name is a `Standing`: its record sets and their owners. Other providers list TXT ownership
-//! records in `Standing::marks`. Here, each `Mark` is instead an etcd key that a change may have to delete.
+//! The result for each name is a `CurrentName`: its record sets and their owners. Other providers list TXT ownership
+//! records in `CurrentName::marks`. Here, each `Mark` is instead an etcd key that a change may have to delete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Content, CurrentZone, Group, Mark, Ownership, RecordSet, Standing};
+use mcdns_plan::{Content, CurrentName, CurrentZone, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 
 use crate::{
@@ -77,12 +77,13 @@ impl<'a> Reader<'a> {
         self.apply_txt_registry();
         let mut names = NameIndex::new(&self.codec.prefix, &self.apex);
         for (owner, items) in &self.items {
-            if let Some(standing) = self.standing(owner, items, None) {
-                names.set_current(owner, Some(&standing), self.placement(owner, items));
+            if let Some(current_name) = self.current_name(owner, items, None) {
+                names.set_current(owner, Some(&current_name), self.placement(owner, items));
             }
         }
-        let standings = self.items.iter().filter_map(|(owner, items)| self.standing(owner, items, Some(&names)));
-        let mut zone = CurrentZone::new(standings);
+        let current_names =
+            self.items.iter().filter_map(|(owner, items)| self.current_name(owner, items, Some(&names)));
+        let mut zone = CurrentZone::new(current_names);
         for invalid in self.invalid.iter().take(MAX_LOGGED_KEYS) {
             tracing::warn!(zone = %self.apex, words = invalid.message, "a key of the zone cannot be read");
         }
@@ -103,7 +104,7 @@ impl<'a> Reader<'a> {
         mut self,
         owner: &OwnerName,
         names: &NameIndex,
-    ) -> Result<(Option<Standing>, Placement), String> {
+    ) -> Result<(Option<CurrentName>, Placement), String> {
         if let Some(invalid) = self.invalid.iter().find(|invalid| invalid.owners.contains(owner)) {
             return Err(invalid.message.clone());
         }
@@ -116,7 +117,7 @@ impl<'a> Reader<'a> {
                 item.ownership = known.clone();
             }
         }
-        Ok((self.standing(owner, &items, Some(names)), self.placement(owner, &items)))
+        Ok((self.current_name(owner, &items, Some(names)), self.placement(owner, &items)))
     }
 
     fn is_in_zone(&self, owner: &OwnerName) -> bool {
@@ -136,10 +137,10 @@ impl<'a> Reader<'a> {
         }
         let zone = TxtRegistry::new(self.codec.manager.clone()).read(&self.apex, sets);
         for (owner, items) in &mut self.items {
-            let Some(standing) = zone.names.get(owner) else { continue };
+            let Some(current_name) = zone.names.get(owner) else { continue };
             for item in items.iter_mut().filter(|item| item.ownership == Ownership::Unowned) {
                 let Some(record) = &item.record else { continue };
-                let known = standing.all_sets().find(|(set, _)| set.record_type == record.record_type);
+                let known = current_name.all_sets().find(|(set, _)| set.record_type == record.record_type);
                 if let Some((_, known @ Ownership::Foreign(_))) = known {
                     item.ownership = known.clone();
                 }
@@ -148,7 +149,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Builds the current state of a name. Given `names`, it also checks whether the keys need to be rewritten.
-    fn standing(&self, owner: &OwnerName, items: &[ParsedKey], names: Option<&NameIndex>) -> Option<Standing> {
+    fn current_name(&self, owner: &OwnerName, items: &[ParsedKey], names: Option<&NameIndex>) -> Option<CurrentName> {
         let mut sets: BTreeMap<(RecordType, &Ownership), (RecordSet, Properties<'_>)> = BTreeMap::new();
         let mut is_owned = false;
         for item in items {
@@ -175,22 +176,22 @@ impl<'a> Reader<'a> {
             }
             (set, ownership.clone())
         });
-        let mut standing = Standing::of_sets(owner.clone(), owned);
-        if is_owned && standing.ownership != Ownership::Ours {
+        let mut current_name = CurrentName::of_sets(owner.clone(), owned);
+        if is_owned && current_name.ownership != Ownership::Ours {
             // The name has owned keys, but they represent no record.
-            standing = standing.of_mark_alone();
+            current_name = current_name.of_mark_alone();
         }
         let revision = items.iter().map(|item| item.stored.revision).max();
-        standing.revision = revision.and_then(|revision| u64::try_from(revision).ok());
-        let Some(names) = names else { return Some(standing) };
-        let needs_rewrite = is_owned && !self.is_as_written(&standing.group, items, names.placement(owner));
+        current_name.revision = revision.and_then(|revision| u64::try_from(revision).ok());
+        let Some(names) = names else { return Some(current_name) };
+        let needs_rewrite = is_owned && !self.is_as_written(&current_name.group, items, names.placement(owner));
         if needs_rewrite {
-            standing.legacy = Some("its keys differ from what would be written now".to_owned());
+            current_name.legacy = Some("its keys differ from what would be written now".to_owned());
         }
         if needs_rewrite || items.iter().any(|item| item.ownership == Ownership::Unowned) {
-            standing.marks = items.iter().filter_map(|item| mark(owner, item)).collect();
+            current_name.marks = items.iter().filter_map(|item| mark(owner, item)).collect();
         }
-        Some(standing)
+        Some(current_name)
     }
 
     fn is_as_written(&self, group: &Group, items: &[ParsedKey], placement: Placement) -> bool {
@@ -223,7 +224,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The keys in `before.marks` that a change replaces or deletes: all except those of unowned records that are to stay.
-pub(crate) fn marked_keys(before: &Standing) -> Vec<Vec<u8>> {
+pub(crate) fn marked_keys(before: &CurrentName) -> Vec<Vec<u8>> {
     let stays = |mark: &Mark| {
         let Content::Data(data) = &mark.set.content else { return false };
         let beside = before.beside.iter().filter(|beside| beside.ownership == Ownership::Unowned);

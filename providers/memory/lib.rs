@@ -15,7 +15,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable,
     lease::{LeaseStore, Write},
@@ -167,7 +167,7 @@ impl Memory {
         let fault = inner.next_call();
         match &fault {
             Some(Fault::Lie) => {
-                let now = |change: &Change| change.after().map(|after| self.standing(&batch.apex, after));
+                let now = |change: &Change| change.after().map(|after| self.current_name(&batch.apex, after));
                 return Ok(ApplyReport::all_done(batch, now));
             }
             Some(fault) if !fault.takes_effect() => return Err(fault.error()),
@@ -238,10 +238,10 @@ impl Memory {
         Outcome::Done(now.names.get(change.owner()).cloned().map(Box::new))
     }
 
-    fn standing(&self, apex: &OwnerName, after: &Group) -> Standing {
-        let mut standing = Standing::new(after.clone(), Ownership::Ours);
-        standing.marks = self.registry.marks(apex, after).unwrap_or_default();
-        standing
+    fn current_name(&self, apex: &OwnerName, after: &Group) -> CurrentName {
+        let mut current_name = CurrentName::new(after.clone(), Ownership::Ours);
+        current_name.marks = self.registry.marks(apex, after).unwrap_or_default();
+        current_name
     }
 }
 
@@ -275,8 +275,8 @@ impl Publisher for Memory {
         owner: &'a OwnerName,
     ) -> BoxFuture<'a, Result<ReadName, PublishError>> {
         Box::pin(async move {
-            let standing = self.read_now(apex)?.names.remove(owner);
-            Ok(ReadName::Standing(standing.map(Box::new)))
+            let current_name = self.read_now(apex)?.names.remove(owner);
+            Ok(ReadName::Standing(current_name.map(Box::new)))
         })
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, Group, Mark, Ownership, RecordSet, Standing, type_family};
+use mcdns_plan::{Change, CurrentName, Group, Mark, Ownership, RecordSet, type_family};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry, ownable_types};
 
 use crate::wire::{self, Update};
@@ -16,7 +16,7 @@ pub(crate) type ForeignSets = BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>;
 #[derive(Debug, Clone)]
 pub(crate) struct Edit {
     /// The state of the name after the edit.
-    pub(crate) result: Standing,
+    pub(crate) result: CurrentName,
     rrsets: Rrsets,
     /// Ownership records that a second update deletes; see [`Edit::cleanup`].
     deferred: Rrsets,
@@ -62,7 +62,7 @@ impl Edit {
         };
         let sets = new.iter().map(|set| (set.clone(), Ownership::Ours)).chain(beside);
         let mut edit =
-            Self { result: Standing::of_sets(owner.clone(), sets), rrsets: Rrsets::new(), deferred: Rrsets::new() };
+            Self { result: CurrentName::of_sets(owner.clone(), sets), rrsets: Rrsets::new(), deferred: Rrsets::new() };
         edit.result.former =
             before.and_then(|one| Some(one.beside.iter().find_map(|set| one.former_owner(&set.ownership))?.to_owned()));
         let stored = before.into_iter().flat_map(|before| &before.marks).map(|mark| (&mark.owner, &mark.set));

@@ -23,7 +23,7 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, RecordType, Ttl, rdata_target};
-use mcdns_plan::{CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, Standing, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, PublishError, Publisher, SettingError, Unpublishable, ZoneStore,
     lease::LeaseStore,
@@ -93,13 +93,13 @@ struct ZoneCache {
 }
 
 impl ZoneCache {
-    fn update_foreign_sets(&mut self, standing: &Standing) {
-        let foreign = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
+    fn update_foreign_sets(&mut self, current_name: &CurrentName) {
+        let foreign = current_name.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
         let foreign: Vec<_> = foreign.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
         if foreign.is_empty() {
-            self.foreign.remove(standing.group.owner());
+            self.foreign.remove(current_name.group.owner());
         } else {
-            self.foreign.insert(standing.group.owner().clone(), foreign);
+            self.foreign.insert(current_name.group.owner().clone(), foreign);
         }
     }
 }
@@ -170,7 +170,7 @@ impl Publisher for Rfc2136 {
             cache.children.record_transfer(&zone);
             cache.negative_ttl = negative_ttl;
             cache.foreign.clear();
-            zone.names.values().for_each(|standing| cache.update_foreign_sets(standing));
+            zone.names.values().for_each(|current_name| cache.update_foreign_sets(current_name));
             Ok(zone)
         })
     }

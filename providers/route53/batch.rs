@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aws_sdk_route53::types::{Change as RawChange, ChangeAction, ResourceRecordSet};
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Change, Group, Mark, Ownership, RecordSet, Standing};
+use mcdns_plan::{Change, CurrentName, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
 use crate::{
@@ -57,7 +57,7 @@ pub(crate) struct NameChange {
     /// Names that `changes` affect.
     pub names: Vec<OwnerName>,
     /// The name's records and their owners after the change.
-    pub after: Option<Standing>,
+    pub after: Option<CurrentName>,
     /// Size of `changes`.
     pub size: Size,
 }
@@ -128,7 +128,7 @@ impl NameChange {
             owner: change.owner().clone(),
             changes: Vec::new(),
             names: Vec::new(),
-            after: standing(change, context, step.keep.iter().chain(&step.write).cloned().collect()),
+            after: current_name(change, context, step.keep.iter().chain(&step.write).cloned().collect()),
             size: Size::default(),
         };
         if context.is_leased
@@ -296,12 +296,12 @@ pub(crate) fn replacement(set: &ResourceRecordSet) -> Vec<RawChange> {
 fn mark_step(
     registry: &TxtRegistry,
     apex: &OwnerName,
-    before: Option<&Standing>,
+    before: Option<&CurrentName>,
     after: &[Group],
 ) -> Result<MarkStep, String> {
     let mut step = registry.step(apex, before, after.last()).map_err(|why| why.0)?;
     for helper in after.iter().rev().skip(1) {
-        let left = Standing { marks: step.remove, ..Standing::new(helper.clone(), Ownership::Ours) };
+        let left = CurrentName { marks: step.remove, ..CurrentName::new(helper.clone(), Ownership::Ours) };
         let more = registry.step(apex, Some(&left), Some(helper)).map_err(|why| why.0)?;
         step.write.extend(more.write);
         step.keep.extend(more.keep);
@@ -333,7 +333,7 @@ fn sets<'a>(
 }
 
 /// What the name holds after the change.
-fn standing(change: &Change, context: &ZoneContext<'_>, marks: Vec<Mark>) -> Option<Standing> {
+fn current_name(change: &Change, context: &ZoneContext<'_>, marks: Vec<Mark>) -> Option<CurrentName> {
     let foreign_sets: Vec<(RecordSet, Ownership)> = match change.before() {
         Some(before) => before.beside.iter().map(|beside| (beside.set.clone(), beside.ownership.clone())).collect(),
         None => context.foreign_sets.to_vec(),
@@ -345,7 +345,7 @@ fn standing(change: &Change, context: &ZoneContext<'_>, marks: Vec<Mark>) -> Opt
     }
     let former =
         change.before().and_then(|before| before.beside.iter().find_map(|one| before.former_owner(&one.ownership)));
-    Some(Standing { marks, former: former.map(str::to_owned), ..Standing::of_sets(change.owner().clone(), all) })
+    Some(CurrentName { marks, former: former.map(str::to_owned), ..CurrentName::of_sets(change.owner().clone(), all) })
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 //! ```text
 //!   WantedName ──translate──► Group ──┐
 //!                                     ├─ loop ──► Batch ──batch──► requests ──client──► Route 53
-//!   hosted zone ───read────► Standing ┘                   ◄─rejection── the names that were refused
+//!   hosted zone ───read────► CurrentName ┘                   ◄─rejection── the names that were refused
 //! ```
 //!
-//! A `Group` holds the desired record sets of one name, and a `Standing` its stored sets and their owners.
+//! A `Group` holds the desired record sets of one name, and a `CurrentName` its stored sets and their owners.
 //!
 //! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.

@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Content, CurrentZone, Group, Ownership, RecordSet, Standing};
+use mcdns_plan::{Content, CurrentName, CurrentZone, Group, Ownership, RecordSet};
 
 /// The property with the first label of the helper that holds a set.
 const AT: &str = "mcdns/at";
@@ -107,17 +107,17 @@ pub(crate) fn fold(zone: &mut CurrentZone, apex: &OwnerName) {
     let helpers: Vec<_> = helpers.filter(|(_, (owner, _))| owner.is_at_or_below(apex)).collect();
     for (name, (owner, number)) in helpers {
         let Some(helper) = zone.names.remove(&name).filter(|_| !zone.unreadable.contains_key(&owner)) else { continue };
-        let mut standing = match zone.names.remove(&owner) {
-            Some(standing) if standing.ownership == Ownership::Ours => standing,
-            Some(standing) => standing.of_mark_alone(),
-            None => Standing::new(Group::new(owner.clone(), []), Ownership::Ours),
+        let mut current_name = match zone.names.remove(&owner) {
+            Some(current_name) if current_name.ownership == Ownership::Ours => current_name,
+            Some(current_name) => current_name.of_mark_alone(),
+            None => CurrentName::new(Group::new(owner.clone(), []), Ownership::Ours),
         };
         let folded = helper.group.sets().iter().map(|set| fold_set(number, set.clone()));
-        standing.group = Group::new(owner.clone(), standing.group.sets().iter().cloned().chain(folded));
-        standing.marks.extend(helper.marks);
+        current_name.group = Group::new(owner.clone(), current_name.group.sets().iter().cloned().chain(folded));
+        current_name.marks.extend(helper.marks);
         let orphan = helper.group.is_empty().then(|| format!("an ownership record of {name} is left over"));
-        standing.legacy = standing.legacy.or(helper.legacy).or(orphan);
-        zone.names.insert(owner, standing);
+        current_name.legacy = current_name.legacy.or(helper.legacy).or(orphan);
+        zone.names.insert(owner, current_name);
     }
 }
 

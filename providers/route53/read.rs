@@ -75,8 +75,8 @@ pub(crate) fn parse_zone(
     current.names.retain(|name, _| name.is_at_or_below(apex));
     current.unreadable.retain(|name, _| name.is_at_or_below(apex));
     nested::fold(&mut current, apex);
-    for (name, standing) in &current.names {
-        let foreign_sets = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
+    for (name, current_name) in &current.names {
+        let foreign_sets = current_name.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
         let foreign_sets: Vec<_> = foreign_sets.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
         if !foreign_sets.is_empty() {
             parsed.foreign_sets.insert(name.clone(), foreign_sets);
@@ -139,8 +139,8 @@ pub(crate) async fn name(
         listing.fetch(marker).await?;
     }
     let parsed = parse_zone(registry, apex, &listing.all(), checks);
-    let is_fully_owned = parsed.current.names.get(owner).is_none_or(|standing| {
-        standing.ownership == Ownership::Ours && standing.beside.is_empty() && standing.legacy.is_none()
+    let is_fully_owned = parsed.current.names.get(owner).is_none_or(|current_name| {
+        current_name.ownership == Ownership::Ours && current_name.beside.is_empty() && current_name.legacy.is_none()
     });
     if is_fully_owned {
         return Ok(Some(parsed));
@@ -154,9 +154,9 @@ pub(crate) async fn name(
         return Ok(None);
     }
     let parsed = parse_zone(registry, apex, &listing.all(), checks);
-    let unowned = parsed.current.names.get(owner).is_some_and(|standing| {
-        standing.ownership != Ownership::Ours
-            && standing.all_sets().any(|(_, ownership)| *ownership == Ownership::Unowned)
+    let unowned = parsed.current.names.get(owner).is_some_and(|current_name| {
+        current_name.ownership != Ownership::Ours
+            && current_name.all_sets().any(|(_, ownership)| *ownership == Ownership::Unowned)
     });
     Ok((!unowned).then_some(parsed))
 }

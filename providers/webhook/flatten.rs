@@ -12,7 +12,7 @@ use std::{
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
-use mcdns_plan::{Change, Content, CurrentZone, Group, Ownership, RecordSet, Standing, WantedName, level};
+use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, WantedName, level};
 use mcdns_publish::{
     Applied, ApplyReport, Batch, Capabilities, Drift, Outcome, PublishError, Publisher, RoutedName, Translation,
     Unpublishable, apply_changes, lease::LeaseStore, limits::ZoneLimits,
@@ -54,7 +54,7 @@ impl Fallback {
 
 impl Fallbacks {
     fn of(apex: &OwnerName, zone: &CurrentZone) -> Self {
-        let owned = zone.names.iter().filter(|(_, standing)| is_owned(standing));
+        let owned = zone.names.iter().filter(|(_, current_name)| is_owned(current_name));
         Self(owned.filter_map(|(name, one)| Some((name.clone(), Fallback::of(apex, &one.group)?))).collect())
     }
 
@@ -113,7 +113,7 @@ impl Flattening {
         }
         for (name, outcome) in &report.outcomes {
             match outcome {
-                Outcome::Done(Some(standing)) => zone.names.insert(name.clone(), (**standing).clone()),
+                Outcome::Done(Some(current_name)) => zone.names.insert(name.clone(), (**current_name).clone()),
                 Outcome::Done(None) => zone.names.remove(name),
                 _ => None,
             };
@@ -139,21 +139,21 @@ impl Flattening {
             }
         }
         for outcome in report.outcomes.values_mut() {
-            if let Outcome::Done(Some(standing)) = outcome {
-                show_cname(apex, standing);
+            if let Outcome::Done(Some(current_name)) = outcome {
+                show_cname(apex, current_name);
             }
         }
         Ok(report)
     }
 }
 
-fn is_owned(standing: &Standing) -> bool {
-    standing.ownership == Ownership::Ours && standing.former.is_none()
+fn is_owned(current_name: &CurrentName) -> bool {
+    current_name.ownership == Ownership::Ours && current_name.former.is_none()
 }
 
-fn show_cname(apex: &OwnerName, standing: &mut Standing) {
-    if let Some(fallback) = Fallback::of(apex, &standing.group).filter(|_| is_owned(standing)) {
-        standing.group = fallback.cname;
+fn show_cname(apex: &OwnerName, current_name: &mut CurrentName) {
+    if let Some(fallback) = Fallback::of(apex, &current_name.group).filter(|_| is_owned(current_name)) {
+        current_name.group = fallback.cname;
     }
 }
 
@@ -175,7 +175,7 @@ fn with_stored_before(apex: &OwnerName, change: &Change, zone: &CurrentZone) -> 
 fn outcomes(
     Applied { done, refused, unknown, left, error, .. }: Applied,
 ) -> impl Iterator<Item = (OwnerName, Outcome)> {
-    let done = done.into_iter().map(|(name, standing)| (name, Outcome::Done(standing.map(Box::new))));
+    let done = done.into_iter().map(|(name, current_name)| (name, Outcome::Done(current_name.map(Box::new))));
     done.chain(refused.into_iter().map(|(name, message)| (name, Outcome::Refused(message))))
         .chain(unknown.into_iter().map(|(name, message)| (name, Outcome::Unknown(message))))
         .chain(left.into_iter().filter_map(move |name| Some((name, Outcome::Left(error.clone()?)))))
@@ -223,12 +223,12 @@ impl Publisher for Flattening {
             // planner may have to skip the copy's own name, and a rewrite of any target updates the copy too.
             for outdated in fallbacks.updates(&zone).collect::<Vec<_>>() {
                 for name in fallbacks.chain(outdated.owner()) {
-                    if let Some(standing) = zone.names.get_mut(name).filter(|standing| is_owned(standing)) {
-                        standing.legacy = Some(format!("the copy at {} is outdated", outdated.owner()));
+                    if let Some(current_name) = zone.names.get_mut(name).filter(|current_name| is_owned(current_name)) {
+                        current_name.legacy = Some(format!("the copy at {} is outdated", outdated.owner()));
                     }
                 }
             }
-            zone.names.values_mut().for_each(|standing| show_cname(apex, standing));
+            zone.names.values_mut().for_each(|current_name| show_cname(apex, current_name));
             Ok(zone)
         })
     }

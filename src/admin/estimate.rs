@@ -13,7 +13,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Engine, PublishingEstimate, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation};
 use mcdns_model::{check::OneLine, units::TimeSpan};
 use mcdns_plan::{
-    Content, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Standing, Urgency, active_targets,
+    Content, CurrentName, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Urgency, active_targets,
     level, plan, type_family, urgencies,
 };
 use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
@@ -87,7 +87,7 @@ pub(crate) fn simulate(
             {
                 automatic.insert(owner.clone());
             }
-            current.extend(old.map(|group| Standing::new(group, Ownership::Ours)));
+            current.extend(old.map(|group| CurrentName::new(group, Ownership::Ours)));
             desired.extend(new.map(|group| (owner.clone(), Desired::Group { group, reason: String::new() })));
         }
         let plan = plan(publisher.name(), apex, &CurrentZone::new(current), &desired, destination.options);

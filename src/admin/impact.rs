@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_engine::{PoolFault, WorkloadState};
-use mcdns_model::{ClusterName, ObjectRef, RecordId, Timestamp, check::Severity, health::Standing};
+use mcdns_model::{ClusterName, ObjectRef, RecordId, Timestamp, check::Severity, health::Participation};
 use mcdns_runtime::internal::{Audience, ProblemList, TOGETHER_MILLIS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -150,7 +150,9 @@ pub(crate) fn all(health: &Health, problems: &ProblemList, audience: &Audience, 
 /// Returns the outages of clusters that are unready and not cordoned. With a namespace, only its workloads count.
 pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timestamp) -> Vec<Impact> {
     let mut by_place = BTreeMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
-    for (name, cluster) in health.clusters.iter().filter(|(_, cluster)| cluster.standing != Standing::Cordoned) {
+    for (name, cluster) in
+        health.clusters.iter().filter(|(_, cluster)| cluster.participation != Participation::Cordoned)
+    {
         if let Some(since) = cluster.unready_since {
             by_place.entry(cluster.region.as_deref().unwrap_or(name)).or_default().push((since, name));
         }
@@ -280,7 +282,8 @@ impl Outage {
 
     /// Describes unready clusters. Several that make up a whole region are named by that region.
     fn of_clusters(mut self, health: &Health, now: Timestamp) -> Impact {
-        let is_past_grace = |name| health.clusters.get(name).is_some_and(|one| one.standing == Standing::Withdrawn);
+        let is_past_grace =
+            |name| health.clusters.get(name).is_some_and(|one| one.participation == Participation::Withdrawn);
         let is_down = self.clusters.iter().any(is_past_grace);
         if is_down || self.workloads.values().any(|effect| *effect == Effect::Down) {
             self.severity = Severity::Error;

@@ -6,7 +6,7 @@ use mcdns_engine::{ClusterState, NameState};
 use mcdns_model::{
     Timestamp,
     check::checklist::{Check, ScopeVerdicts, Verdict},
-    health::{Health, Standing},
+    health::{Health, Participation},
 };
 use mcdns_runtime::{
     State,
@@ -241,11 +241,11 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
         let condition = cluster.fact().ready.as_ref().or(cluster.fact().offline.as_ref());
         ClusterSummary {
             name: name.to_owned(),
-            status: match cluster.standing {
-                Standing::Cordoned => ClusterStatus::Cordoned,
-                Standing::Withdrawn => ClusterStatus::Down,
-                Standing::InGrace { .. } => ClusterStatus::InGrace,
-                Standing::Counted => ClusterStatus::Ready,
+            status: match cluster.participation {
+                Participation::Cordoned => ClusterStatus::Cordoned,
+                Participation::Withdrawn => ClusterStatus::Down,
+                Participation::InGrace { .. } => ClusterStatus::InGrace,
+                Participation::Counted => ClusterStatus::Ready,
             },
             health: match cluster.health {
                 Health::Ready => "Ready",

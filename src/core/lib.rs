@@ -85,7 +85,11 @@ pub mod dns {
 
 /// The readiness of clusters, and the grace period.
 pub mod health {
-    pub use mcdns_model::health::{Health, Monitor, ProbeOutcome, Standing, Thresholds, Verdict, VerdictCondition};
+    /// The released name of [`Participation`].
+    pub use mcdns_model::health::Participation as Standing;
+    pub use mcdns_model::health::{
+        Health, Monitor, Participation, ProbeOutcome, Thresholds, Verdict, VerdictCondition,
+    };
 }
 
 /// What sources observe.
@@ -107,11 +111,13 @@ pub mod model {
 /// The changes that publishers apply.
 pub mod plan {
     pub use mcdns_model::steering::ClusterTarget;
+    /// The released name of [`CurrentName`].
+    pub use mcdns_plan::CurrentName as Standing;
     pub use mcdns_plan::{
-        Beside, Change, Content, CurrentZone, Desired, Group, Guard, GuardOptions, HeldChanges, HeldWhy,
+        Beside, Change, Content, CurrentName, CurrentZone, Desired, Group, Guard, GuardOptions, HeldChanges, HeldWhy,
         Infrastructure, ManagerId, ManagerIdError, Mark, Omission, Ownership, Plan, PlanOptions, PlanReport, Policy,
-        RecordSet, RoutedSet, SkipReason, Skipped, Standing, WantedName, World, plan, plan_names, plan_with_omissions,
-        to_json, to_markdown, to_text, type_family,
+        RecordSet, RoutedSet, SkipReason, Skipped, WantedName, World, plan, plan_names, plan_with_omissions, to_json,
+        to_markdown, to_text, type_family,
     };
 }
 

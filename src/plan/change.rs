@@ -1,7 +1,7 @@
 //! The types of a plan for one zone at a DNS provider: changes, skipped names, and changes that the deletion guard
 //! holds.
 //!
-//! A `Group` is all record sets of one name. A `Standing` is a name's current record sets with their ownership.
+//! A `Group` is all record sets of one name. A `CurrentName` is a name's current record sets with their ownership.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use mcdns_model::check::FindingCode;
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 use sha2::{Digest, Sha256};
 
-use super::{Group, Ownership, Standing, group::describe};
+use super::{CurrentName, Group, Ownership, group::describe};
 
 /// An atomic change of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub enum Change {
     /// ownership records are written.
     Replace {
         /// The current records: owned by this installation, or [`Ownership::Unowned`] if they are being adopted.
-        before: Standing,
+        before: CurrentName,
         /// The desired records.
         after: Group,
         /// Human-readable reason for the change.
@@ -35,7 +35,7 @@ pub enum Change {
     /// Deletes `before.group` and its ownership records.
     Delete {
         /// The current records that this installation owns.
-        before: Standing,
+        before: CurrentName,
         /// Human-readable reason for the change.
         reason: String,
     },
@@ -138,7 +138,7 @@ impl Change {
     }
 
     /// The current records.
-    pub fn before(&self) -> Option<&Standing> {
+    pub fn before(&self) -> Option<&CurrentName> {
         match self {
             Self::Create { .. } => None,
             Self::Replace { before, .. } | Self::Delete { before, .. } => Some(before),

@@ -1,4 +1,4 @@
-//! Computes the plan for a zone at a DNS provider, from each name's current state (`Standing`) and desired records.
+//! Computes the plan for a zone at a DNS provider, from each name's current state (`CurrentName`) and desired records.
 
 mod name;
 
@@ -12,7 +12,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use serde::{Deserialize, Serialize};
 
 use self::name::NamePlanner;
-use super::{Change, Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+use super::{Change, Content, CurrentName, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped};
 
 /// The desired records of one name, in the provider's form.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,7 +106,7 @@ pub fn plan_with_omissions<'a>(
     let (mut changes, mut skipped) = (Vec::new(), Vec::new());
     for owner in names {
         let mut skip = |why| skipped.push(Skipped { owner: owner.clone(), why });
-        let empty = Standing::new(Group::new(owner.clone(), []), Ownership::Unowned);
+        let empty = CurrentName::new(Group::new(owner.clone(), []), Ownership::Unowned);
         let (wanted, reason) = match (current.unreadable.get(owner), desired.get(owner)) {
             (Some(_), None) => continue,
             (Some(error), Some(_)) => {
@@ -162,7 +162,7 @@ pub fn plan_delegated_name(
     if let Some(error) = current.unreadable.get(wanted.owner()) {
         return (None, vec![SkipReason::Unreadable(error.clone())]);
     }
-    let empty = Standing::new(Group::new(wanted.owner().clone(), []), Ownership::Unowned);
+    let empty = CurrentName::new(Group::new(wanted.owner().clone(), []), Ownership::Unowned);
     let mut planner = NamePlanner::new(current.names.get(wanted.owner()).unwrap_or(&empty), wanted, reason, options);
     planner.manages_delegation = true;
     for &record_type in frozen {
@@ -193,7 +193,7 @@ fn foreign_delegation<'a>(
 /// The ancestor at which another writer has a DNAME record, which hides all names below it (RFC 6672 section 2.4).
 fn foreign_dname(zone: &OwnerName, current: &CurrentZone, owner: &OwnerName) -> Option<OwnerName> {
     iter::successors(owner.parent(), OwnerName::parent).take_while(|name| name.is_at_or_below(zone)).find(|name| {
-        let mut sets = current.names.get(name).into_iter().flat_map(Standing::all_sets);
+        let mut sets = current.names.get(name).into_iter().flat_map(CurrentName::all_sets);
         sets.any(|(set, ownership)| set.record_type == RecordType::DNAME && *ownership != Ownership::Ours)
     })
 }

@@ -40,7 +40,7 @@ pub enum Ownership {
 /// The current state of one name: its record sets and their ownership, as read from the provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Standing {
+pub struct CurrentName {
     /// The sets with this `ownership`. Empty if only an ownership record is left.
     pub group: Group,
     /// The owner of `group`.
@@ -65,7 +65,7 @@ pub struct Standing {
     pub revision: Option<u64>,
 }
 
-/// A record set whose owner differs from that of [`Standing::group`] at the same name.
+/// A record set whose owner differs from that of [`CurrentName::group`] at the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Beside {
     /// The set.
@@ -89,7 +89,7 @@ pub struct Mark {
 pub struct CurrentZone {
     apex: Option<OwnerName>,
     /// Every name that has records or an orphaned ownership record. The names of ownership records are not included.
-    pub names: BTreeMap<OwnerName, Standing>,
+    pub names: BTreeMap<OwnerName, CurrentName>,
     /// Names that could not be read, with the reason. They are not in `names`, and are never changed.
     pub unreadable: BTreeMap<OwnerName, String>,
 }
@@ -145,7 +145,7 @@ impl fmt::Display for Ownership {
     }
 }
 
-impl Standing {
+impl CurrentName {
     /// Groups a name's sets by owner. `group` gets this installation's sets, else those of the first other owner, else
     /// the unowned sets. The rest go into `beside`.
     pub fn of_sets(owner: OwnerName, sets: impl IntoIterator<Item = (RecordSet, Ownership)>) -> Self {
@@ -171,7 +171,7 @@ impl Standing {
     /// Returns the previous writer's name if the sets with this `ownership` have yet to be taken over from it.
     ///
     /// A takeover can proceed type by type. Before it starts, the previous writer's sets are `Ownership::Ours`, with
-    /// [`Standing::former`] set. Once a set is taken over, the remaining sets are in `beside`, as `Ownership::Foreign`.
+    /// [`CurrentName::former`] set. Once a set is taken over, the remaining sets are in `beside`, as `Ownership::Foreign`.
     pub fn former_owner(&self, ownership: &Ownership) -> Option<&str> {
         let former = self.former.as_deref()?;
         let is_former = |ownership: &Ownership| matches!(ownership, Ownership::Foreign(owner) if owner == former);
@@ -199,7 +199,7 @@ impl Standing {
 
 impl CurrentZone {
     /// A zone with these names.
-    pub fn new(states: impl IntoIterator<Item = Standing>) -> Self {
+    pub fn new(states: impl IntoIterator<Item = CurrentName>) -> Self {
         let names = states.into_iter().map(|state| (state.group.owner().clone(), state));
         Self { names: names.collect(), ..Self::default() }
     }

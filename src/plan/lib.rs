@@ -3,11 +3,11 @@
 //! ```text
 //!   Engine ──► WantedName ──(publisher: translate)──► Group ─┐
 //!              RRsets and their origins                      ├─ plan ─► Plan ─► guard ─► apply
-//!   publisher: read ──────────────────────────────► Standing ┘          Change { before, after, reason }
+//!   publisher: read ───────────────────────────► CurrentName ┘          Change { before, after, reason }
 //! ```
 //!
 //! A [`Group`] is one owner name with all its types and set identifiers. It changes atomically, so a change of type is
-//! one [`Change::Replace`]. A type that cannot be published or has another owner is skipped alone. A [`Standing`] is
+//! one [`Change::Replace`]. A type that cannot be published or has another owner is skipped alone. A [`CurrentName`] is
 //! the current state of a name: its records and their ownership. The publisher reads and writes ownership records, and
 //! the plan decides which records may change.
 //!
@@ -36,7 +36,7 @@ pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_delegated_n
 pub use group::{Content, Group, RecordSet, type_family};
 pub use guard::{Guard, GuardOptions, World};
 
-pub use current::{Beside, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership, Standing};
+pub use current::{Beside, CurrentName, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership};
 pub use desired::{Infrastructure, RoutedSet, WantedName};
 pub use render::{PlanReport, to_json, to_markdown, to_text};
 pub use urgency::{RateLimit, Urgency, active_targets, level, urgencies};

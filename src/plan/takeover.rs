@@ -3,11 +3,11 @@
 
 use mcdns_dns::RecordType;
 
-use super::{Change, Content, Group, Ownership, RecordSet, Standing, type_family};
+use super::{Change, Content, CurrentName, Group, Ownership, RecordSet, type_family};
 
 /// Returns each set that `change` would delete or strip of its routing, with its former owner (empty if it has none).
 pub(super) fn discarded<'a>(
-    current: &'a Standing,
+    current: &'a CurrentName,
     change: &'a Change,
 ) -> impl Iterator<Item = (&'a RecordSet, &'a str)> {
     current.all_sets().filter_map(move |(set, ownership)| {

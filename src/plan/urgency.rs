@@ -115,7 +115,7 @@ mod tests {
     use rstest::rstest;
 
     use super::*;
-    use crate::{Ownership, RecordSet, Standing};
+    use crate::{CurrentName, Ownership, RecordSet};
 
     fn apex() -> OwnerName {
         "test".parse().expect("a name")
@@ -128,7 +128,7 @@ mod tests {
             let data = data.split(' ').map(|one| parse_rdata_text(record_type, one, &apex()).expect("RDATA"));
             Some(Group::new(format!("{owner}.test").parse().expect("a name"), [RecordSet::data(record_type, 60, data)]))
         };
-        let (before, reason) = (Standing::new(group(before).expect("records"), Ownership::Ours), String::new());
+        let (before, reason) = (CurrentName::new(group(before).expect("records"), Ownership::Ours), String::new());
         match group(after) {
             Some(after) => Change::Replace { before, after, reason },
             None => Change::Delete { before, reason },

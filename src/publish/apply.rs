@@ -14,7 +14,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Change, ManagerId, Standing};
+use mcdns_plan::{Change, CurrentName, ManagerId};
 use tracing::Instrument;
 
 use crate::{Batch, Leadership, Outcome, PublishError, Publisher};
@@ -23,7 +23,7 @@ use crate::{Batch, Leadership, Outcome, PublishError, Publisher};
 #[derive(Debug, Clone, Default)]
 pub struct Applied {
     /// The applied names, with the records that the provider now has.
-    pub done: BTreeMap<OwnerName, Option<Standing>>,
+    pub done: BTreeMap<OwnerName, Option<CurrentName>>,
     /// The refused names, with the provider's error message.
     pub refused: BTreeMap<OwnerName, String>,
     /// The names whose result is unknown, with the provider's error message. They must be read again.
@@ -68,8 +68,8 @@ pub async fn apply_changes(
                 for change in batch.changes {
                     let owner = change.owner().clone();
                     match outcomes.remove(&owner) {
-                        Some(Outcome::Done(standing)) => {
-                            applied.done.insert(owner, standing.map(|standing| *standing));
+                        Some(Outcome::Done(current_name)) => {
+                            applied.done.insert(owner, current_name.map(|current_name| *current_name));
                         }
                         Some(Outcome::Refused(message)) => {
                             applied.refused.insert(owner, message);

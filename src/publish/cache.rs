@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Change, CurrentZone, Group, Ownership, Standing};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership};
 
 use crate::{
     PublishError, Scope,
@@ -152,9 +152,9 @@ impl ProviderCache {
         (self.current, self.is_listing_fresh) = (Some(listing), false);
     }
 
-    pub(crate) fn update(&mut self, owner: &OwnerName, existing: Option<Standing>) {
+    pub(crate) fn update(&mut self, owner: &OwnerName, existing: Option<CurrentName>) {
         let Some(current) = &mut self.current else { return };
-        let count = |one: Option<&Standing>| usize::from(one.is_some_and(|one| one.ownership == Ownership::Ours));
+        let count = |one: Option<&CurrentName>| usize::from(one.is_some_and(|one| one.ownership == Ownership::Ours));
         self.published += count(existing.as_ref());
         if let Some(own) =
             existing.as_ref().filter(|one| self.referrers.is_complete && one.ownership == Ownership::Ours)

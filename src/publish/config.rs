@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::steering::Target;
-use mcdns_plan::{Change, Content, CurrentZone, Group, ManagerId, PlanOptions, RecordSet, Standing, type_family};
+use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, ManagerId, PlanOptions, RecordSet, type_family};
 
 use crate::{Neighbour, Publisher, delegation::Cuts, records::target_rdata};
 
@@ -42,7 +42,7 @@ impl ZoneConfig {
         let mut types = group.sets().iter().map(|set| set.record_type);
         let kind =
             types.find(|kind| *kind == RecordType::DNAME || *kind == RecordType::NS && *group.owner() != self.apex)?;
-        let mut existing = current.names.get(group.owner()).into_iter().flat_map(Standing::all_sets);
+        let mut existing = current.names.get(group.owner()).into_iter().flat_map(CurrentName::all_sets);
         existing.all(|(set, _)| set.record_type != kind).then_some(kind)
     }
 

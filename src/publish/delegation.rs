@@ -13,7 +13,7 @@ use std::{
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_address};
 use mcdns_engine::ServedView;
 use mcdns_model::view::is_private;
-use mcdns_plan::{CurrentZone, Standing};
+use mcdns_plan::{CurrentName, CurrentZone};
 use tokio::sync::watch;
 
 pub(crate) use self::plan::Planner;
@@ -93,7 +93,12 @@ impl Cuts {
 
 /// Whether a name has NS records.
 pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
-    current.names.get(name).into_iter().flat_map(Standing::all_sets).any(|(set, _)| set.record_type == RecordType::NS)
+    current
+        .names
+        .get(name)
+        .into_iter()
+        .flat_map(CurrentName::all_sets)
+        .any(|(set, _)| set.record_type == RecordType::NS)
 }
 
 /// Filters a name server's RRset for use as glue. Loopback and private addresses are dropped unless the settings or the

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet, Standing, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet, WantedName};
 
 use crate::{
     ApplyReport, Batch, Capabilities, PublishError, Publisher, Scope, Unpublishable,
@@ -59,8 +59,8 @@ fn group(label: &str, host: u8) -> Group {
     Group::new(name(label), [RecordSet::data(RecordType::A, 60, [vec![192, 0, 2, host].into()])])
 }
 
-fn published(label: &str) -> Standing {
-    Standing::new(group(label, 1), Ownership::Ours)
+fn published(label: &str) -> CurrentName {
+    CurrentName::new(group(label, 1), Ownership::Ours)
 }
 
 pub(crate) fn config() -> ZoneConfig {

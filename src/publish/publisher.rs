@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::OwnerName;
 use mcdns_model::traffic::AddedField;
-use mcdns_plan::{Change, CurrentZone, Group, ManagerId, RecordSet, Standing, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet, WantedName};
 
 use crate::{
     Budget, Capabilities, Leadership, PublishError, RoutedName, Translation, Unpublishable,
@@ -256,7 +256,7 @@ pub struct ApplyReport {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// The change was applied. Contains the records now at the name, if any.
-    Done(Option<Box<Standing>>),
+    Done(Option<Box<CurrentName>>),
     /// The change was refused, with this error message.
     Refused(String),
     /// The change may have been applied, despite this error message. The name is read again before its next change.
@@ -269,7 +269,7 @@ pub enum Outcome {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReadName {
     /// The records at the name; `None` if there is not even an ownership record.
-    Standing(Option<Box<Standing>>),
+    Standing(Option<Box<CurrentName>>),
     /// Reading one name costs as much as reading the zone.
     Costly,
 }
@@ -299,9 +299,9 @@ impl fmt::Debug for Batch {
 }
 
 impl ApplyReport {
-    /// A report in which everything was done; `standing` gives the result of each change.
-    pub fn all_done(batch: &Batch, standing: impl Fn(&Change) -> Option<Standing>) -> Self {
-        let done = |change: &Change| (change.owner().clone(), Outcome::Done(standing(change).map(Box::new)));
+    /// A report in which everything was done; `current_name` gives the result of each change.
+    pub fn all_done(batch: &Batch, current_name: impl Fn(&Change) -> Option<CurrentName>) -> Self {
+        let done = |change: &Change| (change.owner().clone(), Outcome::Done(current_name(change).map(Box::new)));
         Self { outcomes: batch.changes.iter().map(done).collect(), receipt: None }
     }
 }

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_dns::{RecordType, Rrset, rdata_target};
 use mcdns_engine::NamePolicy;
 use mcdns_model::{Routing, check::shorten};
-use mcdns_plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family};
+use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
 
 use crate::{Capabilities, Unpublishable};
 
@@ -129,7 +129,7 @@ impl RoutedName {
     /// those that are published already come first, then addresses.
     pub(crate) fn largest_part<T>(
         &self,
-        published: Option<&Standing>,
+        published: Option<&CurrentName>,
         convert: impl Fn(&Self) -> Result<T, Unpublishable>,
     ) -> (Option<T>, Vec<Omission>) {
         if let Ok(complete) = convert(self) {

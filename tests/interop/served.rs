@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 use mcdns_core::{answer::Snapshot, dns::Serial};
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use mcdns_skydns::{LeaseLimits, Prefix};
-use mcdns_sources::skydns::{Follower, Options, Standing, State, Tls, open};
+use mcdns_sources::skydns::{Follower, Freshness, Options, State, Tls, open};
 use support::etcd::Etcd;
 
 use crate::PATIENCE;
@@ -39,7 +39,7 @@ impl Served {
     /// Serves what is known, once that is all up to this revision.
     pub async fn catch_up(&self, revision: i64) {
         let mut states = self.follower.states();
-        let wanted = |state: &State| state.standing == Standing::Fresh && state.revision >= revision;
+        let wanted = |state: &State| state.standing == Freshness::Fresh && state.revision >= revision;
         let state = tokio::time::timeout(PATIENCE, states.wait_for(wanted)).await;
         let state = state.expect("in time").expect("a source").clone();
         let with = |snapshot: Snapshot, zone| snapshot.with_other(Arc::new(zone));

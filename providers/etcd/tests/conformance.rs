@@ -87,10 +87,12 @@ impl Subject for EtcdSubject {
             let nobody: ManagerId = "nobody".parse().expect("a manager");
             let reader = Etcd::new("reader", std::slice::from_ref(&self.apex), &nobody, &section).expect("settings");
             let mut zone = reader.read(&self.apex).await.expect("a successful read");
-            let standing = zone.names.remove(owner);
-            let mut sets: Vec<RecordSet> = standing
+            let current_name = zone.names.remove(owner);
+            let mut sets: Vec<RecordSet> = current_name
                 .iter()
-                .flat_map(|standing| standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours))
+                .flat_map(|current_name| {
+                    current_name.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours)
+                })
                 .map(|(set, _)| set.clone())
                 .collect();
             sets.sort();

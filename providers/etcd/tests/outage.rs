@@ -342,9 +342,9 @@ async fn a_lost_response_is_an_error_and_a_stale_change_has_no_effect() {
     let reason = String::new();
     let replace = Change::Replace { before: *before, after: group("www 60 A 192.0.2.3"), reason };
     let done = etcd.apply(&batch(replace.clone())).await.expect("a report");
-    let Some(Outcome::Done(Some(standing))) = done.outcomes.get(&www) else { panic!("{done:?}") };
+    let Some(Outcome::Done(Some(current_name))) = done.outcomes.get(&www) else { panic!("{done:?}") };
     let Ok(ReadName::Standing(Some(read))) = etcd.read_name(&apex(), &www).await else { panic!("the name is missing") };
-    assert_eq!((&standing.group, standing.revision), (&read.group, read.revision));
+    assert_eq!((&current_name.group, current_name.revision), (&read.group, read.revision));
     let again = etcd.apply(&batch(replace)).await.expect("a report");
     assert!(matches!(again.outcomes.get(&www), Some(Outcome::Unknown(_))), "{again:?}");
     assert!(has_host(&keys(&server).await, "192.0.2.3"));

@@ -1,7 +1,7 @@
 //! Tests the format of keys and values, and that records survive a round trip.
 
 use mcdns_core::{
-    plan::{RecordSet, Standing},
+    plan::{CurrentName, RecordSet},
     steering::Target as SteeringTarget,
 };
 use mcdns_publish::battery::{random_zone, wish};
@@ -129,10 +129,10 @@ fn decode(apex: &OwnerName, pairs: &[Pair]) -> Group {
     let mut reader = crate::read::Reader::new(&codec, apex, &[], 0);
     reader.add_keys(stored.collect());
     let (zone, _) = reader.finish();
-    let standings: Vec<Standing> = zone.names.into_values().collect();
-    let [standing] = &standings[..] else { panic!("{} names", standings.len()) };
-    assert_eq!((&standing.ownership, &standing.legacy), (&Ownership::Ours, &None), "{standing:?}");
-    standing.group.clone()
+    let current_names: Vec<CurrentName> = zone.names.into_values().collect();
+    let [current_name] = &current_names[..] else { panic!("{} names", current_names.len()) };
+    assert_eq!((&current_name.ownership, &current_name.legacy), (&Ownership::Ours, &None), "{current_name:?}");
+    current_name.group.clone()
 }
 
 #[test]

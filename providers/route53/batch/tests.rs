@@ -18,9 +18,9 @@ fn group(owner: &str, addresses: &[u8]) -> Group {
     Group::new(name(owner), [set])
 }
 
-fn standing(group: Group) -> Standing {
+fn current_name(group: Group) -> CurrentName {
     let marks = registry().marks(&name("example.com"), &group).expect("marks");
-    Standing { marks, ..Standing::new(group, Ownership::Ours) }
+    CurrentName { marks, ..CurrentName::new(group, Ownership::Ours) }
 }
 
 fn part(change: &Change, limits: Limits) -> Result<NameChange, String> {
@@ -62,7 +62,7 @@ fn a_new_name_is_created_with_its_ownership_record() {
 
 #[test]
 fn a_replacement_deletes_the_old_set_and_keeps_the_ownership_record() {
-    let before = standing(group("www.example.com", &[1, 2]));
+    let before = current_name(group("www.example.com", &[1, 2]));
     let change = Change::Replace { before, after: group("www.example.com", &[2, 3]), reason: String::new() };
     let part = part(&change, LIMITS).expect("a part");
     let expected = ["DELETE A www.example.com. 192.0.2.1 192.0.2.2", "CREATE A www.example.com. 192.0.2.2 192.0.2.3"];
@@ -72,7 +72,7 @@ fn a_replacement_deletes_the_old_set_and_keeps_the_ownership_record() {
 
 #[test]
 fn a_deletion_removes_the_ownership_record_and_keeps_foreign_sets() {
-    let mut before = standing(group("www.example.com", &[1]));
+    let mut before = current_name(group("www.example.com", &[1]));
     let foreign = RecordSet::data(mcdns_core::dns::RecordType::TXT, 60, [Box::from(*b"\x01x")]);
     before.beside.push(mcdns_core::plan::Beside { set: foreign.clone(), ownership: Ownership::Unowned });
     let part = part(&Change::Delete { before, reason: String::new() }, LIMITS).expect("a part");
@@ -93,7 +93,7 @@ fn a_legacy_ownership_record_is_deleted_as_stored() {
     let text = b"heritage=external-dns,external-dns/owner=prod,external-dns/resource=crd/dns/web";
     let data: Box<[u8]> = std::iter::once(u8::try_from(text.len()).expect("short")).chain(*text).collect();
     let old = RecordSet::data(mcdns_core::dns::RecordType::TXT, 300, [data]);
-    let mut before = Standing::new(group.clone(), Ownership::Ours);
+    let mut before = CurrentName::new(group.clone(), Ownership::Ours);
     before.marks = vec![Mark { owner: name("a-www.example.com"), set: old }];
     let change = Change::Replace { before, after: group, reason: String::new() };
     let lines = lines(&part(&change, LIMITS).expect("a part"));
@@ -114,7 +114,7 @@ fn an_oversized_change_replaces_only_the_sets_that_differ() {
         let group = group("www.example.com", addresses);
         Group::new(group.owner().clone(), group.sets().iter().cloned().chain([aaaa.clone()]))
     };
-    let change = Change::Replace { before: standing(with(&[1])), after: with(&[2]), reason: String::new() };
+    let change = Change::Replace { before: current_name(with(&[1])), after: with(&[2]), reason: String::new() };
     assert_eq!(part(&change, LIMITS).expect("a part").changes.len(), 4);
     let small = Limits { records: 2, ..LIMITS };
     assert_eq!(
@@ -131,7 +131,7 @@ fn a_deletion_repeats_the_stored_text_exactly() {
     let mut raw = encode(&name("c.example.com"), &set).expect("a set");
     raw.resource_records.as_mut().expect("records")[0].value = "Other.Example.NET".to_owned();
     let stored_forms = StoredForms::from([((name("c.example.com"), set.clone()), raw)]);
-    let before = standing(Group::new(name("c.example.com"), [set]));
+    let before = current_name(Group::new(name("c.example.com"), [set]));
     let context =
         ZoneContext { stored_forms: &stored_forms, foreign_sets: &[], checks: &BTreeMap::new(), is_leased: false };
     let change = Change::Delete { before, reason: String::new() };
@@ -176,11 +176,11 @@ fn packing_is_within_five_percent_of_the_optimum() {
 #[test]
 fn a_request_deletes_before_it_creates() {
     let replace = Change::Replace {
-        before: standing(group("a.example.com", &[1])),
+        before: current_name(group("a.example.com", &[1])),
         after: group("a.example.com", &[2]),
         reason: String::new(),
     };
-    let delete = Change::Delete { before: standing(group("b.example.com", &[1])), reason: String::new() };
+    let delete = Change::Delete { before: current_name(group("b.example.com", &[1])), reason: String::new() };
     let parts = [part(&replace, LIMITS).expect("a part"), part(&delete, LIMITS).expect("a part")];
     let actions: Vec<ChangeAction> = changes(&parts).into_iter().map(|change| change.action).collect();
     assert_eq!(actions, [ChangeAction::Delete, ChangeAction::Delete, ChangeAction::Delete, ChangeAction::Create]);

@@ -124,8 +124,10 @@ impl Checks {
 
     /// Protects from deletion the checks that are used by foreign sets, or by sets with an explicit check ID.
     fn pin(&mut self, sets: &[ResourceRecordSet], zone: &CurrentZone, known: &Descriptions) {
-        let owned =
-            zone.ours().filter_map(|name| zone.names.get(name)).flat_map(|standing| descriptions(&standing.group));
+        let owned = zone
+            .ours()
+            .filter_map(|name| zone.names.get(name))
+            .flat_map(|current_name| descriptions(&current_name.group));
         let mut uses: BTreeMap<&String, usize> = BTreeMap::new();
         for description in owned {
             *uses.entry(description).or_default() += 1;
@@ -157,7 +159,7 @@ impl Checks {
 
     /// The next checks to delete. Retired ones come first, so that few are retired at any time.
     fn unused(&self, zone: &CurrentZone) -> Vec<String> {
-        let groups = zone.names.values().map(|standing| &standing.group);
+        let groups = zone.names.values().map(|current_name| &current_name.group);
         let used: BTreeSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
         let all = self.existing.intersection(&self.retired).chain(self.existing.difference(&self.retired));
         all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(MAX_DELETIONS).cloned().collect()

@@ -348,5 +348,5 @@ async fn a_name_shares_a_batch_with_its_ownership_records() {
     }
     let group: fn(&Group) -> bool = |group| group.sets().len() == 2;
     let read = writer.publisher.read(&name(APEX)).await.expect("a zone");
-    assert!(read.names.values().all(|standing| group(&standing.group)));
+    assert!(read.names.values().all(|current_name| group(&current_name.group)));
 }

@@ -127,7 +127,11 @@ async fn foreign_sets_are_kept_whatever_their_routing() {
     assert_eq!(property("p0.example.com", "aws/weight").as_deref(), Some("10"));
     assert_eq!(property("p3.example.com", "aws/multi-value-answer").as_deref(), Some(""));
     assert_eq!(property("p7.example.com", "aws/geoproximity-coordinates").as_deref(), Some("45.0,-90.0"));
-    assert!(read.names.values().all(|standing| standing.ownership == Ownership::Unowned && standing.legacy.is_none()));
+    assert!(
+        read.names
+            .values()
+            .all(|current_name| current_name.ownership == Ownership::Unowned && current_name.legacy.is_none())
+    );
     writer.converge(&Wishes::default()).await;
     assert_eq!(fixture.service.records(&fixture.zone), before);
 }
@@ -234,8 +238,8 @@ async fn ownership_can_be_written_in_the_external_dns_format() {
         fixture.marks().iter().map(|mark| mark.split(' ').next().unwrap_or_default().to_owned()).collect();
     assert_eq!(marks, ["txt.a-www.example.com.", "txt.a-any.w.example.com."]);
     let read = writer.publisher.read_name(&name(APEX), &name("www.example.com")).await.expect("an answer");
-    let mcdns_publish::ReadName::Standing(Some(standing)) = read else { panic!("{read:?}") };
-    assert_eq!(standing.ownership, Ownership::Ours);
+    let mcdns_publish::ReadName::Standing(Some(current_name)) = read else { panic!("{read:?}") };
+    assert_eq!(current_name.ownership, Ownership::Ours);
     // Returning to the default format rewrites only the ownership records.
     let mut writer = fixture.writer(&json!({"ownership": {"prefix": "txt.", "wildcardReplacement": "any"}}));
     let step = writer.converge(&desired(&["*.w 60 A 192.0.2.1", "www 60 A 192.0.2.1"])).await;

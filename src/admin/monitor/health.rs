@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_engine::{ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, health, health::Standing};
+use mcdns_model::{ClusterName, RecordId, Timestamp, health, health::Participation};
 use mcdns_runtime::internal::Commit;
 
 use super::samples::SPAN_SECONDS;
@@ -25,7 +25,7 @@ pub(crate) struct Health {
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterHealth {
     pub(crate) region: Option<Arc<str>>,
-    pub(crate) standing: Standing,
+    pub(crate) participation: Participation,
     /// `None` while it is ready.
     pub(crate) unready_since: Option<Timestamp>,
     /// The reason in its Ready condition.
@@ -184,7 +184,7 @@ impl Health {
             let condition = state.fact().ready.as_ref().or(state.fact().offline.as_ref());
             let cluster = ClusterHealth {
                 region: state.locality.region.as_deref().map(Arc::from),
-                standing: state.standing,
+                participation: state.participation,
                 unready_since,
                 reason: condition.and_then(|condition| condition.reason.clone()),
                 has_been_ready: is_ready || known.is_some_and(|known| known.has_been_ready),

@@ -1,7 +1,7 @@
 //! Tests which entries the changes of records and members give, and how the timeline is bounded and restored.
 
 use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{NamespacedName, RecordId, RecordKind, health::Standing};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, health::Participation};
 use proptest::prelude::*;
 
 use super::{query::Filter, *};
@@ -44,7 +44,7 @@ impl World {
     fn new() -> Self {
         let cluster = |region: &str| ClusterHealth {
             region: Some(region.into()),
-            standing: Standing::Counted,
+            participation: Participation::Counted,
             unready_since: None,
             reason: None,
             has_been_ready: true,
@@ -66,7 +66,7 @@ impl World {
     fn lose(&mut self, name: &str) {
         let cluster = self.health.clusters.get_mut(name).unwrap();
         cluster.unready_since = Some(self.now);
-        cluster.standing = Standing::Withdrawn;
+        cluster.participation = Participation::Withdrawn;
         self.recorder.record_members(&mut self.timeline, &self.health, self.now);
     }
 

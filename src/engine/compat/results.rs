@@ -10,7 +10,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     Locality, NamespacedName, RecordKey,
     compat::{ClusterFact, Fact, Object, ObjectKey, Observation, PolicyStatus, ProbeKey, TrafficPolicy, convert},
-    health::{Health, Standing},
+    health::{Health, Participation},
     traffic::{Drain, DrainEffect, DrainStatus},
 };
 
@@ -52,7 +52,7 @@ pub struct ClusterState {
     /// Its health, as the host reports it.
     pub health: Health,
     /// How steering treats its targets.
-    pub standing: Standing,
+    pub standing: Participation,
     /// Whether the cluster is taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Where it is.
@@ -180,7 +180,9 @@ impl From<&TrafficChanges> for crate::TrafficChanges {
 
 impl From<&crate::ClusterState> for ClusterState {
     fn from(state: &crate::ClusterState) -> Self {
-        let crate::ClusterState { ref object, health, standing, cordoned, ref locality, observed, .. } = *state;
+        let crate::ClusterState {
+            ref object, health, participation: standing, cordoned, ref locality, observed, ..
+        } = *state;
         Self { object: Object::shared(object), health, standing, cordoned, locality: locality.clone(), observed }
     }
 }

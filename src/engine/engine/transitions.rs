@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
-use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::Standing, traffic::Family};
+use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::Participation, traffic::Family};
 
 use crate::{
     facts::Facts,
@@ -12,8 +12,11 @@ use crate::{
 /// Names the withdrawn clusters among those that have changed.
 pub(super) fn of_clusters(changed: &[ClusterName], facts: &Facts) -> Option<String> {
     let states = &facts.clusters().states;
-    let lost =
-        join(changed.iter().filter(|name| states.get(*name).is_some_and(|one| one.standing == Standing::Withdrawn)));
+    let lost = join(
+        changed
+            .iter()
+            .filter(|name| states.get(*name).is_some_and(|one| one.participation == Participation::Withdrawn)),
+    );
     (!lost.is_empty()).then(|| format!("{lost} stayed unready for the grace period"))
 }
 

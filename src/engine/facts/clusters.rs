@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_answer::Levels;
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
-    health::{Health, Standing},
+    health::{Health, Participation},
     site::SiteName,
 };
 
@@ -23,7 +23,7 @@ pub struct ClusterState {
     /// Its health, as the host reports it.
     pub health: Health,
     /// How steering treats its targets.
-    pub standing: Standing,
+    pub participation: Participation,
     /// Taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Its region and availability zones.
@@ -77,13 +77,13 @@ impl ClusterState {
 
     /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
-        let standing = |state: &Self| match state.standing {
-            Standing::Counted => 0,
-            Standing::InGrace { .. } => 1,
-            Standing::Withdrawn => 2,
-            Standing::Cordoned => 3,
+        let participation = |state: &Self| match state.participation {
+            Participation::Counted => 0,
+            Participation::InGrace { .. } => 1,
+            Participation::Withdrawn => 2,
+            Participation::Cordoned => 3,
         };
-        standing(self) == standing(other)
+        participation(self) == participation(other)
             && self.locality == other.locality
             && self.observed == other.observed
             && self.fact().labels == other.fact().labels
@@ -130,10 +130,10 @@ impl Clusters {
             let state = ClusterState {
                 object: object.clone(),
                 health,
-                standing: if cordoned {
-                    Standing::Cordoned
+                participation: if cordoned {
+                    Participation::Cordoned
                 } else {
-                    Standing::from_readiness(readiness, first_unready, now, options.grace_seconds)
+                    Participation::from_readiness(readiness, first_unready, now, options.grace_seconds)
                 },
                 cordoned,
                 locality,
@@ -156,9 +156,9 @@ impl Clusters {
 
     /// When the first grace period ends.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        let ends = self.states.values().filter_map(|state| match state.standing {
-            Standing::InGrace { until } => Some(until),
-            Standing::Counted | Standing::Withdrawn | Standing::Cordoned => None,
+        let ends = self.states.values().filter_map(|state| match state.participation {
+            Participation::InGrace { until } => Some(until),
+            Participation::Counted | Participation::Withdrawn | Participation::Cordoned => None,
         });
         ends.min()
     }

@@ -5,7 +5,7 @@ use mcdns_model::{
     ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, shorten},
     discovery::ClusterSetOptions,
-    health::Standing,
+    health::Participation,
 };
 
 use super::Inspector;
@@ -33,11 +33,11 @@ impl Inspector<'_> {
         }
         let exporters = self.facts.discovery().imports.get(default, &import).and_then(|one| one.shared.get(name));
         for (exporter, _) in exporters.into_iter().flatten().filter(|(exporter, _)| !exporter.is_empty()) {
-            let state = match self.facts.clusters().states.get(exporter).map(|state| state.standing) {
+            let state = match self.facts.clusters().states.get(exporter).map(|state| state.participation) {
                 None => "is not the name of a cluster, so it stays in the answer if it is lost",
-                Some(Standing::Withdrawn) => "is down, so it is used only if no working exporter remains",
-                Some(Standing::Cordoned) => "is cordoned, so it is used only if no other exporter remains",
-                Some(Standing::Counted | Standing::InGrace { .. }) => continue,
+                Some(Participation::Withdrawn) => "is down, so it is used only if no working exporter remains",
+                Some(Participation::Cordoned) => "is cordoned, so it is used only if no other exporter remains",
+                Some(Participation::Counted | Participation::InGrace { .. }) => continue,
             };
             hints.push(format!("the exporter {} {state}", shorten(exporter)));
         }

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
-use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions, health::Standing};
+use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions, health::Participation};
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
 use crate::{
@@ -130,10 +130,11 @@ impl Context<'_> {
         rrsets: Vec<Rrset>,
     ) -> Vec<Rrset> {
         let Some(exporters) = import.shared.get(name).filter(|all| all.len() > 1) else { return rrsets };
-        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.standing) {
-            None | Some(Standing::Counted | Standing::InGrace { .. }) => 0,
-            Some(Standing::Withdrawn) => 1,
-            Some(Standing::Cordoned) => 2,
+        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.participation)
+        {
+            None | Some(Participation::Counted | Participation::InGrace { .. }) => 0,
+            Some(Participation::Withdrawn) => 1,
+            Some(Participation::Cordoned) => 2,
         };
         let rank_of = |data: &[u8]| {
             let owners = exporters.iter().filter(|(_, all)| all.contains(data));

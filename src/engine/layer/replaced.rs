@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Diagnostic, Reason, Severity},
-    health::Standing,
+    health::Participation,
     shared::Recent,
 };
 
@@ -89,7 +89,7 @@ impl LayerScope {
             }
             let Resolved { items: written, followed, .. } = model.resolve(cluster, export.addresses, IfDown::Local);
             if let Some(is_in_view) = model.has_any(cluster, export.addresses) {
-                can_serve |= is_in_view && export.has_ready_backend() && state.standing == Standing::Counted;
+                can_serve |= is_in_view && export.has_ready_backend() && state.participation == Participation::Counted;
                 if is_in_view {
                     working.push((cluster.clone(), Box::from(&*written)));
                 }

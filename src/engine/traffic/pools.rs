@@ -11,7 +11,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, ServiceRecordFact, Timestamp,
     discovery::SourceKind,
     export::{EndpointCount, Export},
-    health::Standing,
+    health::Participation,
     level_label,
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
@@ -117,7 +117,7 @@ impl<'a> Evaluator<'a> {
             region: state.locality.region.clone(),
             availability_zones: state.locality.availability_zones.clone(),
         };
-        let pool = Pool::new(location, state.standing);
+        let pool = Pool::new(location, state.participation);
         let (resolved, backends) = match export.and_then(|export| self.follow_export(workload, rules, &export)) {
             Ok(found) => found,
             Err(exclusion) => return (pool.excluded(exclusion), LoadBalancer::default()),
@@ -296,7 +296,7 @@ impl<'a> Evaluator<'a> {
             targets,
             exclusion,
             weight: policy.weights.as_ref().map_or(1, |weights| weights.of_external(target)),
-            ..Pool::new(Location { cluster: name.clone(), region, availability_zones }, Standing::Counted)
+            ..Pool::new(Location { cluster: name.clone(), region, availability_zones }, Participation::Counted)
         }
     }
 
@@ -309,7 +309,7 @@ impl<'a> Evaluator<'a> {
             let Some(name) = list.member() else { return Some((0, false)) };
             let state = self.facts.clusters().states.get(name)?;
             // Without a health check, a withdrawn cluster gets no traffic, so its unknown targets do not matter.
-            if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
+            if state.participation == Participation::Withdrawn && policy.health_check.is_none() {
                 return None;
             }
             // Without Nodes the region may be unknown, and with it the client rule and the tier.

@@ -10,7 +10,7 @@ use mcdns_dns::Ttl;
 
 use crate::{
     ClusterName, HostAddressesFact, LoadBalancerItem,
-    health::Standing,
+    health::Participation,
     steering::{Choice, LoadBalancer, Loopback, Target, TargetProblem},
     traffic::{Backends, BestCluster, Decider, Exclusion, HealthView, Location, Policy, Pool},
 };
@@ -21,7 +21,7 @@ pub struct Candidate<'a> {
     /// The cluster.
     pub cluster: ClusterName,
     /// Whether its targets may be used.
-    pub standing: Standing,
+    pub standing: Participation,
     /// What it holds, or why there is nothing.
     pub offer: Offer<'a>,
 }
@@ -123,7 +123,7 @@ mod tests {
         vec![LoadBalancerItem { ip: Some(ip.into()), hostname: None }]
     }
 
-    fn candidate<'a>(cluster: &str, standing: Standing, items: &'a [LoadBalancerItem]) -> Candidate<'a> {
+    fn candidate<'a>(cluster: &str, standing: Participation, items: &'a [LoadBalancerItem]) -> Candidate<'a> {
         Candidate { cluster: cluster.into(), standing, offer: Offer::LoadBalancer(items) }
     }
 
@@ -132,15 +132,15 @@ mod tests {
         chosen.contributions.into_iter().map(|contribution| contribution.choice).collect()
     }
 
-    const GRACE: Standing = Standing::InGrace { until: Timestamp(0) };
+    const GRACE: Participation = Participation::InGrace { until: Timestamp(0) };
 
     #[test]
     fn grace_keeps_and_its_end_withdraws() {
         let (one, two, three) = (load_balancer("10.0.0.1"), load_balancer("10.0.0.2"), load_balancer("10.0.0.3"));
         let candidates = [
-            candidate("c1", Standing::Counted, &one),
+            candidate("c1", Participation::Counted, &one),
             candidate("c2", GRACE, &two),
-            candidate("c3", Standing::Withdrawn, &three),
+            candidate("c3", Participation::Withdrawn, &three),
         ];
         assert_eq!(choices(&candidates), [Choice::Ready, Choice::KeptInGrace, Choice::Withdrawn]);
     }
@@ -148,7 +148,7 @@ mod tests {
     #[test]
     fn all_down_means_all_up_also_for_those_withdrawn_before() {
         let (one, two) = (load_balancer("10.0.0.1"), load_balancer("10.0.0.2"));
-        let candidates = [candidate("c1", GRACE, &one), candidate("c2", Standing::Withdrawn, &two)];
+        let candidates = [candidate("c1", GRACE, &one), candidate("c2", Participation::Withdrawn, &two)];
         assert_eq!(choices(&candidates), [Choice::KeptAllDown, Choice::KeptAllDown]);
     }
 
@@ -159,26 +159,30 @@ mod tests {
         for (name, candidates, expected) in [
             (
                 "beside a ready one",
-                vec![candidate("c1", Standing::Cordoned, &one), candidate("c2", Standing::Counted, &two)],
+                vec![candidate("c1", Participation::Cordoned, &one), candidate("c2", Participation::Counted, &two)],
                 vec![Choice::Cordoned, Choice::Ready],
             ),
-            ("the last one", vec![candidate("c1", Standing::Cordoned, &one)], vec![Choice::Cordoned]),
+            ("the last one", vec![candidate("c1", Participation::Cordoned, &one)], vec![Choice::Cordoned]),
             (
                 "the others in grace are all that count, and all are down",
-                vec![candidate("c1", Standing::Cordoned, &one), candidate("c2", GRACE, &two)],
+                vec![candidate("c1", Participation::Cordoned, &one), candidate("c2", GRACE, &two)],
                 vec![Choice::Cordoned, Choice::KeptAllDown],
             ),
             (
                 "beside one that was withdrawn and comes back",
-                vec![candidate("c1", Standing::Cordoned, &one), candidate("c2", Standing::Withdrawn, &two)],
+                vec![candidate("c1", Participation::Cordoned, &one), candidate("c2", Participation::Withdrawn, &two)],
                 vec![Choice::Cordoned, Choice::KeptAllDown],
             ),
-            ("without an address", vec![candidate("c1", Standing::Cordoned, &nowhere)], vec![Choice::Cordoned]),
-            ("without a load balancer", vec![candidate("c1", Standing::Cordoned, &[])], vec![Choice::NoLoadBalancer]),
+            ("without an address", vec![candidate("c1", Participation::Cordoned, &nowhere)], vec![Choice::Cordoned]),
+            (
+                "without a load balancer",
+                vec![candidate("c1", Participation::Cordoned, &[])],
+                vec![Choice::NoLoadBalancer],
+            ),
         ] {
             assert_eq!(choices(&candidates), expected, "{name}");
         }
-        let chosen = choose(&[candidate("c1", Standing::Cordoned, &one)], &BTreeMap::new());
+        let chosen = choose(&[candidate("c1", Participation::Cordoned, &one)], &BTreeMap::new());
         assert!(!chosen.all_down && chosen.contributions[0].items.is_empty());
     }
 
@@ -186,7 +190,8 @@ mod tests {
     fn a_ready_cluster_without_addresses_is_none_that_counts() {
         let nowhere = [LoadBalancerItem { ip: None, hostname: Some("lb.test".into()) }];
         let one = load_balancer("10.0.0.1");
-        let candidates = [candidate("c1", Standing::Counted, &nowhere), candidate("c2", Standing::Withdrawn, &one)];
+        let candidates =
+            [candidate("c1", Participation::Counted, &nowhere), candidate("c2", Participation::Withdrawn, &one)];
         assert_eq!(choices(&candidates), [Choice::NoAddress, Choice::KeptAllDown]);
     }
 
@@ -195,7 +200,7 @@ mod tests {
         let items = [LoadBalancerItem { ip: None, hostname: Some("lb.test".into()) }];
         let addresses = vec![IpAddr::from([10, 0, 0, 1]), IpAddr::from([127, 0, 0, 1])];
         let known = BTreeMap::from([(Arc::from("lb.test"), HostAddressesFact { addresses, ttl: None })]);
-        let chosen = choose(&[candidate("c1", Standing::Counted, &items)], &known);
+        let chosen = choose(&[candidate("c1", Participation::Counted, &items)], &known);
         assert_eq!(chosen.contributions[0].addresses, BTreeSet::from([IpAddr::from([10, 0, 0, 1])]));
         assert_eq!(chosen.contributions[0].problems, [TargetProblem::Unreachable("127.0.0.1 of lb.test".into())]);
     }
@@ -205,7 +210,7 @@ mod tests {
         let items = [LoadBalancerItem { ip: None, hostname: Some("lb.test".into()) }];
         let known = HostAddressesFact { addresses: vec![IpAddr::from([10, 0, 0, 1])], ttl: Some(60) };
         let known = BTreeMap::from([(Arc::from("lb.test"), known)]);
-        let chosen = choose(&[candidate("c1", Standing::Counted, &items)], &known);
+        let chosen = choose(&[candidate("c1", Participation::Counted, &items)], &known);
         assert_eq!((chosen.ttl_limit, chosen.contributions[0].addresses.len()), (Some(60), 1));
     }
 }

@@ -8,7 +8,7 @@ use std::{
 use super::{ClusterFact, Diagnostic, ExtensionKind, Object, ObjectKey, Observation, convert, released_object};
 use crate::{
     ClusterName, Inventory, Locality, MemberFacts, Timestamp,
-    health::{Health, Monitor, Standing},
+    health::{Health, Monitor, Participation},
 };
 
 /// The entries of all inventories, and the one that counts for each cluster.
@@ -144,8 +144,8 @@ impl Health {
     }
 }
 
-impl Standing {
-    /// Like [`Standing::from_readiness`], with the readiness that the conditions of `cluster` give.
+impl Participation {
+    /// Like [`Participation::from_readiness`], with the readiness that the conditions of `cluster` give.
     pub fn of(
         cluster: &ClusterFact,
         first_unready: Option<Timestamp>,

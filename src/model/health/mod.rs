@@ -35,7 +35,7 @@ pub enum Health {
 
 /// How a cluster's targets are treated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum Participation {
     /// Ready.
     Counted,
     /// Not Ready, but still in the grace period.
@@ -69,8 +69,8 @@ impl Health {
     }
 }
 
-impl Standing {
-    /// Returns the standing at `now` of a cluster that is not cordoned.
+impl Participation {
+    /// Returns how the targets of a cluster that is not cordoned are treated at `now`.
     ///
     /// The grace period lasts `grace_seconds`. It starts at the earlier of the transition time in `readiness` and
     /// `first_unready`, the time at which this server first saw the cluster unready. It never starts in the future,
@@ -111,21 +111,25 @@ mod tests {
     #[test]
     fn ready_beside_offline_is_ready() {
         let both = cluster(Some(condition(ConditionStatus::True, None)), Some(condition(ConditionStatus::True, None)));
-        assert_eq!(Standing::from_readiness(both.readiness(), None, None, 60), Standing::Counted);
+        assert_eq!(Participation::from_readiness(both.readiness(), None, None, 60), Participation::Counted);
     }
 
     #[test]
     fn grace_counts_from_the_transition_of_ready() {
         let down = cluster(Some(condition(ConditionStatus::False, Some(100_000))), None);
-        let at = |seconds: i64| Standing::from_readiness(down.readiness(), None, Some(Timestamp(seconds * 1000)), 60);
-        assert_eq!(at(159), Standing::InGrace { until: Timestamp(160_000) });
-        assert_eq!(at(160), Standing::Withdrawn);
+        let at =
+            |seconds: i64| Participation::from_readiness(down.readiness(), None, Some(Timestamp(seconds * 1000)), 60);
+        assert_eq!(at(159), Participation::InGrace { until: Timestamp(160_000) });
+        assert_eq!(at(160), Participation::Withdrawn);
     }
 
     #[test]
     fn where_ready_is_gone_offline_starts_the_grace() {
         let gone = cluster(None, Some(condition(ConditionStatus::True, Some(100_000))));
-        assert_eq!(Standing::from_readiness(gone.readiness(), None, Some(Timestamp(161_000)), 60), Standing::Withdrawn);
+        assert_eq!(
+            Participation::from_readiness(gone.readiness(), None, Some(Timestamp(161_000)), 60),
+            Participation::Withdrawn
+        );
     }
 
     #[test]
@@ -133,12 +137,12 @@ mod tests {
         let silent = cluster(Some(condition(ConditionStatus::Unknown, None)), None);
         let first = Some(Timestamp(50_000));
         assert_eq!(
-            Standing::from_readiness(silent.readiness(), first, Some(Timestamp(60_000)), 60),
-            Standing::InGrace { until: Timestamp(110_000) }
+            Participation::from_readiness(silent.readiness(), first, Some(Timestamp(60_000)), 60),
+            Participation::InGrace { until: Timestamp(110_000) }
         );
         assert_eq!(
-            Standing::from_readiness(silent.readiness(), first, Some(Timestamp(110_000)), 60),
-            Standing::Withdrawn
+            Participation::from_readiness(silent.readiness(), first, Some(Timestamp(110_000)), 60),
+            Participation::Withdrawn
         );
     }
 
@@ -147,15 +151,18 @@ mod tests {
         let odd = cluster(Some(condition(ConditionStatus::False, Some(9_000_000))), None);
         let first = Some(Timestamp(0));
         assert_eq!(
-            Standing::from_readiness(odd.readiness(), first, first, 60),
-            Standing::InGrace { until: Timestamp(60_000) }
+            Participation::from_readiness(odd.readiness(), first, first, 60),
+            Participation::InGrace { until: Timestamp(60_000) }
         );
-        assert_eq!(Standing::from_readiness(odd.readiness(), first, Some(Timestamp(60_000)), 60), Standing::Withdrawn);
+        assert_eq!(
+            Participation::from_readiness(odd.readiness(), first, Some(Timestamp(60_000)), 60),
+            Participation::Withdrawn
+        );
     }
 
     #[test]
     fn without_a_clock_grace_is_over() {
         let down = cluster(Some(condition(ConditionStatus::False, Some(100_000))), None);
-        assert_eq!(Standing::from_readiness(down.readiness(), None, None, 60), Standing::Withdrawn);
+        assert_eq!(Participation::from_readiness(down.readiness(), None, None, 60), Participation::Withdrawn);
     }
 }

@@ -5,7 +5,7 @@
 //! Route 53). A class does not depend on history, so servers with equal inputs agree.
 
 use super::{Exclusion, Pool, Removal};
-use crate::{health::Standing, steering::Choice};
+use crate::{health::Participation, steering::Choice};
 
 /// The class of a pool in one address family, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,12 +70,12 @@ pub enum BestCluster {
 impl BestCluster {
     /// Returns the best state among these pools.
     pub fn of<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Self {
-        let state = |pool: &Pool| match pool.standing {
+        let state = |pool: &Pool| match pool.participation {
             _ if pool.is_external || pool.exclusion.is_some() || pool.backends.are_down() => Self::None,
-            Standing::Counted => Self::Ready,
-            Standing::InGrace { .. } => Self::InGrace,
-            Standing::Withdrawn => Self::Withdrawn,
-            Standing::Cordoned => Self::None,
+            Participation::Counted => Self::Ready,
+            Participation::InGrace { .. } => Self::InGrace,
+            Participation::Withdrawn => Self::Withdrawn,
+            Participation::Cordoned => Self::None,
         };
         pools.into_iter().map(state).min().unwrap_or_default()
     }
@@ -84,8 +84,8 @@ impl BestCluster {
     ///
     /// If no cluster is ready, the fault is probably in this server's connectivity, and the order in which the clusters
     /// became unready means nothing. All clusters then count until the last grace period is over.
-    pub(super) fn trusts(self, cluster: Standing) -> bool {
-        cluster != Standing::Withdrawn || self == Self::InGrace
+    pub(super) fn trusts(self, cluster: Participation) -> bool {
+        cluster != Participation::Withdrawn || self == Self::InGrace
     }
 
     /// Returns what statuses say about a pool, given the step of the decision that has removed it, if any.
@@ -94,11 +94,11 @@ impl BestCluster {
             Some(Removal::Ineligible(exclusion)) => Some(*exclusion),
             _ => pool.exclusion.or(pool.backends.exclusion()),
         };
-        match (exclusion, pool.standing) {
+        match (exclusion, pool.participation) {
             (Some(exclusion), _) => exclusion.into(),
-            (None, Standing::Counted) => Choice::Ready,
+            (None, Participation::Counted) => Choice::Ready,
             (None, _) if self != Self::Ready => Choice::KeptAllDown,
-            (None, Standing::InGrace { .. }) => Choice::KeptInGrace,
+            (None, Participation::InGrace { .. }) => Choice::KeptInGrace,
             (None, _) => Choice::Withdrawn,
         }
     }
@@ -106,16 +106,16 @@ impl BestCluster {
 
 impl Class {
     /// Returns the class of a pool that is not excluded.
-    pub(super) fn of(backends: Backends, cluster: Standing, best: BestCluster, check: Check) -> Self {
+    pub(super) fn of(backends: Backends, cluster: Participation, best: BestCluster, check: Check) -> Self {
         use Backends::{Blocked, Empty, Enough, Scarce, Unready};
         let is_up = check == Check::Passing || check == Check::None && best.trusts(cluster);
         match (backends, cluster) {
             (Enough, _) if is_up => Self::Healthy,
             (Scarce(_), _) if is_up => Self::Scarce,
-            (Enough | Scarce(_) | Blocked, Standing::Counted) => Self::Failing,
+            (Enough | Scarce(_) | Blocked, Participation::Counted) => Self::Failing,
             (Enough | Scarce(_) | Blocked, _) if !matches!(check, Check::Failing | Check::Expired) => Self::Unreadable,
-            (Unready(_), Standing::Counted) => Self::Unready,
-            (Empty, Standing::Counted) => Self::Empty,
+            (Unready(_), Participation::Counted) => Self::Unready,
+            (Empty, Participation::Counted) => Self::Empty,
             _ => Self::Lost,
         }
     }
@@ -170,7 +170,8 @@ mod tests {
     #[test]
     fn each_state_has_its_class() {
         let every = &[Check::None, Check::Passing, Check::Pending, Check::Failing][..];
-        let clusters = [Standing::Counted, Standing::InGrace { until: Timestamp(0) }, Standing::Withdrawn];
+        let clusters =
+            [Participation::Counted, Participation::InGrace { until: Timestamp(0) }, Participation::Withdrawn];
         for (backends, checks, classes) in [
             (Backends::Enough, &[Check::Passing][..], [Healthy, Healthy, Healthy]),
             (Backends::Enough, &[Check::None], [Healthy, Healthy, Unreadable]),
@@ -194,7 +195,7 @@ mod tests {
 
     #[test]
     fn without_a_ready_cluster_all_share_the_last_grace_period() {
-        let class = |best| Class::of(Backends::Enough, Standing::Withdrawn, best, Check::None);
+        let class = |best| Class::of(Backends::Enough, Participation::Withdrawn, best, Check::None);
         let states = [BestCluster::Ready, BestCluster::InGrace, BestCluster::Withdrawn];
         assert_eq!(states.map(class), [Unreadable, Healthy, Unreadable]);
     }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ClusterName,
-    health::Standing,
+    health::Participation,
     steering::{Choice, Terms},
 };
 
@@ -437,7 +437,7 @@ impl PoolDecision {
         }
         let check = check_of(pool, family, view);
         let is_candidate = pool.exclusion.is_none() && family.is_in(pool);
-        let class = is_candidate.then(|| Class::of(pool.backends, pool.standing, best, check));
+        let class = is_candidate.then(|| Class::of(pool.backends, pool.participation, best, check));
         let removal = match check {
             _ if let Some(exclusion) = pool.exclusion.or(pool.backends.exclusion()) => {
                 Some(Removal::Ineligible(exclusion))
@@ -445,7 +445,7 @@ impl PoolDecision {
             _ if class.map(Class::coarse) == Some(Class::Healthy) => None,
             Check::Expired => Some(Removal::Expired),
             Check::Failing => Some(Removal::Failing),
-            Check::Pending if pool.standing != Standing::Withdrawn || best != BestCluster::Ready => {
+            Check::Pending if pool.participation != Participation::Withdrawn || best != BestCluster::Ready => {
                 Some(Removal::Pending)
             }
             _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),

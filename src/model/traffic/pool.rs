@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Backends;
 use crate::{
     ClusterName, LoadBalancerItem,
-    health::Standing,
+    health::Participation,
     steering::{Choice, ClusterTarget, LoadBalancer},
 };
 
@@ -30,7 +30,7 @@ pub struct Pool {
     /// Whether its cluster was last read longer ago than `maxStale`.
     pub is_expired: bool,
     /// The state of its cluster. An external target counts as ready.
-    pub standing: Standing,
+    pub participation: Participation,
     /// What is behind its addresses.
     pub backends: Backends,
     /// The index of its failover tier.
@@ -99,7 +99,7 @@ pub struct ReportedPool {
 impl Pool {
     /// The pool of a cluster, in the first tier and without targets. Continue with [`Pool::excluded`] or
     /// [`Pool::with_load_balancer`].
-    pub fn new(location: Location, standing: Standing) -> Self {
+    pub fn new(location: Location, participation: Participation) -> Self {
         Self {
             name: location.cluster.clone(),
             is_external: false,
@@ -107,7 +107,7 @@ impl Pool {
             targets: Vec::new(),
             exclusion: Some(Exclusion::Absent),
             is_expired: false,
-            standing,
+            participation,
             backends: Backends::Enough,
             tier: 0,
             weight: 1,
@@ -128,13 +128,13 @@ impl Pool {
         targets: Vec<ClusterTarget>,
         backends: Backends,
     ) -> Self {
-        let exclusion = match self.standing {
-            standing if standing != Standing::Cordoned && !targets.is_empty() => None,
+        let exclusion = match self.participation {
+            participation if participation != Participation::Cordoned && !targets.is_empty() => None,
             _ if backends.are_down() => backends.exclusion(),
             _ if load_balancer.targets.is_empty() => Some(Exclusion::NoLoadBalancer),
-            Standing::Cordoned => Some(Exclusion::Cordoned),
-            Standing::Withdrawn => Some(Exclusion::Withdrawn),
-            Standing::Counted | Standing::InGrace { .. } => Some(Exclusion::NoAddress),
+            Participation::Cordoned => Some(Exclusion::Cordoned),
+            Participation::Withdrawn => Some(Exclusion::Withdrawn),
+            Participation::Counted | Participation::InGrace { .. } => Some(Exclusion::NoAddress),
         };
         Self { targets, exclusion, backends, ..self }
     }

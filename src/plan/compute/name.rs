@@ -1,4 +1,4 @@
-//! Plans the change of one name at a DNS provider, type by type, from its current state (`Standing`) and wanted sets.
+//! Plans the change of one name at a DNS provider, type by type, from its current state (`CurrentName`) and wanted sets.
 //!
 //! A *former owner* is a previous writer, such as external-dns, whose records this installation is configured to take
 //! over.
@@ -11,14 +11,14 @@ use std::collections::BTreeSet;
 use mcdns_dns::RecordType;
 
 use crate::{
-    Beside, Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, Standing, group::ADDRESS_TYPES,
+    Beside, Change, CurrentName, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, group::ADDRESS_TYPES,
     render::difference, takeover::discarded, type_family,
 };
 
 /// The inputs for one name, and what has been skipped so far.
 #[derive(Clone)]
 pub(super) struct NamePlanner<'a> {
-    current: &'a Standing,
+    current: &'a CurrentName,
     wanted: &'a Group,
     reason: &'a str,
     options: PlanOptions,
@@ -28,7 +28,7 @@ pub(super) struct NamePlanner<'a> {
 }
 
 impl<'a> NamePlanner<'a> {
-    pub(super) fn new(current: &'a Standing, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
+    pub(super) fn new(current: &'a CurrentName, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
         Self {
             current,
             wanted,
@@ -264,11 +264,11 @@ impl<'a> NamePlanner<'a> {
             return None;
         }
         let ownership = if is_ours { Ownership::Ours } else { Ownership::Unowned };
-        let before = Standing { group, ownership, beside, ..current.clone() };
+        let before = CurrentName { group, ownership, beside, ..current.clone() };
         Some(self.build_change(before, after, &rewrite.unwrap_or_default()))
     }
 
-    fn build_change(&self, before: Standing, after: Group, rewrite: &str) -> Change {
+    fn build_change(&self, before: CurrentName, after: Group, rewrite: &str) -> Change {
         if after.is_empty() {
             let reason = if before.group.is_empty() { "an orphaned ownership record" } else { "no longer wanted" };
             return Change::Delete { before, reason: reason.to_owned() };
@@ -293,8 +293,8 @@ impl Change {
     }
 
     /// The part of this change that concerns one family, applied to `current`. `options` are those of its plan.
-    pub fn part(&self, family: RecordType, current: Option<&Standing>, options: PlanOptions) -> Option<Self> {
-        let empty = Standing::new(Group::new(self.owner().clone(), []), Ownership::Unowned);
+    pub fn part(&self, family: RecordType, current: Option<&CurrentName>, options: PlanOptions) -> Option<Self> {
+        let empty = CurrentName::new(Group::new(self.owner().clone(), []), Ownership::Unowned);
         let (current, wanted) = (current.unwrap_or(&empty), self.after().unwrap_or(&empty.group));
         let types = current.all_sets().map(|(set, _)| set).chain(wanted.sets()).map(|set| set.record_type);
         let others = types.filter(|&one| type_family(one) != family);

@@ -4,7 +4,7 @@ use mcdns_dns::parse_rdata_text;
 use rstest::rstest;
 
 use super::*;
-use crate::{Desired, PlanOptions, Standing, plan};
+use crate::{CurrentName, Desired, PlanOptions, plan};
 
 fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
@@ -25,7 +25,7 @@ fn group(line: &str) -> Group {
 }
 
 fn zone(lines: &[String]) -> CurrentZone {
-    CurrentZone::new(lines.iter().map(|line| Standing::new(group(line), Ownership::Ours))).of(&name("example.com"))
+    CurrentZone::new(lines.iter().map(|line| CurrentName::new(group(line), Ownership::Ours))).of(&name("example.com"))
 }
 
 fn addresses(count: usize) -> Vec<String> {
@@ -53,7 +53,7 @@ impl GuardedZone {
         for change in &plan.changes {
             match change.after() {
                 Some(after) => {
-                    let existing = Standing::new(after.clone(), Ownership::Ours);
+                    let existing = CurrentName::new(after.clone(), Ownership::Ours);
                     self.current.names.insert(change.owner().clone(), existing);
                 }
                 None => {

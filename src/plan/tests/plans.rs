@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType, parse_rdata_text};
 use mcdns_plan::{
-    Change, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, Policy, RecordSet,
-    SkipReason, Standing, plan, plan_with_omissions, to_json, to_markdown, to_text,
+    Change, CurrentName, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, Policy,
+    RecordSet, SkipReason, plan, plan_with_omissions, to_json, to_markdown, to_text,
 };
 use rstest::rstest;
 
@@ -51,7 +51,7 @@ fn current(text: &str) -> CurrentZone {
         let (owner, set) = set(line);
         names.entry(owner).or_default().push((set, ownership));
     }
-    CurrentZone::new(names.into_iter().map(|(owner, sets)| Standing::of_sets(owner, sets)))
+    CurrentZone::new(names.into_iter().map(|(owner, sets)| CurrentName::of_sets(owner, sets)))
 }
 
 fn desired(text: &str) -> BTreeMap<OwnerName, Desired> {

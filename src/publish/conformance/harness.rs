@@ -178,8 +178,8 @@ impl<'a> Writer<'a> {
             }
         }
         let zone = result.map_err(|error| error.to_string())?;
-        let standing = zone.names.get(owner).filter(|one| one.ownership == mcdns_plan::Ownership::Ours);
-        Ok(standing.map(|standing| lines(standing.group.sets())).unwrap_or_default())
+        let current_name = zone.names.get(owner).filter(|one| one.ownership == mcdns_plan::Ownership::Ours);
+        Ok(current_name.map(|current_name| lines(current_name.group.sets())).unwrap_or_default())
     }
 }
 

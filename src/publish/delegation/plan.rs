@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, iter};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_plan::{
-    Change, Content, CurrentZone, Group, Infrastructure, Ownership, PlanOptions, RecordSet, SkipReason, Standing,
+    Change, Content, CurrentName, CurrentZone, Group, Infrastructure, Ownership, PlanOptions, RecordSet, SkipReason,
     WantedName, plan_delegated_name,
 };
 
@@ -46,7 +46,7 @@ impl Planner<'_> {
         if let Some(above) = self.cut.parent().and_then(|parent| self.existing_cut(parent)) {
             return Err(SkipReason::occluded(&above));
         }
-        let is_foreign = |existing: &Standing, ownership: &Ownership| match ownership {
+        let is_foreign = |existing: &CurrentName, ownership: &Ownership| match ownership {
             Ownership::Ours => false,
             Ownership::Unowned => !self.options.adopt,
             Ownership::Foreign(_) => existing.former_owner(ownership).is_none(),
@@ -172,7 +172,7 @@ impl Planner<'_> {
 
     /// The sets of all owners at a name, after its change.
     fn sets_after<'s>(&'s self, name: &OwnerName, change: Option<&'s Change>) -> Vec<&'s RecordSet> {
-        let existing = self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set);
+        let existing = self.current.names.get(name).into_iter().flat_map(CurrentName::all_sets).map(|(set, _)| set);
         let replaced = change.and_then(Change::before).map(|before| before.group.sets()).unwrap_or_default();
         let written = change.and_then(Change::after).map(Group::sets).unwrap_or_default();
         existing.filter(|set| !replaced.contains(set)).chain(written).collect()

@@ -11,7 +11,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_engine::RoutedRule;
 use mcdns_model::{NamespacedName, check::Severity, traffic::AddedField};
-use mcdns_plan::{Group, Omission, Ownership, Standing};
+use mcdns_plan::{CurrentName, Group, Omission, Ownership};
 
 use crate::{ClientRouter, Publisher, RoutedName, RulesAtName, Translation, Unpublishable, WantedSource};
 
@@ -47,7 +47,7 @@ impl<'a> AddedFields<'a> {
     }
 
     /// Translates a name. `existing` is what the provider has there.
-    pub(super) fn translate(&self, name: &mut RoutedName, existing: Option<&Standing>) -> Translated {
+    pub(super) fn translate(&self, name: &mut RoutedName, existing: Option<&CurrentName>) -> Translated {
         if let Some(router) = self.router_of(name) {
             return self.translate_with_rules(router, name, existing);
         }
@@ -66,7 +66,7 @@ impl<'a> AddedFields<'a> {
         &self,
         router: &dyn ClientRouter,
         name: &RoutedName,
-        existing: Option<&Standing>,
+        existing: Option<&CurrentName>,
     ) -> Translated {
         let published: Option<&Group> = existing.filter(|one| one.ownership == Ownership::Ours).map(|one| &one.group);
         let rules = self.client_rules.get(&name.wanted.owner).map(|rules| RulesAtName { rules, published });

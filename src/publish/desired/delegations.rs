@@ -6,7 +6,7 @@
 //! A child zone is in *handover* while it is listed in `delegate`, but its names are still published in the parent.
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, HeldWhy, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+use mcdns_plan::{Change, CurrentName, CurrentZone, HeldWhy, Ownership, Plan, RecordSet, SkipReason, Skipped};
 
 use super::{
     DesiredRecords, Inputs,
@@ -137,7 +137,7 @@ fn private_handover(zone: &ZoneConfig, change: &Change, current: &CurrentZone) -
     })
 }
 
-fn is_entirely_ours(existing: &Standing) -> bool {
+fn is_entirely_ours(existing: &CurrentName) -> bool {
     existing.former.is_none()
         && existing
             .all_sets()

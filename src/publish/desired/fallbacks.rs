@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_plan::{CurrentZone, Omission, Ownership, Skipped, Standing, WantedName, level, type_family};
+use mcdns_plan::{CurrentName, CurrentZone, Omission, Ownership, Skipped, WantedName, level, type_family};
 
 use super::DesiredRecords;
 use crate::{RoutedName, WantedSource, config::ZoneConfig};
@@ -45,7 +45,7 @@ pub(super) fn skipped_levels(zone: &ZoneConfig, skipped: &[Skipped], names: &BTr
 }
 
 /// Returns a record type of another writer that rules out a CNAME at this name, but allows addresses.
-fn type_blocking_cname(zone: &ZoneConfig, existing: &Standing) -> Option<RecordType> {
+fn type_blocking_cname(zone: &ZoneConfig, existing: &CurrentName) -> Option<RecordType> {
     let staying = existing.all_sets().filter(|(_, ownership)| match ownership {
         Ownership::Ours => false,
         Ownership::Unowned => !zone.options.adopt,

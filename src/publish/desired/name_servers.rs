@@ -3,7 +3,7 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{CurrentZone, Group, Ownership, Plan, SkipReason, Skipped, Standing};
+use mcdns_plan::{CurrentName, CurrentZone, Group, Ownership, Plan, SkipReason, Skipped};
 
 use super::other_writers::foreign_sets;
 use crate::{WantedSource, config::ZoneConfig, records::name_servers};
@@ -17,7 +17,7 @@ pub(super) fn protect_name_servers(
     current: &CurrentZone,
 ) -> Plan {
     let apex = current.names.get(&zone.apex).filter(|_| !zone.publisher.capabilities().apex_ns);
-    let servers = name_servers(apex.into_iter().flat_map(Standing::all_sets).map(|(set, _)| set));
+    let servers = name_servers(apex.into_iter().flat_map(CurrentName::all_sets).map(|(set, _)| set));
     let of_delegations = LazyCell::new(|| name_servers(current.names.values().flat_map(foreign_sets)));
     let changed = plan.changes.extract_if(.., |change| {
         let is_adoption = change.before().is_some_and(|before| before.ownership == Ownership::Unowned);

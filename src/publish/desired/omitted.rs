@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, Ownership, Standing, level, type_family};
+use mcdns_plan::{Change, CurrentName, Ownership, level, type_family};
 
 use super::Inputs;
 use crate::{Cause, RoutedName, levels::repair_fallback, records::answers_address_queries};
@@ -63,6 +63,6 @@ fn published_omitted(
     omitted
 }
 
-fn is_published(existing: &Standing) -> bool {
+fn is_published(existing: &CurrentName) -> bool {
     existing.ownership == Ownership::Ours && existing.group.sets().iter().any(answers_address_queries)
 }

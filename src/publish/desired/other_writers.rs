@@ -3,7 +3,9 @@
 use std::{collections::HashMap, iter};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, RecordSet, Standing, type_family};
+use mcdns_plan::{
+    CurrentName, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, RecordSet, type_family,
+};
 
 use super::DesiredRecords;
 use crate::{config::ZoneConfig, lease::is_lease_label, notices::Notice, records::name_servers};
@@ -20,7 +22,7 @@ pub(super) fn check_other_writers(zone: &ZoneConfig, current: &CurrentZone, desi
         if let Some(omission) = hiding_cut(zone, group, current) {
             desired.omissions.entry(owner.clone()).or_default().push(omission);
         }
-        let foreign = current.names.get(owner).and_then(Standing::foreign_address_type);
+        let foreign = current.names.get(owner).and_then(CurrentName::foreign_address_type);
         let wildcard = hidden_wildcard(zone, owner, current, &mut exists);
         for notice in foreign.map(Notice::ForeignAddresses).into_iter().chain(wildcard) {
             desired.notices.entry(owner.clone()).or_default().push(notice);
@@ -77,7 +79,7 @@ pub(super) fn hold_last_addresses(plan: &Plan, current: &CurrentZone, desired: &
 }
 
 /// The sets of other writers, including a former owner's.
-pub(super) fn foreign_sets(existing: &Standing) -> impl Iterator<Item = &RecordSet> {
+pub(super) fn foreign_sets(existing: &CurrentName) -> impl Iterator<Item = &RecordSet> {
     let is_foreign =
         |ownership: &Ownership| *ownership != Ownership::Ours || existing.former_owner(ownership).is_some();
     existing.all_sets().filter(move |(_, ownership)| is_foreign(ownership)).map(|(set, _)| set)

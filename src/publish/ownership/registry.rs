@@ -11,7 +11,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 use mcdns_model::Routing;
-use mcdns_plan::{Content, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet, Standing};
+use mcdns_plan::{Content, CurrentName, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet};
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -209,7 +209,7 @@ impl TxtRegistry {
     pub fn step(
         &self,
         apex: &OwnerName,
-        before: Option<&Standing>,
+        before: Option<&CurrentName>,
         after: Option<&Group>,
     ) -> Result<MarkStep, Unpublishable> {
         let mut step = MarkStep::default();
@@ -428,17 +428,17 @@ impl TxtRegistry {
                     ownerships[index] = Ownership::Foreign(former.clone());
                 }
             }
-            let mut standing =
-                Standing { former, ..Standing::of_sets(owner.clone(), sets.into_iter().zip(ownerships)) };
+            let mut current_name =
+                CurrentName { former, ..CurrentName::of_sets(owner.clone(), sets.into_iter().zip(ownerships)) };
             let mut found: BTreeMap<&MarkKey, &ParsedMark> = BTreeMap::new();
             for &index in &own {
                 // Another owner's record in the old format may exist too, and must not be removed.
                 let here = keys[index].iter().filter_map(|(key, _)| Some((key, marks.get(key)?)));
                 found.extend(here.filter(|(_, found)| self.is_owned(found) && !found.shared));
             }
-            standing.marks = found.values().map(|found| found.mark.clone()).collect();
-            standing.legacy = (!own.is_empty()).then(|| self.legacy(apex, &standing)).flatten();
-            zone.names.insert(owner, standing);
+            current_name.marks = found.values().map(|found| found.mark.clone()).collect();
+            current_name.legacy = (!own.is_empty()).then(|| self.legacy(apex, &current_name)).flatten();
+            zone.names.insert(owner, current_name);
         }
         for (key, found) in marks {
             if !used.contains_key(key) {
@@ -495,10 +495,10 @@ impl TxtRegistry {
     }
 
     /// Why the ownership records of a name should be rewritten.
-    fn legacy(&self, apex: &OwnerName, standing: &Standing) -> Option<String> {
-        let step = self.step(apex, Some(standing), Some(&standing.group)).ok()?;
+    fn legacy(&self, apex: &OwnerName, current_name: &CurrentName) -> Option<String> {
+        let step = self.step(apex, Some(current_name), Some(&current_name.group)).ok()?;
         if let Some(mark) = step.write.first() {
-            let known = standing.marks.iter().any(|known| known.owner == mark.owner);
+            let known = current_name.marks.iter().any(|known| known.owner == mark.owner);
             let why = if known { "another owner or form of it" } else { "it is missing in the current form" };
             return Some(format!("{}: {why}", mark.owner));
         }
@@ -521,26 +521,27 @@ impl TxtRegistry {
         let Some(name) = OwnerName::parse(&name).ok().filter(|name| name.is_at_or_below(apex)) else { return };
         let former = self.former_owner(found).cloned();
         match zone.names.get_mut(&name) {
-            Some(standing) if own && standing.ownership == Ownership::Ours => {
-                standing.marks.push(found.mark.clone());
-                if standing.group.is_empty() && former.is_some() {
-                    standing.former = former;
+            Some(current_name) if own && current_name.ownership == Ownership::Ours => {
+                current_name.marks.push(found.mark.clone());
+                if current_name.group.is_empty() && former.is_some() {
+                    current_name.former = former;
                 }
                 let reason = || format!("{} is left over", found.mark.owner);
-                standing.legacy.get_or_insert_with(reason);
+                current_name.legacy.get_or_insert_with(reason);
             }
             // Only other writers' records remain at the name, and this manager may recreate its own. The old format is
             // excluded, because it does not identify the record type.
-            Some(standing) if own && record_type.is_some() => {
-                *standing = Standing { marks: vec![found.mark.clone()], former, ..standing.of_mark_alone() };
+            Some(current_name) if own && record_type.is_some() => {
+                *current_name = CurrentName { marks: vec![found.mark.clone()], former, ..current_name.of_mark_alone() };
             }
             Some(_) => {}
             None => {
                 let owner = labels.get("owner").cloned().unwrap_or_default();
                 let ownership = if own { Ownership::Ours } else { Ownership::Foreign(owner) };
-                let mut standing = Standing { former, ..Standing::new(Group::new(name.clone(), []), ownership) };
-                standing.marks.push(found.mark.clone());
-                zone.names.insert(name, standing);
+                let mut current_name =
+                    CurrentName { former, ..CurrentName::new(Group::new(name.clone(), []), ownership) };
+                current_name.marks.push(found.mark.clone());
+                zone.names.insert(name, current_name);
             }
         }
     }
@@ -559,9 +560,9 @@ impl TxtRegistry {
         let foreign =
             Ownership::Foreign(format!("{owner_id}, judging by the ownership record at {}{help}", found.mark.owner));
         for name in similar_names(&found.mark.owner, apex) {
-            let Some(standing) = zone.names.get_mut(&name) else { continue };
-            let beside = standing.beside.iter_mut().map(|beside| &mut beside.ownership);
-            for ownership in beside.chain([&mut standing.ownership]).filter(|one| **one == Ownership::Unowned) {
+            let Some(current_name) = zone.names.get_mut(&name) else { continue };
+            let beside = current_name.beside.iter_mut().map(|beside| &mut beside.ownership);
+            for ownership in beside.chain([&mut current_name.ownership]).filter(|one| **one == Ownership::Unowned) {
                 *ownership = foreign.clone();
             }
         }

@@ -12,7 +12,7 @@ use std::collections::HashSet;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{
-    Change, Content, CurrentZone, Group, Ownership, RecordSet, SkipReason, Standing, active_targets, level,
+    Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, SkipReason, active_targets, level,
 };
 
 use super::{
@@ -177,7 +177,7 @@ impl<'a> References<'a> {
     }
 
     fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
-        self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set)
+        self.current.names.get(name).into_iter().flat_map(CurrentName::all_sets).map(|(set, _)| set)
     }
 
     fn is_changing(&self, name: &OwnerName) -> bool {

@@ -9,7 +9,7 @@ use mcdns_config::AcceptedWarning;
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
     check::{Cause, Diagnostic, FindingCode, Reason, Severity},
-    health::{Health, Standing},
+    health::{Health, Participation},
 };
 
 use super::{Problem, ProblemList, Topic, causes};
@@ -105,9 +105,9 @@ impl ProblemList {
                 diagnostic.cause = Some(Cause::Cluster(name.clone()));
             }
             let Diagnostic { finding, reason, cause: Some(Cause::Cluster(name)), .. } = diagnostic else { continue };
-            match clusters.get(&*name).map(|cluster| cluster.standing) {
-                Some(Standing::Cordoned) if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
-                Some(Standing::Withdrawn) if finding.code == FindingCode::ClusterUnready => {
+            match clusters.get(&*name).map(|cluster| cluster.participation) {
+                Some(Participation::Cordoned) if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
+                Some(Participation::Withdrawn) if finding.code == FindingCode::ClusterUnready => {
                     finding.severity = Severity::Error;
                     finding.message = format!("{}, so {name} is down", finding.message);
                     append(

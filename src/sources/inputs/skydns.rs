@@ -17,7 +17,7 @@ use mcdns_skydns::{LeaseLimits, Prefix};
 use tokio::sync::watch;
 
 use super::{OpenError, context};
-use crate::skydns::{self, Follower, Options, Password, Releases, Standing, State, Tls, User};
+use crate::skydns::{self, Follower, Freshness, Options, Password, Releases, State, Tls, User};
 
 /// Watches the keys.
 pub struct SkyDnsSource {
@@ -44,7 +44,7 @@ impl SkyDnsSource {
         let state = self.states.borrow_and_update();
         let zones = state.zones.iter().map(|zone| -> Arc<dyn OtherZone> { Arc::new(zone.clone()) }).collect();
         let mut status = SourceStatus::with_findings(state.findings.iter().map(diagnose));
-        if state.standing != Standing::Fresh {
+        if state.standing != Freshness::Fresh {
             status.findings.push(Diagnostic::stale(format!("SkyDNS keys: {}", state.standing)));
         }
         let finding = state.findings.iter().find(|finding| finding.code == FindingCode::Held);

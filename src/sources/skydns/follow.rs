@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use super::{
-    ReleaseRequest, Released, Standing, State,
+    Freshness, ReleaseRequest, Released, State,
     leases::{self, Expiries},
     mirror::{Change, Mirror},
 };
@@ -92,9 +92,9 @@ impl Follower {
         }
         let since = *self.lost_since.get_or_insert_with(SystemTime::now);
         let standing = if self.mirror.is_read() {
-            Standing::Stale { since, reason }
+            Freshness::Stale { since, reason }
         } else {
-            Standing::Unread { reason: Some(reason) }
+            Freshness::Unread { reason: Some(reason) }
         };
         self.states.send_replace(self.mirror.state(standing));
     }
@@ -191,7 +191,7 @@ impl Follower {
             }
             if std::mem::take(&mut unpublished) > 0 {
                 leases.track(&self.mirror);
-                self.states.send_replace(self.mirror.state(Standing::Fresh));
+                self.states.send_replace(self.mirror.state(Freshness::Fresh));
             }
             if next.is_some() {
                 continue;

@@ -13,7 +13,7 @@ use mcdns_model::{
 };
 use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone};
 
-use super::{OpenError, Released, Standing, State};
+use super::{Freshness, OpenError, Released, State};
 
 /// Most findings of one kind that are reported individually.
 const MAX_FINDINGS: usize = 100;
@@ -213,7 +213,7 @@ impl Mirror {
     }
 
     /// The current state for readers.
-    pub(super) fn state(&self, standing: Standing) -> State {
+    pub(super) fn state(&self, standing: Freshness) -> State {
         State {
             zones: self.zones.iter().map(|mirrored| mirrored.zone.clone()).collect(),
             findings: self.findings(),

@@ -35,6 +35,9 @@ use tokio::{
     task::JoinHandle,
 };
 
+/// The released name of [`Freshness`].
+pub use self::Freshness as Standing;
+
 /// Capacity of the channel for release requests.
 const RELEASE_QUEUE: usize = 4;
 
@@ -92,7 +95,7 @@ pub struct State {
     /// Current problems: the first hundred of each kind, then one finding with the number of the others.
     pub findings: Vec<Finding>,
     /// How current the keys are.
-    pub standing: Standing,
+    pub standing: Freshness,
     /// Number of keys, including invalid and held ones.
     pub keys: usize,
     /// Number of keys that are ignored, entirely or in part.
@@ -107,7 +110,7 @@ pub struct State {
 
 /// The synchronisation status of the keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing {
+pub enum Freshness {
     /// The keys have not been read yet.
     Unread {
         /// The last error; `None` before the first attempt has ended.
@@ -193,7 +196,7 @@ pub fn open(options: Options) -> Result<Follower, OpenError> {
         return Err(OpenError::NoZone);
     }
     let mirror = Mirror::new(&options.prefix, &options.zones, options.serial, options.leases)?;
-    let (sender, states) = watch::channel(mirror.state(Standing::Unread { reason: None }));
+    let (sender, states) = watch::channel(mirror.state(Freshness::Unread { reason: None }));
     let (releases, requests) = mpsc::channel(RELEASE_QUEUE);
     let task = tokio::spawn(follow::follow(client::cluster(options), mirror, sender, requests));
     Ok(Follower { states, releases: Releases(releases), task })
@@ -240,7 +243,7 @@ impl fmt::Debug for Password {
     }
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for Freshness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unread { reason: None } => f.write_str("not read yet"),

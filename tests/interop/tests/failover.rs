@@ -12,7 +12,7 @@ use mcdns_etcd::Etcd;
 use mcdns_etcd_client::{Cluster, Position, Update};
 use mcdns_publish::{Batch, Drift, PublishError, Publisher, battery::wish};
 use mcdns_skydns::{LeaseLimits, Prefix};
-use mcdns_sources::skydns::{Follower, Options, Password, Standing, State, Tls, User, open};
+use mcdns_sources::skydns::{Follower, Freshness, Options, Password, State, Tls, User, open};
 use serde_json::json;
 use support::etcd::EtcdCluster;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
@@ -30,7 +30,7 @@ pub(crate) struct Clients {
     publisher: Etcd,
     source: Follower,
     /// Ends when the source reports an error, after which it backs off.
-    failure: JoinHandle<Standing>,
+    failure: JoinHandle<Freshness>,
     keys: usize,
 }
 
@@ -58,8 +58,9 @@ impl Clients {
         let source = source.expect("a source");
         let mut states = source.states();
         let failure = tokio::spawn(async move {
-            let failed = |state: &State| !matches!(state.standing, Standing::Fresh | Standing::Unread { reason: None });
-            states.wait_for(failed).await.map_or(Standing::Fresh, |state| state.standing.clone())
+            let failed =
+                |state: &State| !matches!(state.standing, Freshness::Fresh | Freshness::Unread { reason: None });
+            states.wait_for(failed).await.map_or(Freshness::Fresh, |state| state.standing.clone())
         });
         let publisher = Etcd::new("etcd", &[apex()], &manager(), &section).expect("settings");
         Self { publisher, source, failure, keys: 0 }
@@ -93,7 +94,7 @@ impl Clients {
 
     pub(crate) async fn assert_source_never_failed(self) {
         drop(self.source);
-        assert_eq!(self.failure.await.expect("a result"), Standing::Fresh);
+        assert_eq!(self.failure.await.expect("a result"), Freshness::Fresh);
     }
 }
 
@@ -147,7 +148,7 @@ async fn a_member_without_quorum_is_reported_and_then_passed_over() {
     cluster.root(2).await.put("/other", "", None).await.expect("a put");
     cluster.kill(1);
     cluster.kill(2);
-    clients.until(|state| matches!(state.standing, Standing::Stale { .. }) && state.keys == 1).await;
+    clients.until(|state| matches!(state.standing, Freshness::Stale { .. }) && state.keys == 1).await;
     cluster.restart_as_new_cluster(2).await;
     for _ in 0..5 {
         clients.add_name().await;

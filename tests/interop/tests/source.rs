@@ -5,7 +5,7 @@
 use interop::PATIENCE;
 use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
 use mcdns_skydns::{LeaseLimits, Prefix};
-use mcdns_sources::skydns::{Follower, Options, Password, Released, Standing, State, Tls, User, open};
+use mcdns_sources::skydns::{Follower, Freshness, Options, Password, Released, State, Tls, User, open};
 use support::{
     etcd::Etcd,
     proxy::{Fault, Proxy},
@@ -33,7 +33,7 @@ async fn state(follower: &Follower, what: &str, wanted: impl FnMut(&State) -> bo
 }
 
 fn is_fresh(state: &State) -> bool {
-    state.standing == Standing::Fresh
+    state.standing == Freshness::Fresh
 }
 
 /// The values of all keys, by key.
@@ -95,7 +95,7 @@ async fn an_outage_takes_nothing_away_and_a_restart_is_followed() {
     let follower = open(options(&[etcd.endpoint()])).expect("a source");
     state(&follower, "the first list", is_fresh).await;
     etcd.kill();
-    let stale = state(&follower, "the outage", |state| matches!(state.standing, Standing::Stale { .. })).await;
+    let stale = state(&follower, "the outage", |state| matches!(state.standing, Freshness::Stale { .. })).await;
     assert_eq!(contents(&stale), [pair(A.0, A.1)]);
     etcd.run().await;
     etcd.put(&[B]).await;
@@ -161,7 +161,7 @@ async fn an_etcd_that_was_never_there_is_waited_for() {
     etcd.kill();
     let follower = open(options(&[etcd.endpoint()])).expect("a source");
     let unread =
-        state(&follower, "a first try", |state| matches!(state.standing, Standing::Unread { reason: Some(_) }));
+        state(&follower, "a first try", |state| matches!(state.standing, Freshness::Unread { reason: Some(_) }));
     assert!(unread.await.zones[0].keys().is_none(), "nothing is known, which is not the same as nothing");
     etcd.run().await;
     assert_eq!(state(&follower, "the first list", is_fresh).await.keys, 1);
@@ -191,7 +191,7 @@ async fn a_user_is_believed_with_the_right_password_alone() {
     let user = |password: &str| Some(User { name: "root".to_owned(), password: Password::Text(password.to_owned()) });
     let wrong = open(Options { user: user("a wrong one"), ..options(&[etcd.endpoint()]) }).expect("a source");
     let unread =
-        state(&wrong, "a refusal", |state| matches!(state.standing, Standing::Unread { reason: Some(_) })).await;
+        state(&wrong, "a refusal", |state| matches!(state.standing, Freshness::Unread { reason: Some(_) })).await;
     assert!(!format!("{:?}", unread.standing).contains("a wrong one"));
     assert!(unread.standing.to_string().contains("etcd"), "{}", unread.standing);
     let right = open(Options { user: user("the right one"), ..options(&[etcd.endpoint()]) }).expect("a source");
@@ -209,7 +209,7 @@ async fn certificates_are_shown_and_looked_at() {
     assert_eq!(state(&follower, "the first list", is_fresh).await.keys, 1);
     for tls in [Tls { ca, identity: None }, Tls { ca: None, identity: Some(security.client.clone()) }] {
         let follower = open(Options { tls, ..options(&[etcd.endpoint()]) }).expect("a source");
-        state(&follower, "a refusal", |state| matches!(state.standing, Standing::Unread { reason: Some(_) })).await;
+        state(&follower, "a refusal", |state| matches!(state.standing, Freshness::Unread { reason: Some(_) })).await;
     }
 }
 

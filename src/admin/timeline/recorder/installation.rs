@@ -6,7 +6,7 @@ use mcdns_engine::{Engine, HoldSummary};
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{FindingCode, Reason, Severity},
-    health::Standing,
+    health::Participation,
 };
 use mcdns_runtime::internal::{Problem, ProblemList};
 
@@ -86,7 +86,7 @@ impl Recorder {
     }
 
     fn record_cordon(&mut self, timeline: &mut Timeline, name: &ClusterName, cluster: &ClusterHealth, now: Timestamp) {
-        let is_cordoned = cluster.standing == Standing::Cordoned;
+        let is_cordoned = cluster.participation == Participation::Cordoned;
         let (kind, summary) = match (is_cordoned, self.unresolved.has(Condition::Cordon, name)) {
             (true, false) => (EntryKind::Cordon, format!("{name} was cordoned")),
             (false, true) => (EntryKind::Uncordon, format!("{name} was uncordoned")),

@@ -35,14 +35,14 @@ fn registry() -> TxtRegistry {
 }
 
 /// Summarises the ownership, the `legacy` flag, and the numbers of sets and ownership records.
-fn summary(standing: &Standing) -> String {
-    let ownership = match &standing.ownership {
+fn summary(current_name: &CurrentName) -> String {
+    let ownership = match &current_name.ownership {
         Ownership::Ours => "owned".to_owned(),
         Ownership::Foreign(owner) => format!("foreign {owner}"),
         Ownership::Unowned => "unowned".to_owned(),
     };
-    let legacy = if standing.legacy.is_some() { ", legacy" } else { "" };
-    format!("{ownership}{legacy}, {} sets, {} marks", standing.group.sets().len(), standing.marks.len())
+    let legacy = if current_name.legacy.is_some() { ", legacy" } else { "" };
+    format!("{ownership}{legacy}, {} sets, {} marks", current_name.group.sets().len(), current_name.marks.len())
 }
 
 const OWN_TXT: &str = "TXT \"heritage=external-dns,external-dns/owner=prod\"";
@@ -115,16 +115,16 @@ fn a_txt_set_with_unrelated_values_is_never_removed(#[case] owner: &str, #[case]
     let (registry, apex) = (registry(), name("example.com"));
     let mark = format!("{txt_name} {OWN_TXT} / \"v=spf1 -all\"");
     let zone = read(&registry, &[&*format!("{owner} A 192.0.2.1"), &*mark]);
-    let standing = zone.names.values().find(|standing| standing.group.has_address()).expect("the address");
-    assert_eq!(summary(standing), "owned, legacy, 1 sets, 0 marks");
+    let current_name = zone.names.values().find(|current_name| current_name.group.has_address()).expect("the address");
+    assert_eq!(summary(current_name), "owned, legacy, 1 sets, 0 marks");
     let others =
-        zone.names.values().flat_map(Standing::all_sets).filter(|(_, ownership)| **ownership == Ownership::Unowned);
+        zone.names.values().flat_map(CurrentName::all_sets).filter(|(_, ownership)| **ownership == Ownership::Unowned);
     assert_eq!(others.count(), 1, "the shared TXT set is unowned");
-    let step = registry.step(&apex, Some(standing), None).expect("marks");
+    let step = registry.step(&apex, Some(current_name), None).expect("marks");
     assert_eq!(step, MarkStep::default());
     // The shared TXT set also stays after the address is deleted.
     let zone = read(&registry, &[&*mark]);
-    assert!(zone.names.values().all(|standing| standing.ownership == Ownership::Unowned), "{:?}", zone.names);
+    assert!(zone.names.values().all(|current_name| current_name.ownership == Ownership::Unowned), "{:?}", zone.names);
 }
 
 #[rstest]
@@ -158,9 +158,9 @@ fn records_of_a_former_owner_are_taken_over() {
     let registry = registry().formerly("cluster-a");
     let mark = "_owner-a.www TXT \"heritage=external-dns,external-dns/owner=cluster-a\"";
     let zone = read(&registry, &["www A 192.0.2.1", mark]);
-    let standing = &zone.names[&name("www.example.com")];
-    assert_eq!(summary(standing), "owned, legacy, 1 sets, 1 marks");
-    let step = registry.step(&name("example.com"), Some(standing), Some(&standing.group)).expect("marks");
+    let current_name = &zone.names[&name("www.example.com")];
+    assert_eq!(summary(current_name), "owned, legacy, 1 sets, 1 marks");
+    let step = registry.step(&name("example.com"), Some(current_name), Some(&current_name.group)).expect("marks");
     assert_eq!((step.write.len(), step.keep.len(), step.remove.len()), (1, 0, 0));
 }
 
@@ -173,11 +173,11 @@ fn encrypted_marks_are_read_kept_and_removed_as_they_are_stored() {
     let marks = registry.marks(&apex, &group).expect("marks");
     let sets = [(marks[0].owner.clone(), marks[0].set.clone()), set("www A 192.0.2.1")];
     let zone = registry.read(&apex, sets);
-    let standing = &zone.names[&name("www.example.com")];
-    assert_eq!(summary(standing), "owned, 1 sets, 1 marks");
-    let step = registry.step(&apex, Some(standing), Some(&group)).expect("marks");
+    let current_name = &zone.names[&name("www.example.com")];
+    assert_eq!(summary(current_name), "owned, 1 sets, 1 marks");
+    let step = registry.step(&apex, Some(current_name), Some(&group)).expect("marks");
     assert_eq!(step, MarkStep { keep: marks.clone(), ..MarkStep::default() });
-    let step = registry.step(&apex, Some(standing), None).expect("marks");
+    let step = registry.step(&apex, Some(current_name), None).expect("marks");
     assert_eq!(step, MarkStep { remove: marks, ..MarkStep::default() });
 }
 

@@ -5,7 +5,7 @@ use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
 use mcdns_skydns::{LeaseLimits, Prefix, Revision};
 
 use crate::skydns::{
-    Released, Standing,
+    Freshness, Released,
     mirror::{Change, Mirror},
 };
 
@@ -28,19 +28,19 @@ fn keys(count: i64) -> Vec<Change> {
 }
 
 fn codes(mirror: &Mirror) -> Vec<FindingCode> {
-    mirror.state(Standing::Fresh).findings.iter().map(|finding| finding.code).collect()
+    mirror.state(Freshness::Fresh).findings.iter().map(|finding| finding.code).collect()
 }
 
 fn serials(mirror: &Mirror) -> Vec<u32> {
-    mirror.state(Standing::Fresh).zones.iter().map(|zone| zone.soa().serial.0).collect()
+    mirror.state(Freshness::Fresh).zones.iter().map(|zone| zone.soa().serial.0).collect()
 }
 
 #[test]
 fn unread_keys_differ_from_an_empty_list() {
     let mut mirror = mirror(&["example.org"]);
-    assert!(mirror.state(Standing::Fresh).zones[0].keys().is_none());
+    assert!(mirror.state(Freshness::Fresh).zones[0].keys().is_none());
     mirror.replace(Vec::new(), 7);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert!(state.zones[0].keys().is_some_and(mcdns_skydns::Keys::is_empty));
     assert_eq!((state.revision, serials(&mirror)), (7, vec![100]));
 }
@@ -70,7 +70,7 @@ fn invalid_keys_are_reported_until_fixed() {
         put("/skydns/com/example/far", "not-json", 4),
     ]);
     assert_eq!(codes(&mirror), [FindingCode::SkyDnsValue, FindingCode::SkyDnsName, FindingCode::SkyDnsOutside]);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.keys, state.faulty, state.outside), (4, 2, 1));
     assert_eq!(state.findings[0].object.as_deref(), Some("key /skydns/org/example/bad"));
     mirror.apply(vec![
@@ -85,7 +85,7 @@ fn invalid_keys_are_reported_until_fixed() {
 fn findings_beyond_the_limit_are_counted() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace((0..150).map(|index| put(&format!("/skydns/org/example/{index}"), "x", 1)).collect(), 1);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.findings.len(), state.faulty), (101, 150));
     assert_eq!(state.findings[100].message, "and 50 more keys");
 }
@@ -97,7 +97,7 @@ fn ten_keys_that_vanish_at_once_are_held_and_nine_are_not() {
         mirror.replace(keys(count), 1);
         let gone = (0..count).map(|index| delete(&format!("/skydns/org/example/n{index:02}"), 2)).collect();
         mirror.apply(gone);
-        let state = mirror.state(Standing::Fresh);
+        let state = mirror.state(Freshness::Fresh);
         assert_eq!(state.held.is_some(), held, "{count}");
         assert_eq!(state.keys, if held { 10 } else { 0 });
         assert_eq!(codes(&mirror).contains(&FindingCode::Held), held);
@@ -112,7 +112,7 @@ fn keys_of_other_zones_do_not_prevent_a_hold() {
     mirror.replace(keys(12).into_iter().chain(elsewhere.map(|key| put(key, "{}", 1))).collect(), 1);
     let gone = keys(12).into_iter().map(|key| delete(str::from_utf8(key.key()).expect("text"), 2));
     mirror.apply(gone.chain([put("/skydns/net/example/b", "{}", 2), delete(elsewhere[1], 2)]).collect());
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.keys, state.held.is_some()), (12 + 3, true), "the other zones are still updated");
     let checksum = mirror.held().expect("something is held");
     assert_eq!(mirror.release(&checksum), Released::Keys(12));
@@ -124,7 +124,7 @@ fn a_list_without_keys_is_held_too() {
     mirror.replace(keys(12), 9);
     // Revisions start over, as in a newly created etcd cluster.
     mirror.replace(Vec::new(), 1);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.keys, state.held.is_some(), state.revision), (12, true, 1));
 }
 
@@ -136,12 +136,12 @@ fn a_hold_ends_when_all_keys_return() {
     for (index, key) in keys(12).into_iter().enumerate() {
         assert!(mirror.held().is_some(), "{index}");
         mirror.apply(vec![put(std::str::from_utf8(key.key()).expect("text"), r#"{"host":"192.0.2.2"}"#, 20)]);
-        assert_eq!(mirror.state(Standing::Fresh).keys, 12);
+        assert_eq!(mirror.state(Freshness::Fresh).keys, 12);
     }
     assert_eq!(mirror.held(), None);
     // After the hold, a single deletion applies.
     mirror.apply(vec![delete("/skydns/org/example/n00", 21)]);
-    assert_eq!(mirror.state(Standing::Fresh).keys, 11);
+    assert_eq!(mirror.state(Freshness::Fresh).keys, 11);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_hold_is_released_once_by_its_checksum() {
     assert_eq!(mirror.release("wrong checksum"), Released::AnotherWord(checksum.clone()));
     assert_eq!(mirror.release(&checksum), Released::Keys(11));
     assert_eq!(mirror.release(&checksum), Released::Nothing);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.keys, state.held), (1, None));
 }
 
@@ -166,7 +166,7 @@ fn a_list_replaces_keys_even_with_lower_revisions() {
     let mut listed = keys(3);
     listed.push(put("/skydns/org/example/new", "{}", 2));
     mirror.replace(listed, 2);
-    let state = mirror.state(Standing::Fresh);
+    let state = mirror.state(Freshness::Fresh);
     assert_eq!((state.keys, state.revision, state.held), (4, 2, None));
     let keys = state.zones[0].keys().expect("they were read");
     assert_eq!(keys.get(b"/skydns/org/example/n00"), Some((&br#"{"host":"192.0.2.1"}"#[..], 1, 0)));
@@ -182,7 +182,7 @@ fn leases_are_known_as_long_as_a_key_has_them() {
     mirror.replace(vec![leased("/skydns/org/example/a", 7, 1), leased("/skydns/org/example/b", 7, 1)], 1);
     mirror.set_leases(vec![(7, Some(1000)), (8, Some(2000))]);
     assert_eq!(mirror.leases().collect::<Vec<_>>(), [7]);
-    let end = |mirror: &Mirror, lease| mirror.state(Standing::Fresh).zones[0].keys().expect("read").lease_end(lease);
+    let end = |mirror: &Mirror, lease| mirror.state(Freshness::Fresh).zones[0].keys().expect("read").lease_end(lease);
     assert_eq!((end(&mirror, 7), end(&mirror, 8)), (Some(1000), None));
     mirror.apply(vec![delete("/skydns/org/example/a", 2)]);
     assert_eq!(mirror.leases().collect::<Vec<_>>(), [7]);
