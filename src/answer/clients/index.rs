@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Position, Proximity, Site};
+use super::{HashedLocation, Position, Proximity};
 
 /// Groups of pools that share a cluster, an availability zone or a region, with one value for each group. The key is
 /// the hash of what the pools share.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SiteIndex<T> {
+pub(crate) struct LocationIndex<T> {
     clusters: Box<[(u64, Box<T>)]>,
     availability_zones: Box<[(u64, Box<T>)]>,
     regions: Box<[(u64, Box<T>)]>,
@@ -22,24 +22,24 @@ pub(crate) enum Nearest<'a, T> {
     Undecided,
 }
 
-impl<T> SiteIndex<T> {
+impl<T> LocationIndex<T> {
     /// Groups pools by their locations. `group` builds the value for the pools with the given indices.
-    pub(crate) fn new(pools: &[&[Site]], group: impl Fn(&BTreeSet<usize>) -> T) -> Self {
-        let by = |keys: fn(&Site) -> Vec<u64>| {
+    pub(crate) fn new(pools: &[&[HashedLocation]], group: impl Fn(&BTreeSet<usize>) -> T) -> Self {
+        let by = |keys: fn(&HashedLocation) -> Vec<u64>| {
             let mut groups: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
-            for (index, sites) in pools.iter().enumerate() {
-                for key in sites.iter().flat_map(keys) {
+            for (index, locations) in pools.iter().enumerate() {
+                for key in locations.iter().flat_map(keys) {
                     groups.entry(key).or_default().insert(index);
                 }
             }
             groups.iter().map(|(key, pools)| (*key, Box::new(group(pools)))).collect()
         };
         Self {
-            clusters: by(|site| Vec::from_iter(site.cluster)),
-            availability_zones: by(|site| {
-                site.availability_zones.iter().filter_map(|label| Some(within(site.region?, *label))).collect()
+            clusters: by(|location| Vec::from_iter(location.cluster)),
+            availability_zones: by(|location| {
+                location.availability_zones.iter().filter_map(|label| Some(within(location.region?, *label))).collect()
             }),
-            regions: by(|site| Vec::from_iter(site.region)),
+            regions: by(|location| Vec::from_iter(location.region)),
         }
     }
 
@@ -47,14 +47,14 @@ impl<T> SiteIndex<T> {
     #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(crate) fn nearest<'a>(&'a self, position: &Position<'_>) -> Nearest<'a, T> {
         let find = |groups: &'a [(u64, Box<T>)], key: u64| Some(&*groups.iter().find(|(other, _)| *other == key)?.1);
-        if let Some(site) = position.site {
-            if let Some(group) = site.cluster.and_then(|cluster| find(&self.clusters, cluster)) {
+        if let Some(location) = position.location {
+            if let Some(group) = location.cluster.and_then(|cluster| find(&self.clusters, cluster)) {
                 return Nearest::Group(group);
             }
-            if let Some(region) = site.region
+            if let Some(region) = location.region
                 && let Some(group) = find(&self.regions, region)
             {
-                return match *site.availability_zones {
+                return match *location.availability_zones {
                     [] => Nearest::Group(group),
                     [label] => Nearest::Group(find(&self.availability_zones, within(region, label)).unwrap_or(group)),
                     _ => Nearest::Undecided,

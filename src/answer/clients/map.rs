@@ -11,8 +11,8 @@ use mcdns_model::{
 };
 
 use super::{
-    ClientNetwork, ClientOptions, GeoTable, Proximity, Site, countries::MergedTables, geography::Point, ranges::Ranges,
-    regions::built_in, stable_hash,
+    ClientNetwork, ClientOptions, GeoTable, HashedLocation, Proximity, countries::MergedTables, geography::Point,
+    ranges::Ranges, regions::built_in, stable_hash,
 };
 
 /// Locates clients: by the longest prefix among the known networks, otherwise by the geolocation database.
@@ -43,7 +43,7 @@ pub struct Member {
 struct Place {
     location: Location,
     is_configured: bool,
-    site: Site,
+    hashed: HashedLocation,
     point: Option<Point>,
 }
 
@@ -51,7 +51,7 @@ struct Place {
 #[derive(Debug, Clone, Copy)]
 pub struct Position<'a> {
     pub(super) map: &'a ClientMap,
-    pub(super) site: Option<&'a Site>,
+    pub(super) location: Option<&'a HashedLocation>,
     pub(super) point: Option<Point>,
     /// The length of the prefix whose addresses all have this position.
     pub(crate) prefix: u8,
@@ -73,9 +73,9 @@ impl ClientMap {
             let next = u32::try_from(indices.len()).unwrap_or(u32::MAX);
             let index = *indices.entry(key).or_insert_with(|| {
                 let location = location_of(network, members);
-                let site = Site::of(&location);
-                let point = site.region.and_then(|region| map.point_of(region));
-                map.places.push(Place { location, is_configured: *is_configured, site, point });
+                let hashed = HashedLocation::of(&location);
+                let point = hashed.region.and_then(|region| map.point_of(region));
+                map.places.push(Place { location, is_configured: *is_configured, hashed, point });
                 next
             });
             map.ranges.push(network.cidr, index);
@@ -142,13 +142,13 @@ impl ClientMap {
     pub fn locate(&self, address: IpAddr) -> Position<'_> {
         let (index, prefix) = self.ranges.find(address);
         if let Some(place) = index.map(|index| &self.places[index]) {
-            return Position { map: self, site: Some(&place.site), point: place.point, prefix };
+            return Position { map: self, location: Some(&place.hashed), point: place.point, prefix };
         }
         let (point, located) = match &self.geoip {
             Some(geoip) => geoip.find(address),
             None => (None, 0),
         };
-        Position { map: self, site: None, point, prefix: prefix.max(located) }
+        Position { map: self, location: None, point, prefix: prefix.max(located) }
     }
 
     #[inline]
@@ -160,12 +160,12 @@ impl ClientMap {
 impl Position<'_> {
     /// Returns the proximity of the nearest of a pool's locations.
     #[inline]
-    pub fn proximity(&self, sites: &[Site]) -> Proximity {
-        let of = |site: &Site| {
-            let distance = || Some(Proximity::between(self.point?, self.map.point_of(site.region?)?));
-            self.site.and_then(|own| own.shared_with(site)).or_else(distance).unwrap_or(Proximity::UNKNOWN)
+    pub fn proximity(&self, locations: &[HashedLocation]) -> Proximity {
+        let of = |location: &HashedLocation| {
+            let distance = || Some(Proximity::between(self.point?, self.map.point_of(location.region?)?));
+            self.location.and_then(|own| own.shared_with(location)).or_else(distance).unwrap_or(Proximity::UNKNOWN)
         };
-        sites.iter().fold(Proximity::UNKNOWN, |nearest, site| nearest.min(of(site)))
+        locations.iter().fold(Proximity::UNKNOWN, |nearest, location| nearest.min(of(location)))
     }
 }
 

@@ -2,28 +2,26 @@
 //!
 //! ```text
 //!   clients.networks, members' Nodes ─► longest prefix ─┐
-//!   GeoIP database ─► coordinates ──────────────────────┴─► ClientMap ─► Site ─► Proximity of each pool
+//!   GeoIP database ─► coordinates ──────────────────────┴─► ClientMap ─► Position ─► Proximity of each pool
 //!   GeoIP database ─► countries ─► ClientMap ─► RuleTable ─► the client's rule
 //! ```
 
 mod countries;
 mod geography;
 mod index;
+mod location;
 mod map;
 mod options;
 mod ranges;
 mod regions;
 mod rules;
-mod site;
 #[cfg(test)]
 mod tests;
 
 pub use geography::{GeoTable, GeoTableBuilder};
-pub(crate) use index::{Nearest, SiteIndex};
+pub(crate) use index::{LocationIndex, Nearest};
+pub use location::{HashedLocation, Proximity, stable_hash};
 pub use map::Position;
 pub use map::{ClientMap, Member};
 pub use options::{ClientNetwork, ClientOptions, Coordinates};
 pub(crate) use rules::RuleTable;
-pub use site::Proximity;
-pub use site::Site;
-pub use site::stable_hash;

@@ -78,7 +78,7 @@ fn pools_are_ordered_by_cluster_availability_zone_region_and_distance() {
         location("berlin", "berlin", &[]),
         location("moon", "moon", &["b"]),
     ];
-    let found = pools.map(|pool| position.proximity(&[Site::of(&pool)]));
+    let found = pools.map(|pool| position.proximity(&[HashedLocation::of(&pool)]));
     assert!(found.is_sorted());
     let words = found.map(|proximity| proximity.to_string());
     assert_eq!(words[..4], ["same cluster", "same availability zone", "same region", "485 km away"]);
@@ -138,7 +138,7 @@ fn the_regions_of_different_clouds_are_compared() {
     let map = ClientMap::new(&ClientOptions { networks, ..ClientOptions::default() }, &BTreeMap::new(), None);
     let london = map.locate([10, 0, 0, 1].into());
     let by_distance = ["uksouth", "europe-west1", "westeurope", "us-east-2", "us-central1", "japaneast", "unknown"];
-    let distances = by_distance.map(|region| london.proximity(&[Site::of(&location("c", region, &[]))]));
+    let distances = by_distance.map(|region| london.proximity(&[HashedLocation::of(&location("c", region, &[]))]));
     assert!(distances.is_sorted_by(|near, far| near < far), "{distances:?}");
     assert_eq!(regions::built_in().collect::<BTreeMap<_, _>>().len(), regions::built_in().count());
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_answer::clients::{Position, Site};
+use mcdns_answer::clients::{HashedLocation, Position};
 use mcdns_model::traffic::{Family, Pool};
 
 use super::{
@@ -83,7 +83,8 @@ impl Evaluation {
         if uses_proximity && let Some(client) = client {
             let proximity = |candidate: &ShareCandidate<'_>| {
                 let pools = candidate.replaces.iter().chain([&candidate.index]);
-                client.proximity(&pools.map(|index| Site::of(&self.pools[*index].location)).collect::<Vec<_>>())
+                client
+                    .proximity(&pools.map(|index| HashedLocation::of(&self.pools[*index].location)).collect::<Vec<_>>())
             };
             for candidates in &mut families {
                 let nearest = candidates.iter().map(proximity).min();

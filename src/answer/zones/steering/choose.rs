@@ -158,10 +158,10 @@ impl Chooser {
         let subnet = subnet.map(|(hash, _)| hash);
         let one_pool = selection.one_pool || stage.is_alias;
         let mut is_ranked = false;
-        if let Some(by_site) = &candidates.by_site {
+        if let Some(by_location) = &candidates.by_location {
             let position = snapshot.clients().locate(requester.address());
             self.scope = self.scope.max(position.prefix);
-            match by_site.nearest(&position) {
+            match by_location.nearest(&position) {
                 Nearest::All => {}
                 Nearest::Group(group) => candidates = group,
                 Nearest::Undecided => is_ranked = true,
@@ -245,7 +245,7 @@ pub(super) fn keep_nearest(position: &Position<'_>, pools: &[EncodedPool], neare
     nearest.clear();
     let mut best = Proximity::UNKNOWN;
     for (index, pool) in pools.iter().enumerate() {
-        let proximity = position.proximity(&pool.sites);
+        let proximity = position.proximity(&pool.locations);
         if proximity < best {
             best = proximity;
             nearest.clear();

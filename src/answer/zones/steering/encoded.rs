@@ -16,7 +16,7 @@ use smallvec::SmallVec;
 use super::by_rule::{ByRule, RuleTables};
 use crate::{
     EncodedRrset,
-    clients::{Site, SiteIndex, stable_hash},
+    clients::{HashedLocation, LocationIndex, stable_hash},
     zones::node::encode_record,
 };
 
@@ -63,7 +63,7 @@ pub(super) struct Candidates {
     /// Whether two pools share a record.
     pub(super) overlap: bool,
     /// `None` without proximity, or with one pool.
-    pub(super) by_site: Option<Arc<SiteIndex<Self>>>,
+    pub(super) by_location: Option<Arc<LocationIndex<Self>>>,
 }
 
 /// The records of one type in one pool.
@@ -72,7 +72,7 @@ pub struct EncodedPool {
     name: ClusterName,
     pub(super) hash: u64,
     pub(super) weight: u32,
-    pub(super) sites: Arc<[Site]>,
+    pub(super) locations: Arc<[HashedLocation]>,
     pub(super) octets: SmallVec<[u8; 32]>,
 }
 
@@ -155,16 +155,21 @@ impl Candidates {
                 name: pool.name.clone(),
                 hash: stable_hash(&pool.name),
                 weight: pool.weight.max(1),
-                sites: if selection.proximity { pool.locations.iter().map(Site::of).collect() } else { Arc::default() },
+                locations: if selection.proximity {
+                    pool.locations.iter().map(HashedLocation::of).collect()
+                } else {
+                    Arc::default()
+                },
                 octets: SmallVec::from_slice(&octets),
             }
         };
         let mut all = Self::of(found.iter().map(encode).collect(), selection);
         if selection.proximity && all.pools.len() > 1 {
-            let sites: Vec<&[Site]> = all.pools.iter().map(|pool| &*pool.sites).collect();
+            let locations: Vec<&[HashedLocation]> = all.pools.iter().map(|pool| &*pool.locations).collect();
             let pool = |index: &usize| all.pools[*index].clone();
-            let index = SiteIndex::new(&sites, |indices| Self::of(indices.iter().map(pool).collect(), selection));
-            all.by_site = Some(Arc::new(index));
+            let index =
+                LocationIndex::new(&locations, |indices| Self::of(indices.iter().map(pool).collect(), selection));
+            all.by_location = Some(Arc::new(index));
         }
         all
     }
@@ -175,7 +180,7 @@ impl Candidates {
         let all: BTreeSet<&[u8]> = records.clone().collect();
         let overlap = all.len() < records.count();
         let all = all.into_iter().flatten().copied().collect();
-        Self { pools, all, overlap, by_site: None }
+        Self { pools, all, overlap, by_location: None }
     }
 }
 

@@ -62,7 +62,7 @@ pub fn explain_steering(steered: &SteeredName, clients: &ClientMap, client: Opti
                     Some(fixed) => f64::from(u8::from(ptr::eq(fixed, pool))),
                     None => f64::from(pool.weight) / total,
                 };
-                let proximity = position.map(|position| position.proximity(&pool.sites));
+                let proximity = position.map(|position| position.proximity(&pool.locations));
                 let pool = pool.name().clone();
                 shares.push(PoolShare { record_type, pool, percent: percent * part, proximity, is_too_far });
             }

@@ -8,7 +8,7 @@ use super::geography::Point;
 
 /// Where a client or a pool is, as hashes of the names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Site {
+pub struct HashedLocation {
     pub(super) cluster: Option<u64>,
     pub(super) region: Option<u64>,
     /// Availability zones are compared only within one region, because some clouds use the same names in all regions.
@@ -19,7 +19,7 @@ pub struct Site {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Proximity(u32);
 
-impl Site {
+impl HashedLocation {
     /// Hashes the names in a location.
     pub fn of(location: &Location) -> Self {
         Self {
