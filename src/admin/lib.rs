@@ -144,7 +144,7 @@ pub struct AdminServer {
     traffic: Arc<Mutex<TrafficMetrics>>,
     /// The linked sites as of the last review, cached so that a scrape need not wait for the engine.
     sites: watch::Sender<Vec<sites::SiteSummary>>,
-    unsettled_inputs: watch::Sender<u64>,
+    unconverged_inputs: watch::Sender<u64>,
     _close: oneshot::Sender<()>,
 }
 
@@ -218,8 +218,8 @@ impl Admin {
         self.metrics.add(move |families| noted.lock().unwrap_or_else(PoisonError::into_inner).collect(families));
         let (sites, noted) = watch::channel(Vec::<sites::SiteSummary>::new());
         self.metrics.add(move |families| site_metrics::collect_sites(&noted.borrow(), mcdns_runtime::now(), families));
-        let (unsettled_inputs, noted) = watch::channel(0);
-        self.metrics.add(move |families| site_metrics::collect_unsettled(*noted.borrow(), families));
+        let (unconverged_inputs, noted) = watch::channel(0);
+        self.metrics.add(move |families| site_metrics::collect_unconverged(*noted.borrow(), families));
         listener.set_nonblocking(true)?;
         let certificate =
             self.access.tls.as_ref().map(CertificateFiles::resolver).transpose().map_err(io::Error::other)?;
@@ -243,7 +243,7 @@ impl Admin {
                 faults::note(&format!("the admin port has closed: {error}"));
             }
         })?;
-        Ok(AdminServer { admin, traffic, sites, unsettled_inputs, _close: close })
+        Ok(AdminServer { admin, traffic, sites, unconverged_inputs, _close: close })
     }
 }
 
@@ -253,7 +253,7 @@ impl Subscriber for AdminServer {
         if commit.review {
             self.sites.send_replace(sites::SiteSummary::all(state.sites()));
         }
-        self.unsettled_inputs.send_replace(state.sites().unsettled_inputs());
+        self.unconverged_inputs.send_replace(state.sites().unconverged_inputs());
         self.admin.shared_index.note(commit, state);
         self.admin.observe(commit, state);
         self.admin.events.note(commit);

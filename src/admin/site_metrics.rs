@@ -45,7 +45,7 @@ pub fn collect_sites(sites: &[SiteSummary], now: Timestamp, families: &mut Famil
 }
 
 /// Appends the number of times that merging site reports stopped before it converged.
-pub(crate) fn collect_unsettled(count: u64, families: &mut Families) {
+pub(crate) fn collect_unconverged(count: u64, families: &mut Families) {
     let help = "Merges of site reports that stopped with work left";
     families.counter("mcdns_site_unsettled_total", help).value(&[], count);
 }

@@ -285,7 +285,7 @@ impl Catalog {
             .chain(self.external.iter().cloned())
             .fold(self.master.with(view.snapshot()).with_signers(&self.signers), Snapshot::with_other);
         let everywhere = self.is_incomplete || self.has_unknown_names;
-        unread::guard(snapshot, everywhere, &self.incomplete_zones, &view.unsettled_names())
+        unread::guard(snapshot, everywhere, &self.incomplete_zones, &view.unresolved_names())
     }
 
     fn publish(&self, snapshot: Snapshot) {

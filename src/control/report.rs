@@ -288,7 +288,7 @@ fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
     let engine = state.engine();
     let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));
     planner.set_lists(Arc::clone(engine.facts().discovery_domain()), lists);
-    planner.set_dates(state.report_dates());
+    planner.set_list_versions(state.report_dates());
     if all || pending.clusters {
         planner.set_clusters(engine.facts().report_clusters());
     }

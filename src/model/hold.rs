@@ -69,7 +69,7 @@ fn is_application_namespace(namespace: &str, system_namespace: &str) -> bool {
 
 /// If all objects of a hold are in one application namespace, pass it as `namespace`. The finding about the hold then
 /// becomes a warning that names the namespace.
-pub fn for_team(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> Diagnostic {
+pub fn for_namespace(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> Diagnostic {
     let Some(namespace) = namespace else { return finding };
     finding.finding.message = format!("in namespace {namespace}, {}", finding.message);
     finding.with_severity(Severity::Warning)

@@ -289,7 +289,7 @@ impl Publishing {
         }
         for view in engine.served() {
             let changed = view.names_changed_by(update);
-            let by_teams = view.losses_by_teams(update, &engine.facts().options().system_namespace);
+            let by_teams = view.losses_by_namespace(update, &engine.facts().options().system_namespace);
             let cause = |name: &OwnerName, label| match (update.causes.updated_zone(), by_teams.get(name)) {
                 (Some(zone), _) => Cause::DynamicUpdate(zone.clone()),
                 (None, Some(object)) => Cause::Team(label, object.clone()),

@@ -83,7 +83,7 @@ pub(crate) fn encode_kept_lists(
     let others = report.lists().filter(|(list, _)| lists.keys().any(|kept| kept.scope == list.scope));
     let others = others.map(|(list, _)| (list, ListState::Unread));
     planner.set_lists(report.domain.clone(), others.chain(lists.keys().map(|list| (list.clone(), ListState::Stale))));
-    planner.set_dates(lists.clone());
+    planner.set_list_versions(lists.clone());
     for (key, entry) in report.shards.iter().skip(report.statements.len()).flat_map(|shard| shard.iter()) {
         planner.set(key.clone(), Some(Arc::clone(entry)));
     }

@@ -181,7 +181,7 @@ impl Planner {
     }
 
     /// Sets the version that the entries of each stale list are from. See [`ScopeReport::repeated`].
-    pub fn set_dates(&mut self, list_versions: BTreeMap<ListId, u64>) {
+    pub fn set_list_versions(&mut self, list_versions: BTreeMap<ListId, u64>) {
         self.list_versions = list_versions;
     }
 

@@ -66,9 +66,9 @@ pub(crate) fn settle<T: SitesAndEngine>(
     let mut rounds = 0;
     loop {
         let (sites, engine) = state.sites_and_engine();
-        let is_settled = !sites.needs_round(engine, leads, now);
-        if is_settled || rounds == MAX_ROUNDS {
-            return sites.record_settled(is_settled);
+        let has_converged = !sites.needs_round(engine, leads, now);
+        if has_converged || rounds == MAX_ROUNDS {
+            return sites.record_convergence(has_converged);
         }
         run_round(state);
         rounds += 1;
@@ -167,7 +167,7 @@ mod tests {
                 }
             });
             assert_eq!(rounds, needed.min(MAX_ROUNDS));
-            assert_eq!((state.sites.unsettled_inputs(), has_changed), (count, findings_change));
+            assert_eq!((state.sites.unconverged_inputs(), has_changed), (count, findings_change));
             assert_eq!(
                 state.sites.findings("").iter().any(|finding| finding.reason == Reason::SitesUnsettled),
                 has_finding

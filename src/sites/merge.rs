@@ -278,14 +278,14 @@ impl Sites {
 
     /// Records whether the rounds for one input converged, that is, ended with no work left. Returns true if that
     /// changes the findings.
-    pub fn record_settled(&mut self, has_converged: bool) -> bool {
+    pub fn record_convergence(&mut self, has_converged: bool) -> bool {
         let has_work_left = !has_converged;
         self.convergence.unconverged_inputs += u64::from(has_work_left);
         std::mem::replace(&mut self.convergence.has_work_left, has_work_left) != has_work_left
     }
 
     /// The number of inputs since the process started that still had work left after the last round.
-    pub fn unsettled_inputs(&self) -> u64 {
+    pub fn unconverged_inputs(&self) -> u64 {
         self.convergence.unconverged_inputs
     }
 

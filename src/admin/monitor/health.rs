@@ -81,7 +81,7 @@ pub(crate) struct HealthChanges {
 impl PoolRole {
     pub(crate) fn of(pool: &PoolHealth) -> Self {
         match pool.fault {
-            _ if pool.is_taken_out => Self::TakenOut,
+            _ if pool.is_cordoned_or_drained => Self::TakenOut,
             Some(PoolFault::Recovering | PoolFault::AwaitsFailback) => Self::Standby,
             Some(_) => Self::Failing,
             None if pool.is_served => Self::Serving,

@@ -35,7 +35,7 @@ fn record(pools: &[(&str, Option<PoolFault>)]) -> RecordHealth {
         fault,
         is_served: fault.is_none(),
         is_preferred: true,
-        is_taken_out: false,
+        is_cordoned_or_drained: false,
     };
     RecordHealth { state, pools: pools.iter().map(pool).collect() }
 }

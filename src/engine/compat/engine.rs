@@ -47,7 +47,7 @@ impl Engine {
 
     /// Returns the names that may get addresses once a resolver answers.
     pub fn unsettled_names(&self) -> Arc<WaitingNames> {
-        let names: BTreeSet<OwnerName> = self.released_view().unsettled_names().expand().collect();
+        let names: BTreeSet<OwnerName> = self.released_view().unresolved_names().expand().collect();
         let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
         Arc::new(WaitingNames { names, wildcards })
     }

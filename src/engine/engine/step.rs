@@ -167,7 +167,7 @@ impl Engine {
     /// Composes the affected names, and applies the differences to the snapshots.
     pub(super) fn patch(&mut self, affected: AffectedNames) -> Update {
         self.compat_cache.take();
-        self.traffic.settle_probes();
+        self.traffic.reconcile_probes();
         let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
         let update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
         Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }

@@ -102,7 +102,7 @@ impl<'a> DraftModel<'a> {
 
     /// True for the first batch with discovered objects, whose users are not known yet.
     pub(super) fn starts_discovery(&self) -> bool {
-        self.discovery.most_users() == 0 && self.created().any(|(key, _)| key.kind.is_discovered())
+        self.discovery.max_users() == 0 && self.created().any(|(key, _)| key.kind.is_discovered())
     }
 
     /// True for a new discovered object that replaces a held one: any Node, or an EndpointSlice of the same Service.

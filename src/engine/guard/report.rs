@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
     check::{self, Diagnostic},
-    hold::{RETURN_SECONDS, for_team, still_in_effect},
+    hold::{RETURN_SECONDS, for_namespace, still_in_effect},
 };
 use serde::{Deserialize, Serialize};
 
@@ -164,7 +164,7 @@ impl<'a> GuardReader<'a> {
         let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
             let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
-            let finding = for_team(finding, self.holds.team_of(hold, system_namespace));
+            let finding = for_namespace(finding, self.holds.team_of(hold, system_namespace));
             let finding = finding.help(help(&hold.checksum, annotated.as_ref(), model));
             match annotated {
                 Some(cluster) if group.0 != Scope::Host => finding.with_subject(model.cluster_subject(cluster)),

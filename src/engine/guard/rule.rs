@@ -168,7 +168,7 @@ impl<'a> DraftModel<'a> {
     /// True if deleting the rest of the group could lead to a hold. Otherwise a deletion need not settle.
     pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &ObjectGroup, removed: usize) -> bool {
         if group.1.is_discovered() {
-            return guard.is_many(self.discovery.most_users() + removed);
+            return guard.is_many(self.discovery.max_users() + removed);
         }
         // `domain_loss` visits every dependant, so it runs last, when the dependants are known to be few.
         guard.is_many(self.count_of(group) + removed)

@@ -51,7 +51,7 @@ impl Inspector<'_> {
         let key = &finding.subject.as_ref().and_then(ObjectRef::record)?;
         match (finding.reason, &finding.cause) {
             (CheckFailing | CheckImpossible, Some(Cause::Cluster(pool))) => {
-                if self.is_taken_out(key, pool) {
+                if self.is_cordoned_or_drained(key, pool) {
                     finding.finding.severity = Severity::Info;
                 }
                 finding.cause = self.is_lost(pool).then(|| Cause::Cluster(pool.clone()));
@@ -120,7 +120,7 @@ impl Inspector<'_> {
             // On a shared host, a fault of another namespace's backends is not reported for this record.
             let is_foreign_fault =
                 pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
-            if is_foreign_fault || self.is_taken_out(key, &pool.name) {
+            if is_foreign_fault || self.is_cordoned_or_drained(key, &pool.name) {
                 pool.fault = None;
             }
         }
@@ -226,7 +226,7 @@ impl Inspector<'_> {
     }
 
     /// Whether a cordon or a drain applies to a pool of a record.
-    pub(super) fn is_taken_out(&self, key: &RecordId, pool: &ClusterName) -> bool {
+    pub(super) fn is_cordoned_or_drained(&self, key: &RecordId, pool: &ClusterName) -> bool {
         self.is_cordoned(pool)
             || self.traffic.drains().applying(key, self.layer.model()).iter().any(|drain| drain.spec.cluster == *pool)
     }

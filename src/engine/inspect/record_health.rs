@@ -47,7 +47,7 @@ pub struct PoolHealth {
     /// Whether it is in the active tier or an earlier one, rather than a standby.
     pub is_preferred: bool,
     /// Whether a cordon or a drain keeps it out of the answers.
-    pub is_taken_out: bool,
+    pub is_cordoned_or_drained: bool,
 }
 
 impl<'a> Inspector<'a> {
@@ -90,17 +90,17 @@ impl<'a> Inspector<'a> {
         let active_tier = pools.iter().filter(|pool| pool.parts > 0).map(|pool| pool.tier).max();
         pools.retain(|pool| pool.fault != Some(PoolFault::Absent) || is_failed_over && Some(pool.tier) < active_tier);
         let describe = |pool: PoolUsage| {
-            let is_taken_out = pool.parts == 0 && self.is_taken_out(key, &pool.name);
+            let is_cordoned_or_drained = pool.parts == 0 && self.is_cordoned_or_drained(key, &pool.name);
             let fault = match pool.fault {
                 _ if self.is_cordoned(&pool.name) => Some(PoolFault::Cordoned),
-                Some(fault) if is_taken_out && fault != PoolFault::ClusterLost => None,
+                Some(fault) if is_cordoned_or_drained && fault != PoolFault::ClusterLost => None,
                 fault => fault,
             };
             PoolHealth {
                 fault,
                 is_served: pool.parts > 0,
                 is_preferred: active_tier.is_none_or(|active| pool.tier <= active),
-                is_taken_out,
+                is_cordoned_or_drained,
                 name: pool.name,
             }
         };

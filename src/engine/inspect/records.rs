@@ -53,7 +53,7 @@ impl<'a> Inspector<'a> {
     pub fn names_by_zone(&self, record: &RecordId) -> BTreeMap<OwnerName, Vec<OwnerName>> {
         let mut names: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
         let Some(state) = self.layer.records().get(record) else { return names };
-        let all: BTreeSet<OwnerName> = state.names_with_addresses().cloned().chain(state.unsettled_names()).collect();
+        let all: BTreeSet<OwnerName> = state.names_with_addresses().cloned().chain(state.unresolved_names()).collect();
         for name in &all {
             if let Some(zone) = self.layer.zones().zone_of(name) {
                 names.entry(self.layer.zones().list[zone].apex.clone()).or_default().push(name.clone());
@@ -136,13 +136,14 @@ impl<'a> Inspector<'a> {
     /// Whether a name of the record could change once a host name is resolved. Until then, callers should keep what was
     /// published before.
     pub fn awaits_resolver(&self, key: &RecordId) -> bool {
-        self.layer.records().get(key).is_some_and(|state| state.unsettled.is_some())
+        self.layer.records().get(key).is_some_and(|state| state.unresolved.is_some())
     }
 
     /// Whether records wait for a resolver while there is nothing to serve: no record has an address, and there are no
     /// third-party DNSEndpoints or static zones.
     pub fn waits_for_addresses(&self) -> bool {
-        let mut waits = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key)?.unsettled.as_ref());
+        let mut waits =
+            self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key)?.unresolved.as_ref());
         waits.any(|wait| !wait.is_negative)
             && !self.layer.records().values().any(RecordState::has_address)
             && self.layer.foreign().names().next().is_none()

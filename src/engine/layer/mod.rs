@@ -22,7 +22,7 @@
 //! | `loss.rs`, `denied.rs` | the names that an edit of a Domain would remove, and those that it has denied |
 //! | `compose.rs` | the content of one name, from all of these |
 //! | `difference.rs`, `accept.rs` | the patch of the snapshot |
-//! | `unsettled.rs`, `known_targets.rs` | names that wait for a resolver or an unread member |
+//! | `unresolved.rs`, `known_targets.rs` | names that wait for a resolver or an unread member |
 
 mod accept;
 mod all;
@@ -55,7 +55,7 @@ mod siblings;
 mod steering;
 mod suspended;
 mod target_history;
-mod unsettled;
+mod unresolved;
 mod usage;
 mod zones;
 
@@ -82,11 +82,11 @@ pub(crate) use self::{
     record_state::RecordState,
     replaced::SavedReplacements,
     sharing::has_backends,
-    unsettled::UnsettledNames,
+    unresolved::UnresolvedNames,
 };
 use self::{
     claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,
-    known_targets::KnownTargets, own_targets::TargetUsers, target_history::TargetHistory, unsettled::ResolverWaits,
+    known_targets::KnownTargets, own_targets::TargetUsers, target_history::TargetHistory, unresolved::ResolverWaits,
     zones::Zones,
 };
 pub use self::{

@@ -80,7 +80,7 @@ impl Layer {
         }
         for (key, state) in std::mem::take(&mut self.records) {
             state.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, &key, traffic));
-            state.unsettled.iter().for_each(|unsettled| self.names_to_republish.insert_all(&unsettled.names));
+            state.unresolved.iter().for_each(|unresolved| self.names_to_republish.insert_all(&unresolved.names));
         }
         self.host_users.remove_all();
         self.unknown = step.facts.unknown_summary();
@@ -267,8 +267,9 @@ impl Layer {
         if before.is_some() && state.is_none() {
             self.known_targets.note_targets(&self.scope.context(step.facts, step.traffic), key, None);
         }
-        let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), step.facts.now());
-        let mut state = state.map(|state| RecordState { unsettled, ..state });
+        let unresolved =
+            self.waits.note(key, state.as_mut().and_then(|state| state.unresolved.take()), step.facts.now());
+        let mut state = state.map(|state| RecordState { unresolved, ..state });
         let keeps_claims =
             before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.has_same_claims(state));
         if !keeps_claims && !step.is_rebuild {
@@ -302,7 +303,7 @@ impl Layer {
             }
             (None, ..) => {}
         }
-        let unresolved = [&before, &state].map(|one| Some(&one.as_ref()?.unsettled.as_ref()?.names));
+        let unresolved = [&before, &state].map(|one| Some(&one.as_ref()?.unresolved.as_ref()?.names));
         if unresolved[0] != unresolved[1] {
             self.waiting_names.take();
             unresolved.into_iter().flatten().for_each(|names| self.names_to_republish.insert_all(names));
@@ -339,7 +340,7 @@ impl Layer {
         if self.scope.id == LayerId::Union {
             self.target_history.note(key, &computed);
         }
-        let unsettled = context.unresolved_names(key, &computed, &self.known_targets);
+        let unresolved = context.unresolved_names(key, &computed, &self.known_targets);
         let served = (self.scope.view.is_some() || step.views.is_empty()).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed);
@@ -357,7 +358,7 @@ impl Layer {
             claims,
             wanted,
             hosts,
-            unsettled,
+            unresolved,
             rules,
             findings,
             no_targets,
@@ -392,7 +393,7 @@ impl Layer {
         for host in &state.hosts {
             self.host_users.add(host, key);
         }
-        if state.unsettled.is_some() {
+        if state.unresolved.is_some() {
             self.waiting.insert(key.clone());
         }
     }

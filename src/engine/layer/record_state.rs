@@ -8,7 +8,7 @@ use mcdns_model::check::Diagnostic;
 use super::{
     claims::Claimant,
     compute::{Claim, WantedContent},
-    unsettled::UnsettledNames,
+    unresolved::UnresolvedNames,
     usage::RecordUsage,
 };
 use crate::{adapters::ClaimRules, traffic::RecordTraffic};
@@ -26,7 +26,7 @@ pub(crate) struct RecordState {
     /// both are equal.
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
-    pub(crate) unsettled: Option<Box<UnsettledNames>>,
+    pub(crate) unresolved: Option<Box<UnresolvedNames>>,
     pub(crate) rules: &'static ClaimRules,
     pub(crate) findings: Box<[Diagnostic]>,
     /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
@@ -92,9 +92,9 @@ impl RecordState {
         self.wanted.iter().any(|(_, wanted)| matches!(wanted, WantedContent::Addresses(rrsets) if !rrsets.is_empty()))
     }
 
-    /// Returns the names that wait for a resolver or an unread member (see [`super::unsettled`]).
-    pub(crate) fn unsettled_names(&self) -> impl Iterator<Item = OwnerName> {
-        self.unsettled.iter().flat_map(|unsettled| unsettled.names.expand())
+    /// Returns the names that wait for a resolver or an unread member (see [`super::unresolved`]).
+    pub(crate) fn unresolved_names(&self) -> impl Iterator<Item = OwnerName> {
+        self.unresolved.iter().flat_map(|unresolved| unresolved.names.expand())
     }
 
     /// All names that the record claims.

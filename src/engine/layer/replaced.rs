@@ -4,7 +4,7 @@
 //! it has no addresses itself.
 //!
 //! Each server has its own resolver, and so decides for itself; site reports have the load balancers as written. A
-//! server that never saw the old load balancer treats the names as [unresolved](super::unsettled).
+//! server that never saw the old load balancer treats the names as [unresolved](super::unresolved).
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -60,8 +60,8 @@ impl<'a> ServedView<'a> {
     }
 
     /// Returns the names that may get addresses once a resolver answers.
-    pub fn unsettled_names(&self) -> Arc<NameSet> {
-        self.layer.unsettled_names()
+    pub fn unresolved_names(&self) -> Arc<NameSet> {
+        self.layer.unresolved_names()
     }
 
     /// Returns the entries of DNSEndpoints at a name that plain RRsets cannot express, oldest first. Plain entries of

@@ -20,7 +20,7 @@ use mcdns_plan::{WantedName, level};
 use super::ServedView;
 use crate::{
     adapters::Workload,
-    layer::{RecordState, UnsettledNames, Winner},
+    layer::{RecordState, UnresolvedNames, Winner},
     options::DEFAULT_TTL,
     update::Update,
 };
@@ -53,7 +53,7 @@ impl ServedView<'_> {
         }
         let waiting = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key));
         let mut more: BTreeSet<OwnerName> =
-            waiting.flat_map(RecordState::unsettled_names).filter(|name| name.is_at_or_below(apex)).collect();
+            waiting.flat_map(RecordState::unresolved_names).filter(|name| name.is_at_or_below(apex)).collect();
         if !more.is_empty() {
             for (owner, _) in &names {
                 more.remove(owner);
@@ -140,7 +140,7 @@ impl ServedView<'_> {
         }
         for record in &update.records {
             let Some(state) = self.layer.records().get(record) else { continue };
-            for name in state.names_with_addresses().cloned().chain(state.unsettled_names()) {
+            for name in state.names_with_addresses().cloned().chain(state.unresolved_names()) {
                 self.note_name(&mut changed, &name, update);
             }
         }
@@ -153,7 +153,7 @@ impl ServedView<'_> {
     /// The names that may have lost their answer in an update because of an object in their own application namespace,
     /// each with that object.
     #[doc(hidden)]
-    pub fn losses_by_teams(&self, update: &Update, system_namespace: &str) -> BTreeMap<OwnerName, Arc<ObjectKey>> {
+    pub fn losses_by_namespace(&self, update: &Update, system_namespace: &str) -> BTreeMap<OwnerName, Arc<ObjectKey>> {
         let mut losses = BTreeMap::new();
         for change in self.own_part(update).changes.iter().filter(|change| change.before.is_some()) {
             let Some(event) = update.causes.names.get(&change.owner) else { continue };
@@ -210,14 +210,14 @@ impl ServedView<'_> {
         let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
         let (record, targets, reason) = self.origin_of(&apex, &owner, with_addresses.is_some(), cache);
         let state = record.as_ref().and_then(|record| self.layer.records().get(record));
-        let unsettled = state.and_then(|state| state.unsettled.as_deref()).filter(|one| one.names.contains(&owner));
-        let unsettled = unsettled.map(UnsettledNames::why);
-        if rrsets.is_empty() && unsettled.is_none() {
+        let unresolved = state.and_then(|state| state.unresolved.as_deref()).filter(|one| one.names.contains(&owner));
+        let unresolved = unresolved.map(UnresolvedNames::why);
+        if rrsets.is_empty() && unresolved.is_none() {
             return None;
         }
         let infrastructure = self.layer.zones().infrastructure(&apex, &owner);
         let record = record.as_ref().map(Into::into);
-        Some(WantedName { owner, apex, rrsets, targets, ttl, record, reason, unsettled, infrastructure })
+        Some(WantedName { owner, apex, rrsets, targets, ttl, record, reason, unsettled: unresolved, infrastructure })
     }
 
     /// Returns the record that owns a name, its targets there, and a description of where the name comes from.

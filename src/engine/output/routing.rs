@@ -282,7 +282,7 @@ impl ServedView<'_> {
     pub fn drained_names(&self, drain: &str) -> DrainedNames {
         let records = self.traffic.drains().states().get(drain).map(DrainState::records).unwrap_or_default();
         let mut drained = DrainedNames::default();
-        let wait = |record| self.layer.records().get(record)?.unsettled.as_ref();
+        let wait = |record| self.layer.records().get(record)?.unresolved.as_ref();
         for (record, _) in records.iter().filter(|(record, _)| wait(record).is_none_or(|wait| !wait.is_negative)) {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let mut targets = evaluation.pools.iter().flat_map(|pool| &pool.targets);

@@ -78,7 +78,7 @@ fn only_the_last_late_member_recomputes_the_records_of_others() {
             member_object(name, ResourceKind::DiscoveredSlice, name, Resource::Slice(slice.into())),
         ]);
         assert_eq!((update.records.len(), update.only_statuses), (records, true));
-        assert_eq!(federation.engine.default_view().unsettled_names().contains(&level), name != "c4");
+        assert_eq!(federation.engine.default_view().unresolved_names().contains(&level), name != "c4");
         assert_eq!(update.resettled.contains(&level), name == "c1" || name == "c4");
     }
 }

@@ -394,7 +394,7 @@ proptest! {
             engine.substitute(Substitution { unknown: unknown.collect(), ..Substitution::default() });
             engine.load(&draws.into_iter().map(Draw::observation).collect::<Vec<_>>(), Some(time));
             probe(&mut engine, Some(time));
-            let waiting = |engine: &Engine| engine.served().map(|view| view.unsettled_names()).collect::<Vec<_>>();
+            let waiting = |engine: &Engine| engine.served().map(|view| view.unresolved_names()).collect::<Vec<_>>();
             let (before, waited) = (results_with_traffic(&engine, Some(time)), waiting(&engine));
             engine.replace_options(Options::default(), Some(time));
             prop_assert_eq!(&before ^ &results_with_traffic(&engine, Some(time)), BTreeSet::new());

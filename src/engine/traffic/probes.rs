@@ -123,7 +123,7 @@ impl Traffic {
     }
 
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.
-    pub(crate) fn settle_probes(&mut self) {
+    pub(crate) fn reconcile_probes(&mut self) {
         self.probes.reconcile(&mut self.changes);
     }
 }

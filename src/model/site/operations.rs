@@ -119,8 +119,8 @@ pub struct Order {
     pub reason: Option<String>,
     /// Whether the order has been applied to the cluster's annotation. From then on, the annotation decides whether the
     /// cluster is cordoned.
-    #[serde(default)]
-    pub is_settled: bool,
+    #[serde(default, rename = "isSettled")]
+    pub is_applied: bool,
 }
 
 /// The schedule of a drain, for all sites.

@@ -39,7 +39,7 @@ impl State {
     }
 
     /// For each kind of object in each cluster that has not been read since startup, the report sequence number from
-    /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_dates`].
+    /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_list_versions`].
     #[doc(hidden)]
     pub fn report_dates(&self) -> BTreeMap<ListId, u64> {
         self.reports.dates()

@@ -33,7 +33,7 @@ use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason},
-    hold::{for_team, only_namespace},
+    hold::{for_namespace, only_namespace},
     report::{Entry, ListId, ListState, UnknownList},
     site::{
         SiteName, SiteRole,
@@ -206,7 +206,7 @@ impl Facts {
             let hold = entries.hold(site)?;
             let help = format!("if that is intended, at any server site: mcdns release {}", hold.checksum);
             let finding = Diagnostic::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
-            Some(for_team(finding.help(help), only_namespace(&hold.keys, system_namespace)))
+            Some(for_namespace(finding.help(help), only_namespace(&hold.keys, system_namespace)))
         });
         self.findings.iter().cloned().chain(holds).collect()
     }

@@ -172,7 +172,7 @@ impl Operations {
         if !self.has_removal(&uid) {
             let subject = Subject::Removal(uid);
             self.changed.insert(Key::Order(subject.clone()));
-            self.orders.insert(subject.clone(), Order { subject, version, reason: None, is_settled: false });
+            self.orders.insert(subject.clone(), Order { subject, version, reason: None, is_applied: false });
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The object that a command concerns may be at another site. A cordon or uncordon order therefore overrides the
 //! cluster's annotations until the servers report that the annotations match it. The order then counts as applied
-//! ([`Order::is_settled`]): the annotations decide again, and the order remains only to override older orders.
+//! ([`Order::is_applied`]): the annotations decide again, and the order remains only to override older orders.
 //!
 //! An order to remove a Drain names UIDs and stamp versions. It thus applies to a restored Drain, but not to a new one
 //! with the same name.
@@ -37,12 +37,12 @@ impl Operations {
         let reason = reason.map(|new| if new.is_empty() { self.cordon_reason(cluster).unwrap_or(new) } else { new });
         // As in the annotation, `false` means no cordon.
         let reason = reason.filter(|reason| *reason != "false").map(str::to_owned);
-        Order { subject, version, reason, is_settled: false }
+        Order { subject, version, reason, is_applied: false }
     }
 
     /// Returns the reason of a cordon whose order is still pending.
     pub fn cordon_reason(&self, cluster: &str) -> Option<&str> {
-        self.orders.get(&Subject::Cordon(cluster.into())).filter(|order| !order.is_settled)?.reason.as_deref()
+        self.orders.get(&Subject::Cordon(cluster.into())).filter(|order| !order.is_applied)?.reason.as_deref()
     }
 
     /// Returns the orders that remove all known copies of a drain.
@@ -51,7 +51,7 @@ impl Operations {
         let drain = Arc::from(drain);
         let revisions = self.revisions(&drain).into_iter().map(|revision| Subject::Revision(drain.clone(), revision));
         let subjects = copies.into_values().map(Subject::Removal).chain(revisions);
-        subjects.map(|subject| Order { subject, version: now.0, reason: None, is_settled: false }).collect()
+        subjects.map(|subject| Order { subject, version: now.0, reason: None, is_applied: false }).collect()
     }
 
     /// Whether a drain has copies, and all of them are removed.
@@ -135,7 +135,7 @@ impl Operations {
             } else if engine.facts().has_cordon_annotation(&cluster) == is_cordon {
                 if self.is_fulfilled_everywhere(roster, &cluster, &order) {
                     self.changed.insert(Key::Order(order.subject.clone()));
-                    self.orders.insert(order.subject.clone(), Order { is_settled: true, ..order });
+                    self.orders.insert(order.subject.clone(), Order { is_applied: true, ..order });
                     self.is_dirty = true;
                 } else {
                     fulfilled.insert(order.subject.clone(), order);
@@ -187,7 +187,7 @@ impl Operations {
 /// The cluster whose annotations an order overrides.
 fn pending_cluster(order: &Order) -> Option<&ClusterName> {
     match &order.subject {
-        Subject::Cordon(cluster) if !order.is_settled => Some(cluster),
+        Subject::Cordon(cluster) if !order.is_applied => Some(cluster),
         _ => None,
     }
 }

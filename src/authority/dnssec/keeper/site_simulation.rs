@@ -111,7 +111,7 @@ impl World {
     fn signed() -> Self {
         let mut this = Self::unsigned();
         this.ds = this.sites[0].create_key(10);
-        let keys = this.settle(SITES);
+        let keys = this.converge(SITES);
         assert!(keys.all().map(|key| &key.id).eq([&this.ds]), "linking changes no key");
         this
     }
@@ -173,7 +173,7 @@ impl World {
 
     /// Returns the keys that all replicas of the first `count` sites end with.
     #[track_caller]
-    fn settle(&mut self, count: usize) -> Keys {
+    fn converge(&mut self, count: usize) -> Keys {
         let mut results = Vec::new();
         for _ in 0..6 {
             self.exchange(count);
@@ -209,9 +209,9 @@ impl World {
     /// Completes a rollover at the coordinator, which it starts unless there is one.
     fn roll(&mut self, site: usize) {
         let _ = finish(self.keeper(site, 0).start_rollover(MAX_TTL, self.now));
-        self.ds = self.settle(SITES).ids().remove(1);
+        self.ds = self.converge(SITES).ids().remove(1);
         assert!((0..5).any(|_| self.phase_after(site, 1000).is_none()), "the rollover does not end");
-        let keys = self.settle(SITES);
+        let keys = self.converge(SITES);
         assert!(keys.all().map(|key| &key.id).eq([&self.ds]));
     }
 }
@@ -229,10 +229,10 @@ fn only_the_coordinator_creates_a_key_and_only_if_no_server_has_one() {
     let mut world = World::unsigned();
     world.exchange(SITES - 1);
     assert_eq!(world.refresh(0, 0), Err(StoreError::Awaited("site 2 may have the keys".to_owned())));
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     assert_eq!(keys.all().count(), 1);
     world.sites[0] = Site::new(0);
-    assert_eq!(world.settle(SITES), keys);
+    assert_eq!(world.converge(SITES), keys);
 }
 
 #[test]
@@ -240,13 +240,13 @@ fn a_rollover_waits_for_every_server_and_continues_at_a_new_coordinator() {
     let mut world = World::signed();
     assert!(finish(world.keeper(1, 0).start_rollover(MAX_TTL, 0)).is_err());
     finish(world.keeper(0, 1).start_rollover(MAX_TTL, 0)).expect("a rollover");
-    world.settle(SITES - 1);
+    world.converge(SITES - 1);
     assert_eq!([9000, 9000].map(|seconds| world.phase_after(0, seconds)), [Some(Phase::Publishing); 2]);
-    world.settle(SITES);
+    world.converge(SITES);
     // Caches have answers without the new key from the site that got it last.
     let phases = [9000, 120, 1].map(|seconds| world.phase_after(0, seconds));
     assert_eq!(phases, [Phase::Publishing, Phase::Publishing, Phase::AwaitingDs].map(Some));
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     for site in &mut world.sites {
         site.coordinator = 1;
     }
@@ -259,7 +259,7 @@ fn different_keys_all_sign_until_a_rollover() {
     let mut world = World::signed();
     world.sites[0] = Site::new(0);
     let other = world.sites[0].create_key(20);
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     assert!(keys.all().filter(|key| keys.wants_ds(key)).map(|key| &key.id).eq([&world.ds, &other]));
     world.roll(0);
 }
@@ -267,13 +267,13 @@ fn different_keys_all_sign_until_a_rollover() {
 #[test]
 fn a_site_from_an_old_backup_revives_no_key() {
     let mut world = World::signed();
-    let backup = world.settle(SITES).to_text();
+    let backup = world.converge(SITES).to_text();
     world.roll(0);
     world.roll(0);
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     world.sites[0] = Site::new(0);
     world.sites[0].set_secret(Some(backup));
-    assert_eq!(world.settle(SITES), keys);
+    assert_eq!(world.converge(SITES), keys);
 }
 
 /// Restores the host of site 1 to before a change of the keys. Only the reports of the others are current.
@@ -283,7 +283,7 @@ fn restored_after(change: impl FnOnce(&mut World)) -> (World, Keys) {
     let (secret, marker) = (host.borrow().secret.clone(), host.borrow().marker.clone());
     let inbox = world.sites[1].inbox.clone();
     change(&mut world);
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     world.sites[1].set_secret(secret);
     (host.borrow_mut().marker, world.sites[1].inbox) = (marker, inbox);
     (world, keys)
@@ -301,7 +301,7 @@ fn no_replica_signs_with_a_key_that_another_site_has_replaced() {
         |world| world.roll(0),
         |world| {
             finish(world.keeper(0, 0).start_rollover(MAX_TTL, 0)).expect("a rollover");
-            world.settle(SITES);
+            world.converge(SITES);
             assert!((0..2).any(|_| world.phase_after(0, 1000) == Some(Phase::AwaitingDs)));
         },
         |world| {
@@ -324,7 +324,7 @@ fn no_replica_signs_with_a_key_that_another_site_has_replaced() {
         } else {
             keys
         };
-        assert_eq!(world.settle(SITES), expected);
+        assert_eq!(world.converge(SITES), expected);
         assert_eq!(world.keeper(1, REPLICAS - 1).signing_keys(), Some(expected));
     }
 }
@@ -344,7 +344,7 @@ fn a_restored_site_has_the_current_key_before_any_other_site_writes() {
 #[test]
 fn an_unrelated_or_retired_key_spreads_only_by_a_command() {
     let mut world = World::signed();
-    let (first, unrelated) = (world.settle(SITES), unrelated_keys());
+    let (first, unrelated) = (world.converge(SITES), unrelated_keys());
     world.sites[1].set_secret(Some(unrelated.to_text()));
     world.exchange(SITES);
     assert!(matches!(world.refresh(1, 0), Err(StoreError::Lost(_))));
@@ -352,7 +352,7 @@ fn an_unrelated_or_retired_key_spreads_only_by_a_command() {
     for keys in [unrelated, first] {
         world.sites[1].set_secret(Some(keys.to_text()));
         finish(world.keeper(1, 0).adopt()).expect("adopted");
-        assert_eq!(world.settle(SITES), keys);
+        assert_eq!(world.converge(SITES), keys);
     }
 }
 
@@ -367,7 +367,7 @@ fn a_new_key_is_refused_until_all_sites_have_lost_the_old_one() {
     }
     world.exchange(SITES);
     finish(world.keeper(0, 0).new_key(0)).expect("a new key");
-    let keys = world.settle(SITES);
+    let keys = world.converge(SITES);
     assert!(!keys.has(&world.ds));
 }
 
@@ -477,7 +477,7 @@ proptest! {
         for site in &mut world.sites {
             site.coordinator = 1;
         }
-        let keys = world.settle(SITES);
+        let keys = world.converge(SITES);
         prop_assert!(keys.has(&world.ds));
         world.roll(1);
     }

@@ -11,7 +11,7 @@ use crate::store::Model;
 
 impl Discovery {
     /// An upper bound for the number of objects that give names.
-    pub(crate) fn most_users(&self) -> usize {
+    pub(crate) fn max_users(&self) -> usize {
         self.derived.len()
     }
 

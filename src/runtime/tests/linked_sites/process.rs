@@ -359,7 +359,7 @@ impl Process {
         });
         planner.set_header(sites.header(engine));
         planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
-        planner.set_dates(self.state.report_dates());
+        planner.set_list_versions(self.state.report_dates());
         planner.set_clusters(engine.report_clusters());
         let writes = planner.plan(now, world.elapsed).unwrap();
         if !writes.is_empty() {

@@ -314,7 +314,7 @@ fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
         subject: Subject::Removal(number.to_string().into()),
         version: tokyo.now.0 + number,
         reason: None,
-        is_settled: false,
+        is_applied: false,
     };
     let orders: Vec<_> = (1..=210).map(removal).collect();
     tokyo.handle(Event::Orders(orders.into_iter().map(|order| (order.annotation().0, order)).collect()));

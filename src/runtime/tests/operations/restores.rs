@@ -73,7 +73,7 @@ impl Network {
             subject: Subject::Removal(number.to_string().into()),
             version: tokyo.now.0 + number,
             reason: None,
-            is_settled: false,
+            is_applied: false,
         });
         let orders = orders.map(|order| (order.annotation().0, order)).collect();
         tokyo.handle(Event::Orders(orders));

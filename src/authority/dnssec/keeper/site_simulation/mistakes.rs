@@ -81,7 +81,7 @@ proptest! {
             }
             (world.sites[*site].unlinked, world.sites[*site].omits_dnssec) = (None, false);
             prop_assert!(world.bogus_sites().is_empty(), "after undoing {:?}", mistake);
-            prop_assert!(world.settle(SITES).has(&world.ds));
+            prop_assert!(world.converge(SITES).has(&world.ds));
         }
     }
 }

@@ -705,7 +705,7 @@ fn saved_state_from_before_a_link_is_not_reported_as_new_after_it() {
     let mut objects = world.sites[TOKYO].report.clone();
     let mut planner = Planner::resume("mcdns", &objects, 0);
     planner.set_lists("galactic".into(), reports.states().clone());
-    planner.set_dates(reports.dates());
+    planner.set_list_versions(reports.dates());
     objects.extend(planner.plan(Timestamp(9_000_000), Duration::ZERO).unwrap());
     reports.set_report(Reader::new("mcdns").read(&objects).unwrap().unwrap().report, true);
     reports.set_link(Some(&Link::default()));

@@ -137,10 +137,10 @@ impl Site {
     fn process(&mut self, input: Input, now: Timestamp) {
         let commit = self.state.process(input, now);
         assert!(!commit.failed);
-        assert_eq!(self.state.sites().unsettled_inputs(), 0);
+        assert_eq!(self.state.sites().unconverged_inputs(), 0);
         let (engine, sites) = (self.state.engine(), self.state.sites());
         self.planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
-        self.planner.set_dates(self.state.report_dates());
+        self.planner.set_list_versions(self.state.report_dates());
         self.planner.set_header(sites.header(engine));
         if commit.updates.iter().any(|update| update.all_records) {
             self.planner.set_clusters(engine.report_clusters());

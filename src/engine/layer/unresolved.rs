@@ -47,7 +47,7 @@ const UNKNOWN_LISTS: &str = "some objects have not been read; `mcdns status` sho
 
 /// The unresolved names of one record, and what they wait for.
 #[derive(Debug)]
-pub(crate) struct UnsettledNames {
+pub(crate) struct UnresolvedNames {
     /// What is not known yet, as text for people.
     why: Arc<str>,
     /// The names whose contents could change with the answers.
@@ -97,14 +97,14 @@ impl ResolverWaits {
     pub(super) fn note(
         &mut self,
         key: &RecordId,
-        unresolved: Option<Box<UnsettledNames>>,
+        unresolved: Option<Box<UnresolvedNames>>,
         now: Option<Timestamp>,
-    ) -> Option<Box<UnsettledNames>> {
+    ) -> Option<Box<UnresolvedNames>> {
         let before = self.records.remove(key);
         if let Some(before) = &before {
             self.deadlines.remove(&(before.earliest_end, key.clone()));
         }
-        let (Some(UnsettledNames { known, .. }), Some(now)) = (unresolved.as_deref(), now) else { return unresolved };
+        let (Some(UnresolvedNames { known, .. }), Some(now)) = (unresolved.as_deref(), now) else { return unresolved };
         let begin = || ResolverWait {
             earliest_end: now.plus_seconds(MIN_WAIT_SECONDS),
             known_addresses: Some(BTreeSet::new()),
@@ -136,7 +136,7 @@ impl ResolverWaits {
     }
 }
 
-impl UnsettledNames {
+impl UnresolvedNames {
     /// Returns a message that says why publishers leave the names unchanged.
     pub(crate) fn why(&self) -> String {
         self.why.to_string()
@@ -150,7 +150,7 @@ impl Context<'_> {
         key: &RecordId,
         computed: &ComputedRecord,
         targets: &KnownTargets,
-    ) -> Option<Box<UnsettledNames>> {
+    ) -> Option<Box<UnresolvedNames>> {
         // A wait for a resolver can time out, but a wait for an unknown list cannot.
         let may_end = !self.facts.may_lack_targets(key) || targets.can_ignore_unknown_members(self, key, computed);
         let (why, mut names, is_negative) = if may_end {
@@ -172,11 +172,11 @@ impl Context<'_> {
         } else {
             BTreeSet::new()
         };
-        Some(Box::new(UnsettledNames { why: why.into(), names, is_negative, known }))
+        Some(Box::new(UnresolvedNames { why: why.into(), names, is_negative, known }))
     }
 
     /// Returns a message about the host names without addresses, the names that depend on them, and
-    /// [`UnsettledNames::is_negative`]. Returns `None` if the record waits for no host name.
+    /// [`UnresolvedNames::is_negative`]. Returns `None` if the record waits for no host name.
     fn awaited_hosts(&self, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
         let is_unread =
             |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
@@ -227,11 +227,11 @@ impl Context<'_> {
 
 impl LayerReader<'_> {
     /// The names that may have addresses once a resolver answers.
-    pub(crate) fn unsettled_names(&self) -> Arc<NameSet> {
+    pub(crate) fn unresolved_names(&self) -> Arc<NameSet> {
         let states = self.layer.waiting.iter().filter_map(|key| self.layer.records.get(key));
         let waiting = || {
             let mut all = NameSet::default();
-            states.filter_map(|state| state.unsettled.as_ref()).for_each(|one| all.insert_all(&one.names));
+            states.filter_map(|state| state.unresolved.as_ref()).for_each(|one| all.insert_all(&one.names));
             Arc::new(all)
         };
         self.layer.waiting_names.get_or_init(waiting).clone()
