@@ -320,7 +320,7 @@ pub(super) async fn servers_of_parent(
     let mut above = apex.parent();
     while let Some(parent) = above {
         let name = Name::from_labels(parent.labels()).context("the name cannot be queried")?;
-        let found = dns_client::resolve_name_servers(resolver, &name)
+        let found = dns_client::resolve_name_servers_strictly(resolver, &name)
             .await
             .with_context(|| format!("the resolver {resolver} cannot find the servers of {parent}"))?;
         let names: NameServers = found

@@ -78,13 +78,24 @@ pub(super) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_t
     Ok(answer_data(answer, record_type))
 }
 
-/// Like [`resolve_strictly`], for the NS records that the name itself owns. A resolver follows a CNAME and returns the
-/// NS records of its target. They are dropped, because a name with a CNAME is not a zone apex (RFC 2181 section 10.1).
+/// Like [`resolve`], for the NS records that the name itself owns.
 pub(super) async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
-    let mut answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
+    let answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
+    Ok(own_name_servers(answer, name))
+}
+
+/// Like [`resolve_strictly`], for the NS records that the name itself owns.
+pub(super) async fn resolve_name_servers_strictly(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
+    let answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
     ensure_resolved(&answer)?;
+    Ok(own_name_servers(answer, name))
+}
+
+/// A resolver follows a CNAME and returns the NS records of its target. They are dropped, because a name with a CNAME
+/// is not a zone apex (RFC 2181 section 10.1).
+fn own_name_servers(mut answer: Message, name: &Name) -> Vec<RData> {
     answer.answers.retain(|record| record.name == *name);
-    Ok(answer_data(answer, RecordType::NS))
+    answer_data(answer, RecordType::NS)
 }
 
 fn ensure_resolved(answer: &Message) -> Result<()> {

@@ -246,7 +246,7 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
         .with_context(|| format!("no resolver is configured on this machine\n  help: {help}"))?;
     let mut apex = name.clone();
     let names = loop {
-        let found = dns_client::resolve(resolver, &apex, rr::RecordType::NS).await;
+        let found = dns_client::resolve_name_servers(resolver, &apex).await;
         let found = found.with_context(|| format!("the servers of {name} cannot be found\n  help: {help}"))?;
         let targets: Vec<Name> = found
             .into_iter()
