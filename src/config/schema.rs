@@ -351,7 +351,7 @@ sections! {
         zones: Values<Apex>, "Zones to publish.";
         view: ViewName, "The view to publish; required with serve.views.";
         delegate: Values<Apex>, "Served zones whose NS records and glue to keep in their parent zone.";
-        policy: PublishPolicy, "Which changes are allowed.";
+        policy: PublishPolicy, "Which changes are allowed: `sync` (the default), `upsert-only`, `create-only` or `dry-run`.";
         adopt: Switch, "Whether to take over records without an owner.";
         levels: Values<NameLevel>, "Levels of service names to publish; all by default.";
         empty_levels: Fallback, "Overrides the top-level setting.";

@@ -28,7 +28,10 @@ use mcdns_control::{
     join::objects::{HEALTH_PATHS, READ, READ_VERBS},
     writer,
 };
-use mcdns_model::{Timestamp, check::FindingCode};
+use mcdns_model::{
+    Timestamp,
+    check::{FindingCode, Reason},
+};
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
 use mcdns_sources::{
@@ -68,12 +71,18 @@ fn first_cells(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_manual_lists_every_finding_code() {
+fn the_manual_lists_every_finding_code_and_reason() {
     let mut codes = "| code | severity | means |\n|---|---|---|\n".to_owned();
     for code in FindingCode::ALL {
         writeln!(codes, "| `{}` | {} | {} |", code.as_str(), code.severity(), code.explanation()).expect("written");
     }
-    assert_generated("findings.md", &[("findings", &codes)]);
+    let reasons = FindingCode::ALL.iter().filter_map(|finding_code| {
+        let of_code: Vec<_> = Reason::ALL.iter().filter(|reason| reason.code() == *finding_code).collect();
+        let names = of_code.iter().map(|reason| reason.as_str());
+        (!of_code.is_empty()).then(|| [reference::code([finding_code.as_str()]), reference::code(names)])
+    });
+    let reasons = reference::table(["Code", "Reasons"], reasons);
+    assert_generated("findings.md", &[("findings", &codes), ("reasons", &reasons)]);
 }
 
 #[test]
