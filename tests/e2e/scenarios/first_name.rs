@@ -1,4 +1,4 @@
-//! From the chart to a first name in four commands, and the rights that the chart and `mcdns join` grant.
+//! From the chart to a first name and its failover, and the rights that the chart and `mcdns join` grant.
 
 use std::{collections::BTreeSet, fs};
 
@@ -12,53 +12,75 @@ use e2e::{
 };
 use serde_json::{Value, json};
 
-use crate::tutorials::{Shell, blocks, provision_service, start_pod};
+use crate::{
+    traffic::{ONE, TWO, backends},
+    tutorials::{Shell, blocks, provision_service, start_pod},
+};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
+const SHORT_NAME: &str = "hello.example.com";
 
 /// Runs the commands of the README, unchanged. mcdns has only the rights that they grant.
 #[test]
-fn four_commands_give_a_first_name() {
+fn the_readme_gives_a_name_that_fails_over() {
     let readme = fs::read_to_string(programs::repository().join("README.md")).expect("the README");
     let script = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
     let script = script.expect("commands for Kubernetes").replace("\\\n", "");
-    let [install, join, label, annotate] = script.lines().collect::<Vec<_>>()[..] else {
-        panic!("not four commands: {script}")
+    let (first_name, failover) = script.split_once("\n\n").expect("two groups of commands");
+    let [install, join, label, annotate] = first_name.lines().collect::<Vec<_>>()[..] else {
+        panic!("not four commands: {first_name}")
     };
-    let world = World::empty(1);
-    let (host, member) = (world.host(), world.api(1));
+    let world = World::empty(2);
+    let host = world.host();
+    let member = world.api(1);
     let mut application = service("shop/web");
     application["metadata"]["labels"] = json!({});
-    for cluster in [host, member] {
+    for cluster in [member, world.api(2)] {
         cluster.namespace("shop");
         cluster.apply(kinds::SERVICE, &application);
     }
-    let _controllers = world.start_controllers(1);
-    member.node("node-1", "us-east-2", "us-east-2a");
-    member.pod("shop/web-1", "web", "192.0.2.80", true);
-    member.balance(kinds::SERVICE, "shop/web", &["192.0.2.11"]);
-    let shell = Shell::new(&world, &[("host", 0), ("ohio-1", 1)]);
+    let _controllers = [1, 2].map(|number| world.start_controllers(number));
+    for (number, region, address) in [(1, "us-east-2", ONE), (2, "ap-northeast-1", TWO)] {
+        let cluster = world.api(number);
+        cluster.node("node-1", region, &format!("{region}a"));
+        cluster.pod("shop/web-1", "web", "192.0.2.80", true);
+        cluster.balance(kinds::SERVICE, "shop/web", &[address]);
+    }
+    let shell = Shell::new(&world, &[("host", 0), ("ohio-1", 1), ("tokyo-1", 2)]);
 
     shell.run(install);
-    let mcdns = start_pod(&world, &[]);
+    let mcdns = start_pod(&world, &[("MCDNS_ALLOW_LOOPBACK_TARGETS", "true".to_owned())]);
     shell.run(join);
     world.until_cluster("ohio-1", "Ready", "True", "ClusterReady");
     mcdns.until_code(NAME, "NXDOMAIN");
     shell.run(label);
-    mcdns.until_data(NAME, &["192.0.2.11"]);
+    mcdns.until_data(NAME, &[ONE]);
     shell.run(annotate);
-    mcdns.until_data("hello.example.com", &["192.0.2.11"]);
+    mcdns.until_data(SHORT_NAME, &[ONE]);
     let answer =
-        shell.run(&format!("dig @{} -p {} +noall +answer hello.example.com", mcdns.server.ip(), mcdns.server.port()));
+        shell.run(&format!("dig @{} -p {} +noall +answer {SHORT_NAME}", mcdns.server.ip(), mcdns.server.port()));
     assert_eq!(answer.split_whitespace().nth(1), Some("30"), "{answer}");
 
+    // Only the port of the policy differs from the README, because port 80 needs root.
+    let [mut ohio, _tokyo] = backends();
+    let (_, policy) = blocks(&readme, "yaml")[0].split_once("\n---").expect("a policy after the Service");
+    let policy = policy.replace("port: 80", &format!("port: {}", ohio.address.port()));
+    shell.run(&format!("cat > ~/policy.yaml <<'END'\n{policy}END\n{failover}"));
+    ohio.stop();
+    mcdns.until_data(SHORT_NAME, &[TWO]);
+    ohio.revive();
+    mcdns.until_data(SHORT_NAME, &[ONE]);
+    shell.run("kubectl delete --filename ~/policy.yaml");
+    mcdns.until_data(NAME, &[ONE, TWO]);
+
     // The host is a member too, without a Secret.
+    host.apply(kinds::SERVICE, &application);
     shell.run(&label.replace("ohio-1", "host"));
     provision_service(host, "198.51.100.11", true);
-    mcdns.until_data(NAME, &["192.0.2.11", "198.51.100.11"]);
+    mcdns.until_data(NAME, &[ONE, TWO, "198.51.100.11"]);
     world.until_cluster("host", "Ready", "True", "ClusterReady");
     let secrets = shell.run(&format!("kubectl -n {SYSTEM} get secrets --field-selector type=Opaque --output name"));
-    assert_eq!(secrets, "secret/ohio-1-mcdns\n");
+    assert_eq!(secrets, "secret/ohio-1-mcdns\nsecret/tokyo-1-mcdns\n");
 
     // The same join follows the installed settings, in both directions.
     let may_list_routes = || {
@@ -78,7 +100,7 @@ fn four_commands_give_a_first_name() {
         || host.read(kinds::DOMAIN, &format!("{SYSTEM}/galactic")).expect("the Domain")["metadata"]["uid"].clone();
     let before = domain();
     shell.run(&format!("helm uninstall mcdns --namespace {SYSTEM}"));
-    assert_eq!(host.list(kinds::CLUSTER).expect("clusters").len(), 2);
+    assert_eq!(host.list(kinds::CLUSTER).expect("clusters").len(), 3);
     shell.run(install);
     assert_eq!(domain(), before);
 }
