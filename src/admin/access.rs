@@ -29,7 +29,7 @@ use crate::{
     timeline::EntryKind,
 };
 
-/// How long the host's verdict on a reader is reused. Actions are always reviewed.
+/// How long the result of a token review is reused for read requests. For an action, the host is asked every time.
 const CACHE_TIME: Duration = Duration::from_secs(10);
 const CACHE_SIZE: usize = 1024;
 /// The maximum number of token reviews in progress, so that invalid tokens cannot flood the host cluster.
@@ -175,7 +175,7 @@ impl Admin {
         result
     }
 
-    /// Returns the name of a caller who may act.
+    /// Checks that the caller has the permission, and returns the caller's name for the log and the timeline.
     async fn authorize(&self, caller: &Caller, permission: &Permission) -> Result<String> {
         let Caller { peer, request, stated_user, .. } = caller;
         match self.identify(caller, permission).await {

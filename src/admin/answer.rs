@@ -21,8 +21,8 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 /// The message for an answer that is not a DNS message, or has data that does not fit its type.
 pub const UNREADABLE: &str = "the answer cannot be read";
 
-/// Answers a query from the snapshot, as a server in this condition would. Without a `client`, the query has no
-/// location.
+/// Answers a query from the snapshot, as a server would whose readiness is `condition`. Without a `client`, the query
+/// has no location.
 pub fn answer(
     snapshot: &Snapshot,
     condition: Condition,

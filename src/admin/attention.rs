@@ -1,4 +1,7 @@
-//! The list of problems as the overview shows it, followed by what operators have started.
+//! Builds the overview's list of what needs attention: the current problems, followed by the cordons and drains.
+//!
+//! One outage causes many problems. Only the *root*, which no other problem explains, gets an item, and the others are
+//! listed in it as its consequences.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +28,7 @@ pub struct Attention {
     pub message: String,
     /// The path of the console's page with the details.
     pub link: String,
+    // A check is one line in the checklist of `mcdns status`, not a health check.
     /// The check that it belongs to.
     #[serde(default)]
     pub check: String,
@@ -86,7 +90,8 @@ impl Attention {
     }
 }
 
-/// Returns the causes and the dry runs, the most severe first.
+/// Returns an item for each root problem and for each notice that a publisher is in dry-run mode, the most severe
+/// first.
 pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Extent) -> Vec<Attention> {
     let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun);
     let dry_runs = dry_runs.map(|problem| Root { problem, other_clusters: Vec::new(), consequences: Vec::new() });

@@ -1,4 +1,5 @@
-//! Deprecated items of the released interface, implemented on top of their replacements.
+//! Deprecated items that earlier versions of this crate made public. They are kept so that other programs still
+//! compile, and are implemented on top of their replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -61,7 +62,7 @@ pub fn with_answers<'d>(
     add_answers(question, &view.as_view(), clients, knows_zones, explanation, findings)
 }
 
-/// Like [`render`]. The reason of each finding is its code.
+/// Like [`render`]. A `Finding` has no precise reason, so its code is used as the reason.
 pub fn rendered(
     plans: &[Plan],
     failed: Vec<(String, OwnerName, PublishError)>,
@@ -85,7 +86,7 @@ pub fn render(
     render_plans(plans, publishers, views, failed, &findings.into_shown(), output)
 }
 
-/// The two released forms of the findings of [`render`].
+/// The two types in which earlier versions of [`render`] took the findings: a `Vec` and a reference to a slice.
 #[doc(hidden)]
 pub trait PlanFindings {
     /// Returns the findings to render.

@@ -1,4 +1,7 @@
-//! Cordons through the admin port.
+//! Cordons and uncordons clusters for requests to the admin port.
+//!
+//! A cordon is stored either at this replica alone, or as an annotation on the KubeFedCluster in the host. With linked
+//! sites, that object may be at another site, so the request is also stored as an *order*, which the sites pass on.
 
 use std::sync::Arc;
 
@@ -30,6 +33,7 @@ pub struct CordonResponse {
     /// With the scope `replica`: the names that have lost their last address.
     #[schema(value_type = Vec<String>)]
     pub emptied_names: Vec<OwnerName>,
+    // That is, the views in which those names have lost their last address.
     /// The views in which they have. Absent without views.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub emptied_views: Vec<String>,
@@ -43,7 +47,7 @@ impl CordonResponse {
     }
 }
 
-/// Returns the names that an update has left without an address in any view, and those views.
+/// Returns the names that an update of the engine has left without an address in some view, and those views.
 #[doc(hidden)]
 pub fn emptied(engine: &Engine, update: &Update) -> (Vec<OwnerName>, Vec<String>) {
     let affected = engine.served().filter(|view| !view.names_emptied_by(update).is_empty());
@@ -74,7 +78,7 @@ pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {
     Err(ApiError::new(StatusCode::NOT_FOUND, text).about("cluster"))
 }
 
-/// Cordons a cluster with a reason, which may be empty, or uncordons it.
+/// Cordons a cluster if there is a `reason`, even an empty one, and uncordons it otherwise.
 pub(crate) async fn set(
     admin: Arc<Admin>,
     cluster: String,

@@ -1,4 +1,7 @@
 //! Drains as commands and the admin port see them, and the actions that change them.
+//!
+//! A drain's *source* is where it is defined: in the host, in a file, or at one server. Each linked site may have its
+//! own copy of a Drain, so a removal is also stored as *orders*, which ask the sites to delete their copies.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -57,6 +60,7 @@ pub struct DrainSummary {
     pub percent: u8,
     /// What it waits for, or why it cannot go on.
     pub message: String,
+    // These names still answer with the drained cluster, and so block the drain.
     /// Names that keep the cluster.
     pub blocked: Vec<String>,
 }
@@ -105,6 +109,7 @@ pub struct DrainPlan {
     pub change: DrainChange,
 }
 
+// "Scope" means the request's namespaces and records.
 /// What a request does to the drain of its scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -78,7 +78,7 @@ impl ApiError {
         (self.status, challenge, body).into_response()
     }
 
-    /// Responds with the error as plain text, as the unversioned routes do.
+    /// Responds with the error as plain text, as the routes outside `/api/v1` do.
     pub(crate) fn into_text(self) -> Response {
         self.respond(format!("{self}\n"))
     }

@@ -1,4 +1,5 @@
-//! How long changes would take at the rate limits of publishers.
+//! Providers limit the rate of changes, so a large failover can take long to publish. This module estimates that time,
+//! for plans and for simulations.
 //!
 //! Only pure methods of [`Publisher`] are called, so an estimate sends nothing and leaves a running publisher as it is.
 
@@ -26,7 +27,8 @@ const SLOW_SECONDS: u64 = 30;
 struct ZoneChanges<'a> {
     publisher: &'a dyn Publisher,
     plan: &'a Plan,
-    /// The global names and hosts that the provider fails over by itself, so that their clients do not wait for mcdns.
+    /// The global names and discovered host names that the provider fails over by itself, so that their clients do not
+    /// wait for mcdns.
     automatic: &'a BTreeSet<OwnerName>,
 }
 
@@ -39,8 +41,8 @@ pub(crate) fn estimate_plans(plans: &[Plan], publishers: &[Arc<dyn Publisher>]) 
     }))
 }
 
-/// Runs a simulation, and estimates how long its changes take to publish. Each destination is assumed to be in sync
-/// before the scenario begins.
+/// Runs a simulation, and estimates how long its changes take to publish. Each destination (a publisher with its zones)
+/// is assumed to be in sync before the scenario begins.
 pub(crate) fn simulate(
     mut simulator: Simulator,
     scenario: &Scenario,
@@ -124,7 +126,8 @@ fn wanted_names(
     names.collect()
 }
 
-/// Whether the provider notices the failure of every target that `after` lacks, and has another one of the same type.
+/// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and
+/// another target of the same type remains. Each group has the provider's record sets for the name.
 fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&Group>, after: Option<&Group>) -> bool {
     let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
     // An alias within the zone leads to other sets of the group.

@@ -1,7 +1,7 @@
 //! The server-sent events of `/api/v1/events`.
 //!
-//! The engine's thread only merges each commit into one pending event, so its work does not grow with the number of
-//! readers.
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. The engine's thread
+//! only merges each commit into one pending event, so its work does not grow with the number of readers.
 
 use std::{
     collections::BTreeSet,
@@ -51,6 +51,7 @@ const LIFETIME: Duration = Duration::from_mins(10);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ChangeEvent {
+    // The generation is the version number of the served snapshot of all zones.
     /// The generation that is served.
     pub generation: u64,
     /// Names whose records in the zone have changed; at most 100.

@@ -1,4 +1,4 @@
-//! The responses of `/explain` and `/history`.
+//! The responses of `/explain`, which says why a name has its answer, and of `/history`, which lists changes of names.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -49,6 +49,7 @@ pub struct ExplainedName {
     /// The state at each publisher of the zone, if a running server has a record for the name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publishers: Vec<Publication>,
+    // Without a view or a client in the request, the other fields explain the last view, and this one has the rest.
     /// The same for the views before the last, unless a view or a client was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(no_recursion)]
@@ -98,6 +99,7 @@ pub struct Changed {
     /// Its RRsets from then on; empty where it is gone.
     #[schema(value_type = Vec<(String, u32, Vec<String>)>)]
     pub after: Vec<RrsetText>,
+    // An observation is an input of the engine, such as a changed object.
     /// Which observations caused it.
     pub reason: String,
 }

@@ -18,7 +18,7 @@ pub(crate) async fn all(admin: &Admin) -> Result<Vec<Diagnostic>> {
 }
 
 /// One thing to report to a person. Sorted by place, then object, code and message.
-// The fields of `Finding` are repeated, because flattening would turn the released schema into an `allOf`.
+// The fields of `Finding` are repeated, because flattening would turn the published OpenAPI schema into an `allOf`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Finding)]
 pub struct ReportedFinding {
@@ -75,7 +75,7 @@ impl From<&Diagnostic> for ReportedFinding {
 }
 
 /// If the reason is missing, unknown, or belongs to another code, the code is used as the reason. The API does not send
-/// the subject, so it is not restored.
+/// the subject (the typed reference to the object), so it is not restored.
 impl From<ReportedFinding> for Diagnostic {
     fn from(reported: ReportedFinding) -> Self {
         let ReportedFinding { place, object, field, code, severity, message, help, reason, since: _ } = reported;

@@ -53,7 +53,7 @@ fn collect_cluster(name: &str, cluster: &ClusterReport, now: i64, families: &mut
     }
 }
 
-/// Appends the metrics of the writer.
+/// Appends the metrics of the component that writes objects, statuses and Events to the host.
 pub fn collect_writer(report: &WriterReport, families: &mut Families) {
     let leads = matches!(report.leadership, Leadership::Holder { .. });
     families.gauge("mcdns_leader", "1 while this replica holds the lease and writes").value(&[], u64::from(leads));

@@ -17,6 +17,7 @@ use crate::{
     text::{clock_time, place, verb},
 };
 
+// "Hosts" are host names here.
 /// The number of workloads in each state. A workload with several hosts or views counts once, by the worst of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
@@ -114,7 +115,8 @@ impl WorkloadCounts {
 }
 
 impl Impact {
-    /// The clauses after the colon, each with the state of the workloads that it counts.
+    /// Returns the clauses after the colon of `message`, such as `3 workloads are down`, each with the state of the
+    /// workloads that it counts.
     pub(crate) fn effects(&self) -> Vec<(WorkloadState, String)> {
         let all = [
             (WorkloadState::Down, self.down, ["is down", "are down"]),
@@ -187,7 +189,7 @@ fn of_workloads(
 ) -> Vec<Impact> {
     let mut by_fault = BTreeMap::<&str, Vec<_>>::new();
     for (key, record) in affected_records(health, namespace) {
-        // A record has only information if its warning is accepted in the settings.
+        // If the settings accept a record's warning, its severity is `Info`, and it is not reported as an outage.
         let severity = severities.get(key).copied().unwrap_or(Severity::Warning);
         if severity == Severity::Info {
             continue;
@@ -251,7 +253,8 @@ fn severities(problems: &ProblemList) -> BTreeMap<RecordId, Severity> {
     worst
 }
 
-/// Groups the items that began shortly after the first of their group. Returns each group with that first time.
+/// Groups items by their start time: a group has the items that began within `TOGETHER_MILLIS` of its first one.
+/// Returns each group with that first time.
 fn group_by_start<T>(mut items: Vec<(Timestamp, T)>) -> Vec<(Timestamp, Vec<T>)> {
     items.sort_by_key(|(since, _)| *since);
     let mut groups: Vec<(Timestamp, Vec<T>)> = Vec::new();

@@ -1,6 +1,8 @@
-//! A copy of what lists and totals need, so that no request has the engine visit all records at once.
+//! The engine applies no changes while it serves a read, so a request must not make it visit all records at once. Lists
+//! and totals are therefore served from this index, a copy of the names, totals and findings.
 //!
-//! A commit only notes what has changed. The next request fetches that in short reads, between which the engine works.
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. The index only notes
+//! which parts a commit has outdated. The next request fetches those in short reads, between which the engine works.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -26,14 +28,14 @@ const SLICE: usize = 200;
 /// Beyond this many changed records, all are fetched.
 const MAX_CHANGED: usize = 1000;
 
-/// The index, and what it lacks.
+/// The index, and which of its parts have changed since the last request.
 #[derive(Default)]
 pub(crate) struct SharedIndex {
     changed: Mutex<Changed>,
     index: tokio::sync::Mutex<Index>,
 }
 
-/// The default is that everything has changed.
+/// The parts of the index that must be fetched again. By default, that is all of them.
 #[derive(Default)]
 struct Changed {
     /// `None` stands for all.
@@ -47,7 +49,7 @@ struct Changed {
 pub(crate) struct Index {
     /// Parallel to [`Engine::served`].
     pub(crate) views: Vec<ViewIndex>,
-    /// Errors first. Those of the engine are as of its last review.
+    /// Errors first. The engine's findings may lag, because it recomputes them at most every two seconds.
     findings: Vec<Problem>,
     /// What remains to be fetched. It is kept here because a request can be cancelled at any read.
     pending: Changed,
@@ -60,10 +62,10 @@ pub(crate) struct ViewIndex {
     records: BTreeMap<RecordId, Arc<IndexedRecord>>,
     /// By the text of the name.
     pub(crate) names: BTreeMap<String, Arc<IndexedRecord>>,
-    /// Names that no record makes; some may be in `names` too.
+    /// Names that belong to no record, such as those of master files and DNSEndpoints; some may be in `names` too.
     pub(crate) other_names: BTreeSet<String>,
     pub(crate) totals: Totals,
-    /// The generation that `other_names` is from, if only master files are served.
+    /// The version of the snapshot that `other_names` was read from, if only master files are served.
     generation: Option<u64>,
 }
 
@@ -103,7 +105,7 @@ impl Changed {
 }
 
 impl SharedIndex {
-    /// Runs on the engine's thread.
+    /// Notes which parts of the index a commit has outdated. This runs on the engine's thread.
     pub(crate) fn note(&self, commit: &Commit, state: &State) {
         let mut changed = self.changed.lock().unwrap_or_else(PoisonError::into_inner);
         changed.keeps_findings &= !commit.review && commit.new_findings.is_empty();
@@ -121,7 +123,7 @@ impl SharedIndex {
 }
 
 impl Admin {
-    /// Returns the index, with every commit so far.
+    /// Brings the index up to date, except for its findings, and returns it.
     pub(crate) async fn index(&self) -> Result<MutexGuard<'_, Index>> {
         let mut index = self.shared_index.index.lock().await;
         let changed = {
@@ -231,7 +233,7 @@ impl Admin {
 }
 
 impl Index {
-    /// Returns the view with this name, or else the last.
+    /// Returns the view with this name, or the last view if no name is given.
     pub(crate) fn in_view(&self, name: Option<&str>) -> Result<&ViewIndex> {
         let found = self.views.iter().rfind(|one| name.is_none() || one.name() == name);
         found.ok_or_else(|| {

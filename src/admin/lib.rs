@@ -1,4 +1,4 @@
-//! The admin port: probes, metrics, the API and the console. `docs/reference/api.md` lists the routes.
+//! The admin port: Kubernetes probes, metrics, the API and the console. `docs/reference/api.md` lists the routes.
 //!
 //! ```text
 //!   request ─► access::guard ─┬─ /api/v1 (JSON) ───┐    one module per subject     ┌─ views and commands ─► runtime
@@ -6,8 +6,11 @@
 //!                             └─ unversioned ──────┘                               └─ index, events, monitor ◄─ commits
 //! ```
 //!
-//! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a slow update
-//! delays no probe. Lists are read from an index, so a request delays no update for long.
+//! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a busy engine
+//! does not delay them. Lists are read from an index, so a request does not delay the engine for long.
+//!
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. The *unversioned*
+//! routes are those outside `/api/v1` and the console, such as `/explain`.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
@@ -88,7 +91,7 @@ pub use paging::Page;
 pub use scope::Scope;
 use traffic_metrics::TrafficMetrics;
 
-/// Items for the other crates of mcdns. They are not part of the released interface.
+/// Items for the other crates of mcdns. They are not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
@@ -138,11 +141,11 @@ pub struct Admin {
     simulations: Arc<Semaphore>,
 }
 
-/// The open admin port. It counts commits, and closes when it is dropped.
+/// The open admin port. It receives the runtime's commits, and closes when it is dropped.
 pub struct AdminServer {
     admin: Arc<Admin>,
     traffic: Arc<Mutex<TrafficMetrics>>,
-    /// The linked sites as of the last review, cached so that a scrape need not wait for the engine.
+    /// The state of the linked sites, copied at most every two seconds so that a scrape need not wait for the engine.
     sites: watch::Sender<Vec<sites::SiteSummary>>,
     unconverged_inputs: watch::Sender<u64>,
     _close: oneshot::Sender<()>,
@@ -171,7 +174,8 @@ impl Admin {
         })
     }
 
-    /// Restores the timeline from the state directory, and takes the timeline's notes out of the recovered state.
+    /// Restores the timeline of incidents from the state directory, and removes its stored values (`notes`) from the
+    /// recovered state.
     #[doc(hidden)]
     pub fn restore_timeline(&mut self, (_, recovered): &mut OpenState) {
         let mut monitor = self.monitor();

@@ -10,7 +10,7 @@ use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, Registry, Resul
 
 use crate::Families;
 
-/// Upper bounds of the time from observations to the snapshot, in seconds.
+/// Histogram buckets for the time from reading a change to serving it, in seconds.
 const UPDATE_SECONDS: &[f64] = &[0.000_1, 0.000_3, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0];
 
 /// Appends the metrics of a component.

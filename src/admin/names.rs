@@ -21,6 +21,8 @@ use crate::{
 /// Changes in [`NameDetail::history`].
 const RECENT_CHANGES: usize = 20;
 
+// One row in the list of names. "Host" is a discovered host name. The region and availability zone names of a Service
+// have no rows of their own.
 /// A global name, a host, an alias or a name with static records. Levels are part of their global name.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
@@ -98,6 +100,7 @@ pub(crate) struct NamesQuery {
     /// Only names in this state.
     #[param(inline)]
     pub(crate) state: Option<NameState>,
+    // A workload has the state of its worst name, so its names in a better state are left out.
     /// Only the names because of which workloads are in this state.
     #[param(inline)]
     pub(crate) workload: Option<WorkloadState>,

@@ -130,7 +130,8 @@ pub fn suggested_service(name: &OwnerName) -> Option<WorkloadRef> {
 }
 
 impl ExplainedObject {
-    /// Collects what the engine knows. [`ExplainedObject::look_up`] must follow.
+    /// Collects what the engine knows. The engine sees only selected objects, so call [`ExplainedObject::look_up`]
+    /// next.
     pub fn new<'d>(engine: &Engine, workload: &WorkloadRef, findings: impl Iterator<Item = &'d Diagnostic>) -> Self {
         let inspector = engine.inspect();
         let records = inspector.records_of_workload(workload);
@@ -217,7 +218,7 @@ impl ExplainedObject {
     }
 
     /// Adds a hint for each cluster where the object exists but is not selected. If that fully explains why the name is
-    /// missing, these hints replace the guesses about other Services.
+    /// missing, these hints replace the explanation's other hints, which only guess at a cause.
     pub fn add_hints(&self, explanation: &mut Explanation) {
         let ignored = self.clusters.iter().filter(|one| one.exists == Some(true) && !one.selected);
         let hints: Vec<_> =

@@ -1,4 +1,8 @@
-//! The clusters, and the overview of a federation.
+//! Builds the overview of a federation for the API and the console: its outages, its problems, and the state and
+//! traffic share of each cluster.
+//!
+//! Problems are grouped into *checks*, the lines of the checklist that `mcdns status` prints. Each check has a
+//! *verdict*: ok, warning or error.
 
 use std::collections::BTreeMap;
 
@@ -36,6 +40,7 @@ pub struct Overview {
     /// That of the worst check.
     #[serde(default)]
     pub verdict: Verdict,
+    // The owner is who has to fix a problem: the operators of the installation, or the teams of the namespaces.
     /// The verdicts by owner, whichever scope is asked for. Older servers omit them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<ScopeVerdicts>,
@@ -59,6 +64,7 @@ pub struct Overview {
     pub generation: u64,
     /// The number of zones.
     pub zones: usize,
+    // Region and availability zone names are not counted.
     /// The number of names that records hold, without levels.
     pub names: usize,
     /// How many of these are healthy.
@@ -89,6 +95,7 @@ pub struct Overview {
 pub struct ClusterSummary {
     /// Its name.
     pub name: String,
+    // The states are tried in the order of the variants of `ClusterStatus`.
     /// The first state that applies.
     pub status: ClusterStatus,
     /// `Ready`, `NotReady` or `Unknown`.

@@ -1,4 +1,6 @@
 //! Refuses the parts of a request that would widen an action if they were ignored.
+//!
+//! For example, a drain whose `namespaces` is misspelt, empty or sent in the body would apply to all namespaces.
 
 use axum::{
     extract::Request,
@@ -18,7 +20,7 @@ pub(crate) async fn check(request: Request, next: Next) -> Result<Response> {
     Ok(next.run(request).await)
 }
 
-/// Checks a request to an unversioned route.
+/// Checks a request to a route outside `/api/v1`, such as `/drain/CLUSTER`.
 pub(crate) async fn check_unversioned(request: Request, next: Next) -> Response {
     match refuse_unversioned(&request) {
         Ok(()) => next.run(request).await,
@@ -42,7 +44,7 @@ fn refuse_unversioned(request: &Request) -> Result<()> {
     if let Some((name, _)) = unknown.find(|(name, value)| name != "scope" || value != "replica") {
         return Err(ApiError::invalid(&name, "does not apply to this route").help("correct it or leave it out"));
     }
-    // Only these have parameters that narrow the action.
+    // Only these routes have parameters that narrow the action.
     if matches!(route, "drain" | "plan") {
         refuse_body(request)?;
     }
@@ -74,7 +76,8 @@ fn refuse_empty(request: &Request) -> Result<()> {
     }
 }
 
-/// Earlier releases of `mcdns drain` and `mcdns undrain` always send both lists, in this form and without a User-Agent.
+/// Recognises earlier versions of `mcdns drain` and `mcdns undrain`, which send `namespaces` and `records` even if they
+/// are empty. They always use this order, and send no User-Agent.
 fn is_from_earlier_command(request: &Request) -> bool {
     let parts: Vec<&str> = request.uri().query().unwrap_or_default().split('&').collect();
     let [first, second, .., "scope=replica"] = parts[..] else { return false };

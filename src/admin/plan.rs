@@ -1,4 +1,7 @@
 //! The request and the response of `/plan`.
+//!
+//! A *plan* lists the changes that a publisher would make to one zone at its provider. A request either shows the
+//! current plans, or applies the one whose checksum it gives.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -24,7 +27,7 @@ use crate::{
 pub(crate) const NOT_STARTED: &str = "the publishers have not started: since its start, this replica has not read all its \
                                       sources or ended its first health checks; /readyz says what it waits for";
 
-/// Follows a plan with changes, unless a write is known to have failed.
+/// The note that is printed after a plan with changes, unless a write is known to have failed.
 const WRITES_UNTESTED: &str = "a plan only reads, so it does not show whether the provider allows these changes";
 
 /// How plans are rendered.
@@ -68,10 +71,10 @@ pub struct PlanAnswer {
     pub findings: bool,
 }
 
-/// A report whose findings have their reasons.
+/// The JSON output: a `PlanReport` whose findings also have their precise `reason`, with estimates and usage.
 #[derive(Serialize)]
 struct JsonReport<'a> {
-    /// Has no findings of its own.
+    /// Its list of findings is empty, because the field `findings` replaces it.
     #[serde(flatten)]
     report: PlanReport<'a>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -142,7 +145,7 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
     let output = query.output;
     let views = publishing.views().clone();
-    // A large plan must not delay the probes of the admin port.
+    // A large plan must not delay `/healthz` and `/readyz`, which are served on this thread.
     let answer =
         tokio::task::spawn_blocking(move || render_plans(&plans, &publishers, &views, failed, &findings, output));
     answer.await.unwrap_or_else(|error| PlanAnswer {

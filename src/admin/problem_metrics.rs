@@ -1,5 +1,5 @@
-//! Exports the list of problems as metrics. Only problems that need an alert get a series, so that each owner is
-//! alerted once for an outage.
+//! Exports the current problems as metrics. Only problems that need an alert get a series, so that one outage alerts
+//! each owner (the operators, or a namespace's team) once.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The state of the publishers, from their reports. Nothing here reads a provider.
+//! The state of each zone and name at each publisher, as the publishers last reported it. Nothing here reads a
+//! provider.
 
 use std::collections::BTreeMap;
 

@@ -112,10 +112,11 @@ async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
             return Err(ApiError::internal());
         }
         let update = commit.updates.first().ok_or_else(|| no_match(&checksum))?;
-        // The held entries of another site's report are removed in the later updates of the commit.
+        // If the hold is about objects that another site no longer reports, they are removed in the updates after the
+        // first. `exporters` lists them.
         let entries: usize = commit.updates[1..].iter().map(|one| one.exporters.len()).sum();
         let names: usize = commit.updates.iter().map(|one| one.changes.len()).sum();
-        // A held version of a Domain is one object, whose release recomputes all records.
+        // A held edit of a Domain counts as one object. It shows here only as an update that recomputes all records.
         let objects = if update.accepted.is_empty() {
             entries.max(usize::from(update.all_records))
         } else {

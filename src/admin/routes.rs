@@ -1,4 +1,5 @@
-//! The router of the admin port, and the unversioned routes, whose errors are text.
+//! The router of the admin port, and the handlers of the *unversioned* routes: those outside `/api/v1` and the console,
+//! such as `/readyz` and `/drain/CLUSTER`. Their errors are plain text instead of JSON.
 
 use std::{net::IpAddr, sync::Arc};
 

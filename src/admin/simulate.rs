@@ -43,6 +43,7 @@ pub(crate) struct SimulateQuery {
     pub(crate) records: String,
     /// With `drain`: the pool that takes the traffic.
     pub(crate) to: Option<String>,
+    // `over` and `ttl` are validated as for a real drain, but do not affect the result.
     /// With `drain`: its duration, which is only checked.
     #[param(value_type = Option<String>)]
     pub(crate) over: Option<TimeSpan>,

@@ -1,4 +1,8 @@
-//! The linked sites, for the API, the console, metrics and commands.
+//! Summarizes the state of each linked site for the API, the console, metrics and commands, and computes which sites
+//! survive a simulated failure.
+//!
+//! Each site sends the others heartbeats and a *report*, which has its clusters and configuration. Several sites can
+//! have a copy of one configuration object, and the newest copy normally applies.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -144,8 +148,9 @@ impl SiteSummary {
         let mut publishes = Vec::new();
         let mut standby = Vec::new();
         for Publication { publisher, zone, holder, .. } in sites.operations.publications(name) {
-            // A site that is cut off from this one but still running keeps renewing its publishing lease. The local
-            // publisher sees that lease, so the site still counts as the writer.
+            // A site that is cut off from this one but still running keeps renewing its publishing lease, the lock at
+            // the provider that lets one site write a zone. The local publisher sees that lease, so the site still
+            // counts as the writer.
             let mut seen = sites.operations.publications(roster.name()).iter();
             let is_seen = seen.any(|one| one.has_lease && one.zone == *zone && one.holder == *holder);
             let writes = holder.as_ref() == Some(name) && (contact == SiteContact::Heard || is_seen);
@@ -277,7 +282,8 @@ impl Topology {
             }
             let survives =
                 survival.name_servers.contains(&site.name) || survival.broken_name_servers.contains(&site.name);
-            // Publishers of one name that see different holders write to different destinations.
+            // The key includes the site that writes the zone (`holder`). If equally named publishers of two sites see
+            // different holders, they write to different destinations, and are listed separately.
             if site.contact == SiteContact::Heard {
                 for one in publications {
                     let can_write = survives && (one.has_lease || site.coordinator);

@@ -63,6 +63,7 @@ pub struct ProbeSummary {
     pub verdict: AddressVerdict,
     /// Why it does not pass.
     pub reason: String,
+    // A vantage point is this server or a peer, and its vote is its own result for the address.
     /// The votes of the vantage points.
     pub votes: Vec<Vote>,
 }

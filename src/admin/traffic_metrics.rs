@@ -18,7 +18,7 @@ const TRANSITIONS: [(TrafficEventKind, &str); 4] = [
     (TrafficEventKind::Recovered, "recovered"),
 ];
 
-/// Values that are collected from commits, so that a scrape need not wait for the engine.
+/// Values that are copied from the engine when it reports changes, so that a scrape need not wait for the engine.
 #[derive(Debug, Default)]
 pub(crate) struct TrafficMetrics {
     transitions: BTreeMap<TrafficEventKind, u64>,

@@ -29,6 +29,7 @@ pub struct ViewSummary {
     pub name: String,
     /// The source addresses that select it; null for all.
     pub clients: Option<Vec<String>>,
+    // The address ranges that the view is limited to, for the addresses that mcdns derives from workloads.
     /// The generated addresses that it has; null for all.
     pub addresses: Option<Vec<String>>,
     /// The publishers that write it.
@@ -78,7 +79,8 @@ pub(crate) fn name_of(served: &ServedView<'_>) -> Option<String> {
     served.view().map(|view| view.name.to_string())
 }
 
-/// Returns a view of the served snapshot, or the snapshot itself if it lacks that view, as before the first commit.
+/// Returns a view of the served snapshot, or the snapshot itself if it lacks that view, as before the engine's first
+/// result is served.
 pub(crate) fn served<'s>(snapshot: &'s Snapshot, view: Option<&str>) -> &'s Snapshot {
     view.and_then(|view| snapshot.in_view(view)).unwrap_or(snapshot)
 }

@@ -27,6 +27,7 @@ type Shared = State<Arc<Admin>>;
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct CordonQuery {
+    // Why the cluster is cordoned. It is stored in the cordon annotation of the KubeFedCluster.
     /// With the scope `host`: kept in the annotation.
     reason: String,
     /// Where the cordon is kept.
@@ -56,6 +57,7 @@ pub(super) struct DrainQuery {
     /// How long the traffic takes to move, such as `10m`.
     #[param(value_type = Option<String>)]
     over: Option<TimeSpan>,
+    // "Meanwhile" is during the drain.
     /// The upper limit of the TTL meanwhile, in seconds.
     #[param(value_type = Option<u32>)]
     ttl: Option<Ttl>,

@@ -61,6 +61,8 @@ pub(super) async fn new_key(
     admin.act(&caller, permission, Box::pin(action)).await.map(Json)
 }
 
+// A server refuses keys in the zone's Secret or file that conflict with the keys that it knows. This route accepts
+// them.
 /// Makes the stored keys those of the zone, although they conflict with the known ones.
 #[utoipa::path(post, path = "/dnssec/{zone}/adopt",
     params(("zone" = String, Path, description = "The apex.")),

@@ -30,7 +30,7 @@ const HEIGHT: f64 = 100.0;
 const MIN_SPAN_SECONDS: i64 = 30;
 /// The number of colours for regions. If there are more regions, the smallest share the last colour.
 const COLOURS: usize = 7;
-/// The most pools that get a band.
+/// The most pools that get a band, a horizontal bar that shows the pool's health over time.
 const MAX_BANDS: usize = 24;
 
 /// Each role of a pool with its class and its label.
@@ -81,7 +81,7 @@ impl TimeAxis {
         }
     }
 
-    /// The outline of an area whose height is each value from its time on.
+    /// Returns the SVG path of a step chart: each value sets the height from its time until that of the next value.
     fn steps(self, values: impl IntoIterator<Item = (Timestamp, f64)>) -> String {
         let mut path = String::new();
         let mut height = 0.0;

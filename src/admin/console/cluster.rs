@@ -22,9 +22,9 @@ use crate::{
 };
 
 const PATH: &str = "/ui/cluster";
-/// The most affected names of each state.
+/// The maximum number of affected names that are listed for each workload state.
 const NAMES: usize = 10;
-/// The most errors.
+/// The maximum number of the cluster's errors and warnings that are shown.
 const ERRORS: usize = 5;
 
 pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {

@@ -1,4 +1,7 @@
-//! The timeline, as a page and as a card on other pages.
+//! Shows the timeline, the server's log of failovers, lost members and operations, as a page and as a card on other
+//! pages.
+//!
+//! Each *entry* of the timeline is one event, which may concern many workloads.
 
 use std::sync::Arc;
 
@@ -88,7 +91,8 @@ pub(super) fn tone(kind: EntryKind) -> Tone {
     }
 }
 
-/// The link of an entry keeps the filters of `query`, so that its page has the workloads that were counted.
+/// Renders entries as a table. The link of an entry keeps the filters of `query`, so that the entry's page lists
+/// exactly the workloads that its row counts.
 fn table(items: &[TimelineItem], query: &Query) -> Markup {
     let filters = ["namespace", "name", "cluster"].map(|key| (key, query.get(key)));
     let rows = html! {

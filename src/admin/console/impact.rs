@@ -13,7 +13,7 @@ use crate::{
     impact::{self, Impact, NO_EFFECT, WorkloadCounts},
 };
 
-/// The most clusters in a link. With more, it lists the failing names of all clusters.
+/// The most clusters that a link to the list of names filters by. With more, the link has no filter by cluster.
 const MAX_LINKED_CLUSTERS: usize = 50;
 
 /// One banner for each outage. `more` is the number of further outages.

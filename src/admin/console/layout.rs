@@ -26,7 +26,7 @@ const NAVIGATION: [(Section, &str, &str); 6] = [
     (Section::Publishers, "/ui/publishers", "Publishers"),
 ];
 
-/// The parts of a page, from top to bottom.
+/// The parts of a page, from top to bottom. This is unrelated to the views of split-horizon DNS.
 pub(super) struct View {
     title: String,
     /// Forms, which an update must not reset.

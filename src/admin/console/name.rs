@@ -201,7 +201,7 @@ fn steps(traffic: &TrafficExplanation) -> Markup {
     )
 }
 
-/// One row for each address, and one column for each vantage point.
+/// One row for each address, and one column for each vantage point: this server or a peer that probes the address.
 fn probes(traffic: &TrafficExplanation) -> Markup {
     let addresses = traffic.pools.iter().flat_map(|pool| pool.addresses.iter().map(move |address| (pool, address)));
     let mut probed: Vec<_> = addresses.filter_map(|(pool, one)| Some((pool, one, one.verdict?))).collect();

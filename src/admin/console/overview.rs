@@ -67,7 +67,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     Ok(View::new("Overview", html! {}).live(live))
 }
 
-/// Renders the verdicts and the list of problems.
+/// Renders the verdicts (ok, warning or error) for the installation and the namespaces, and the list of problems.
 fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup {
     let badge =
         |scope: &str, verdict: Verdict| Tone::of_verdict(verdict).badge(&format!("{scope}: {}", verdict.as_str()));
@@ -156,7 +156,8 @@ fn site_table(sites: &[SiteSummary]) -> Markup {
     widgets::table(&SiteSummary::COLUMNS, &rows)
 }
 
-/// A tree from the answers to the regions and their clusters. A branch is as wide as its share.
+/// Draws the traffic diagram: a tree whose trunk stands for all DNS answers, with one branch for each region and its
+/// clusters. A branch is as wide as its share of the answers.
 fn picture(overview: &Overview) -> Markup {
     let mut regions = BTreeMap::<Option<&str>, Vec<&ClusterSummary>>::new();
     for cluster in &overview.clusters {

@@ -1,4 +1,7 @@
 //! The current health of each cluster and record, and since when it has been so.
+//!
+//! The engine knows only the current health. This module compares that with its own copy after each *commit*, the
+//! runtime's notice that it has processed a batch of changes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -107,7 +110,7 @@ pub(crate) fn describe(fault: PoolFault) -> &'static str {
 }
 
 impl Health {
-    /// `restored` has the outages from before a restart, which keep their start times.
+    /// Applies a commit. `restored` has the outages from before a restart, which keep their start times.
     pub(super) fn update(
         &mut self,
         commit: &Commit,
@@ -121,7 +124,8 @@ impl Health {
             self.update_clusters(engine, restored, now);
         }
         let inspector = engine.inspect();
-        // Reading the last unknown list can change a record's state without recomputing the record.
+        // A record's state is `Unknown` while objects that it may depend on have not been listed. When that listing
+        // ends, the state can change although the commit does not name the record.
         let is_reread = |record: &TrackedRecord| concerns_all || record.state == WorkloadState::Unknown;
         let mut keys: Vec<RecordId> = Vec::new();
         if changes.has_read_clusters {

@@ -1,4 +1,7 @@
-//! Follows the commits, to tell what is down, since when, and what has happened before.
+//! Tracks what is down, since when, and what has happened before. The engine itself knows only the current state.
+//!
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. A *review* is a
+//! commit, at most one every two seconds, that allows work whose cost grows with the number of records.
 //!
 //! ```text
 //!   commit ─► health: the state of each cluster and record ─┬─► timeline::Recorder ─► Timeline
@@ -72,9 +75,10 @@ impl Admin {
         self.monitor.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs on the engine's thread.
+    /// Updates the monitor from a commit. This runs on the engine's thread.
     pub(crate) fn observe(&self, commit: &Commit, state: &State) {
-        // The process that takes over continues the timeline.
+        // The runtime is paused while a new mcdns process takes over from this one. That process continues the
+        // timeline.
         if state.is_paused() {
             return;
         }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 const NO_NAME: &str = "it gives no name; see its findings and its annotations";
 
-/// The settings that select objects, and where those can be read.
+/// The settings that select objects, and access to the objects in the members.
 #[derive(Clone, Default)]
 pub struct Selection {
     /// Reads the objects.

@@ -1,4 +1,6 @@
-//! An entry of the timeline, as it is stored.
+//! One stored entry of the timeline, the server's log of failovers, lost members and operations.
+//!
+//! Events with the same cause that happen close together are merged, so one entry can list many clusters and records.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -45,12 +47,13 @@ pub enum EntryKind {
     ProblemEnded,
     /// This server has started. It records nothing while it is stopped.
     Started,
+    // An entry that a newer version of mcdns has written, and whose kind this version does not know.
     /// A kind of a later release.
     #[serde(other)]
     Other,
 }
 
-/// The fields are part of the format of the state directory.
+/// One event, or several merged ones. The fields are part of the format of the state directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) kind: EntryKind,
@@ -150,8 +153,8 @@ impl Entry {
         self.unlisted = Some(workloads.len());
     }
 
-    /// The entries with which this one competes for space: those of its namespace, those of several namespaces, or those
-    /// of the installation.
+    /// Returns the key of the entry's group: one namespace, several namespaces, or the installation. A full timeline
+    /// drops the oldest entry of its largest group.
     pub(super) fn group(&self) -> (bool, Option<&str>) {
         let namespace = if self.namespaces.len() == 1 { self.namespaces.first() } else { None };
         (self.kind.is_about_workloads(), namespace.map(AsRef::as_ref))

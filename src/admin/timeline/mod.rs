@@ -1,7 +1,7 @@
 //! The timeline: a bounded list of failovers, lost members and operations, which survives a restart.
 //!
-//! Each entry is one note in the state directory. Workloads that move for one cause share an entry, so that a large
-//! outage takes few of them.
+//! Each entry is saved as one *note*, a JSON value under a key in the state directory. Workloads that move for one
+//! cause share an entry, so that a large outage takes few entries.
 
 mod entry;
 mod query;
@@ -39,7 +39,8 @@ const MAX_RECORDS: usize = 50_000;
 const MAX_RECORDS_OF_ENTRY: usize = 20_000;
 /// An entry with at most this many records always lists them.
 const FEW_RECORDS: usize = 20;
-/// The least milliseconds between two saves, except at a review. An entry is saved as a whole while it grows.
+/// The least milliseconds between two saves, because a growing entry is rewritten as a whole each time. The pause does
+/// not apply at the runtime's *review*, which follows changes at most every two seconds.
 const SAVE_PAUSE_MILLIS: i64 = 1000;
 
 /// The prefix of the keys of all notes. The ID of an entry follows it.
@@ -139,7 +140,7 @@ impl Timeline {
         id
     }
 
-    /// Changes the subject of the last entry that has it.
+    /// Changes the `subject`, such as the checksum of a hold, of the last entry whose subject is `old`.
     fn replace_subject(&mut self, old: &str, new: &str) {
         if let Some((&id, entry)) = self.entries.iter_mut().rfind(|(_, entry)| entry.subject == old) {
             new.clone_into(&mut Arc::make_mut(entry).subject);

@@ -1,4 +1,8 @@
-//! Filters the timeline, and describes its entries.
+//! Answers requests for the timeline, the server's log of failovers, lost members and operations.
+//!
+//! Events with the same cause that happen close together are merged into one stored *entry*, which lists their clusters
+//! and records. To save space, an old entry with many records keeps only the number of its workloads. This module
+//! filters the entries, and turns each match into an *item* of the response, with a sentence that summarizes it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -21,7 +25,7 @@ use crate::{
     text::{place, verb},
 };
 
-/// The most workloads that an item names, unless its entry is asked for.
+/// The most workloads that an item names, unless the request selects one entry with the parameter `entry`.
 const NAMED_WORKLOADS: usize = 10;
 
 /// A part of the timeline of one server.
@@ -54,11 +58,13 @@ pub struct TimelineItem {
     /// When this server noticed it, in milliseconds since 1970.
     #[schema(value_type = i64)]
     pub at: Timestamp,
+    // The time of the last event that was merged into the entry; `at` is that of the first.
     /// When the last of its clusters or workloads followed.
     #[schema(value_type = i64)]
     pub until: Timestamp,
     /// What has happened.
     pub kind: EntryKind,
+    // The event as a sentence, such as "shop/web failed over from ohio-1".
     /// The same for people, with its clusters and workloads.
     pub summary: String,
     /// Why it has happened.
@@ -71,6 +77,8 @@ pub struct TimelineItem {
     pub clusters: Vec<String>,
     /// The number of workloads concerned.
     pub workload_count: usize,
+    // "Host" is a discovered host name; a workload with several is listed once for each. The list is empty if the entry
+    // has dropped its records to save space.
     /// The first ten of them, or all with the parameter `entry`, as `Kind namespace/name` with any host. Empty for an old
     /// large entry.
     pub workloads: Vec<String>,

@@ -1,6 +1,8 @@
-//! What the timeline has reported as begun, and not yet as ended.
+//! Tracks the outages, cordons, drains, holds and errors for which the timeline has an entry that begins them, but none
+//! yet that ends them.
 //!
-//! It follows from the entries alone. A restarted server replays them, and so reports only what has changed meanwhile.
+//! This state follows from the entries alone. A restarted server replays them, and so reports only what has changed
+//! meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +23,8 @@ pub(super) enum Condition {
 
 #[derive(Debug, Default)]
 pub(crate) struct Unresolved {
-    /// The entry that has begun each condition, by the name of its cluster or by its subject.
+    /// The entry that has begun each condition, by its *subject*: the name of the cluster or drain, the checksum of the
+    /// hold, or the key of the problem.
     pub(super) conditions: BTreeMap<(Condition, String), Entry>,
     pub(super) records: BTreeMap<RecordId, RecordOutage>,
 }

@@ -1,4 +1,8 @@
-//! Records lost members, cordons, drains, holds and the other errors of the installation.
+//! Adds timeline entries for lost members, cordons, drains, holds and the other errors of the installation.
+//!
+//! Each of these is a *condition* that one entry begins and another ends. The recorder compares the current state with
+//! the conditions that the timeline has begun and not ended (`unresolved`). An entry's *subject* identifies its drain,
+//! hold or problem.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +30,8 @@ use crate::{
 const MAX_PROBLEMS: usize = 20;
 
 impl Recorder {
-    /// Does the work whose cost grows with the number of records only at a review.
+    /// Adds the entries for one batch of changes. Work whose cost grows with the number of records is done only if
+    /// `commit.review` is set, which is at most every two seconds.
     pub(super) fn record_installation(
         &mut self,
         timeline: &mut Timeline,
@@ -189,7 +194,8 @@ impl Recorder {
     }
 }
 
-/// An entry that ends what `begun` has reported, and that the same filters find.
+/// Returns the entry that ends what `begun` has reported. It has the same clusters and namespaces, so that a filter
+/// finds both entries.
 fn following(begun: &Entry, kind: EntryKind, now: Timestamp) -> Entry {
     Entry {
         subject: begun.subject.clone(),
@@ -219,7 +225,7 @@ fn is_recorded(problem: &Problem) -> bool {
         && !matches!(problem.code, FindingCode::ClusterUnready | FindingCode::Held | FindingCode::PublishHeld)
 }
 
-/// Identifies a problem while its message changes.
+/// Returns a key for a problem that stays the same when the problem's message changes.
 fn subject_of(problem: &Problem) -> String {
     let (check, reason, parts) = problem.identity();
     let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" ");

@@ -1,4 +1,8 @@
-//! Compares the current state with what the timeline has reported, and adds an entry for each difference.
+//! Writes the timeline, the server's log of failovers, lost members and operations.
+//!
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. After each one, the
+//! recorder compares the current state with what the timeline has reported, and adds an entry for each difference.
+//! Entries with the same cause that are close together in time are merged.
 
 mod installation;
 mod workloads;
@@ -71,7 +75,7 @@ impl Recorder {
         recorder
     }
 
-    /// The outages from before the restart, until the server is ready.
+    /// Returns the outages that had not ended before the restart; `None` once the server is ready.
     pub(crate) fn restored(&self) -> Option<&Unresolved> {
         (!self.has_started).then_some(&self.unresolved)
     }
@@ -119,7 +123,8 @@ impl Recorder {
         self.last_entries.insert(subject, (id, at));
     }
 
-    /// The time of such an entry is that of the start, and not that of the event.
+    /// Adds a remark to the cause of an entry that is made at start-up, because its time is that of the start, and not
+    /// that of the event.
     fn mark_if_found_at_start(&self, entry: &mut Entry) {
         if !self.has_started {
             let separator = if entry.cause.is_empty() { "" } else { "; " };

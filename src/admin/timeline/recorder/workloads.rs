@@ -1,4 +1,4 @@
-//! Records when workloads fail over, fail back, go down and recover.
+//! Adds timeline entries when workloads fail over, fail back, go down and recover.
 
 use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
 use mcdns_model::{ClusterName, RecordId, Timestamp};
@@ -20,7 +20,7 @@ struct Transition {
 }
 
 impl Recorder {
-    /// Takes each changed record with its previous health.
+    /// Adds the entries for `changes`, which has each changed record with its previous health.
     pub(in crate::timeline) fn record_workloads(
         &mut self,
         timeline: &mut Timeline,
@@ -38,7 +38,11 @@ impl Recorder {
         }
     }
 
-    /// Completes the start. Compares each record with the timeline, as if its preferred pools had all been in the answers.
+    /// Adds entries for the differences between the timeline and the health at start-up, and marks the recorder as
+    /// started.
+    ///
+    /// The previous health is unknown, so each record is taken to have been healthy, with its preferred pools in the
+    /// answers.
     pub(in crate::timeline) fn start_with_workloads(
         &mut self,
         timeline: &mut Timeline,
