@@ -1,4 +1,5 @@
-//! The country of each network, and tables in which the countries that get the same answer are merged.
+//! A TrafficPolicy can have client rules that choose pools by the client's country. This module has the table from
+//! networks to countries, and derives *merged* tables in which the countries that match the same rules count as one.
 //!
 //! A merged table has far fewer ranges, so its answers have wider client subnet scopes and resolvers cache fewer.
 
@@ -37,7 +38,7 @@ pub(super) struct CountryTable {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Grouping(Vec<u8>);
 
-/// The lists of rules that group the countries in one way.
+/// The digests of the rule lists that have one `Grouping`, and the number of policies with those lists.
 #[derive(Default)]
 struct Users {
     digests: Vec<u64>,

@@ -1,4 +1,5 @@
-//! Positions on the globe, and the positions and countries of networks.
+//! Positions on the globe, and the table that gives the position and the country of a client's address, compiled from a
+//! geolocation database.
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
@@ -77,7 +78,7 @@ impl GeoTable {
     }
 }
 
-/// Compares identity, because comparing millions of ranges would delay every rebuild of the client map.
+/// Compares pointers, because comparing millions of ranges would delay every rebuild of the client map.
 impl PartialEq for GeoTable {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)

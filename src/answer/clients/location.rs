@@ -1,4 +1,5 @@
-//! Locations in the form that queries compare.
+//! The cluster, region and availability zones of a client or a pool, hashed so that a query finds the nearest pools
+//! without comparing strings.
 
 use std::fmt;
 
@@ -46,7 +47,8 @@ impl Proximity {
     const CLUSTER: Self = Self(0);
     const AVAILABILITY_ZONE: Self = Self(1);
     const REGION: Self = Self(2);
-    /// Added to the bits of a distance, which are ordered like the number itself.
+    /// The offset for distances, which makes any distance rank after the three values above. A distance is stored as
+    /// the bits of an `f32`, which for positive numbers are ordered like the numbers.
     const DISTANT: u32 = 3;
     pub(crate) const UNKNOWN: Self = Self(u32::MAX);
 
@@ -68,7 +70,8 @@ impl fmt::Display for Proximity {
     }
 }
 
-/// FNV-1a. Replicas of different releases must agree on it, because affinity depends on the hash of a pool's name.
+/// FNV-1a. Replicas of different releases must agree on it, because affinity, which keeps a client subnet on one pool,
+/// depends on the hash of a pool's name.
 #[doc(hidden)]
 pub fn stable_hash(name: &str) -> u64 {
     name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, octet| (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3))

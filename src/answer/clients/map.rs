@@ -1,4 +1,8 @@
 //! The location of each client address.
+//!
+//! Lookups also return the length of a prefix whose addresses all have the same result. It becomes the *scope* of an
+//! answer to a query with EDNS Client Subnet (RFC 7871), so a shorter prefix lets a resolver use the answer for more
+//! clients.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -101,7 +105,9 @@ impl ClientMap {
         Country::from_index(self.geoip.as_ref()?.countries.ranges.find(address.to_canonical()).0?)
     }
 
-    /// Returns the index of a country that gets the same rules as the client's, in a list of rules with this digest.
+    /// Looks up the client's country for the list of client rules with this digest. Countries that match the same rules
+    /// may be merged, so the returned index can be that of another such country.
+    ///
     /// Also returns the length of a prefix whose addresses all have that result.
     #[inline]
     pub(super) fn country_group(&self, digest: u64, address: IpAddr) -> (Option<usize>, u8) {

@@ -1,4 +1,4 @@
-//! The settings that queries are answered with.
+//! The settings that say where clients are, and whether addresses rotate.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -14,7 +14,7 @@ pub struct ClientOptions {
     pub geoip_database: Option<PathBuf>,
     /// `clients.regions`, which add to and override the built-in ones.
     pub regions: BTreeMap<Box<str>, Coordinates>,
-    /// Whether generated address RRsets rotate.
+    /// Whether the A and AAAA records that mcdns derives from workloads change their order from answer to answer.
     pub rotate_addresses: bool,
 }
 

@@ -1,10 +1,10 @@
-//! A map from addresses to numbers, stored as sorted ranges.
+//! A map from IP addresses to numbers, such as the index of a country, stored as sorted address ranges.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-/// More ranges than this get an index of 16 bits instead of 8.
+/// With more ranges than this, `Family::index` is keyed by the first 16 bits of an address instead of the first 8.
 const LARGE: usize = 256;
 
 /// Ranges of both families. Neighbouring ranges have different values.
@@ -153,7 +153,8 @@ impl<T: Bits, V: Value> Family<T, V> {
         self.index = (0..=1 << (16 - self.shift)).map(|bits| u32::try_from(below(bits)).unwrap_or(u32::MAX)).collect();
     }
 
-    /// Only the ends of enclosing networks lie after `first`, so this moves few elements.
+    /// Sets the value of the addresses from `first` to `last`. Networks are added in order, so the only boundaries
+    /// after `first` are the ends of enclosing networks, and few elements have to move.
     fn push(&mut self, first: T, last: T, value: V) {
         let from = self.starts.iter().rposition(|start| *start < first).map_or(0, |index| index + 1);
         let next = last.next();

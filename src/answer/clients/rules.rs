@@ -1,4 +1,5 @@
-//! Finds the client rule for an address: by the longest network, then the country, then the continent.
+//! The *client rules* of a TrafficPolicy give particular clients their own pools. This module finds the rule for an
+//! address: by the longest network, then the country, then the continent.
 
 use std::{collections::BTreeMap, net::IpAddr};
 

@@ -37,7 +37,8 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Adds up the ranges in a text, so that too many are refused before any is expanded.
+    /// Adds up the lines that the `$GENERATE` ranges in a text ask for, so that an excess is refused before any range
+    /// is expanded.
     pub(super) fn announce(&mut self, text: &str) {
         let starts =
             text.match_indices('$').map(|(at, _)| at).filter(|&at| at == 0 || text.as_bytes()[at - 1] == b'\n');
@@ -161,7 +162,7 @@ impl Reader<'_, '_> {
             return Err(finding(name.place(), "$GENERATE has no range".to_owned()));
         };
         let range = range(numbers.text).map_err(|message| finding(numbers.place(), message))?;
-        // `${0,255}` expands 32-fold.
+        // The template is limited because one line can grow 32-fold: the 8 octets of `${0,255}` expand to 255.
         if template.iter().map(|word| word.text.len() + 1).sum::<usize>() > MAX_TEMPLATE {
             return Err(finding(name.place(), format!("$GENERATE has more than {MAX_TEMPLATE} octets")));
         }

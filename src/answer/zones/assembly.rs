@@ -1,4 +1,4 @@
-//! Makes a zone from records, and finds what is wrong with it.
+//! Makes a zone from the records of a master file, and finds what is wrong with it.
 //!
 //! ```text
 //!   Records ──► names with their records ──rules of one name──► RRsets ──rules between names──► ZoneContents
@@ -70,7 +70,7 @@ impl ZoneContents {
         })
     }
 
-    /// The patch that adds this zone to a snapshot without it.
+    /// Returns the change that adds this zone to a snapshot (the set of served zones) that does not have it yet.
     pub fn into_patch(self) -> ZonePatch {
         let names: BTreeMap<_, _> = self.names().map(|(owner, entry)| (owner, Some(entry))).collect();
         ZonePatch { soa: Some(self.soa), levels: None, names }
@@ -193,7 +193,7 @@ fn find_outside(apex: &OwnerName, records: &Records, findings: &mut LimitedFindi
     outside
 }
 
-/// Rules that need one name only, and what they found.
+/// The checks that look at one owner name at a time, and their findings.
 struct Rules<'a> {
     apex: &'a OwnerName,
     records: &'a Records,

@@ -1,9 +1,12 @@
-//! What changed from one generation of a zone to another, record by record, as incremental transfers send it (RFC
-//! 1995).
+//! What changed from one version (*generation*) of a zone to another, record by record, as incremental transfers send
+//! it (RFC 1995).
 //!
-//! Only the names that a patch touches are compared, and their level names if they start or stop climbing. So the cost
-//! is proportional to the change. Both generations are compared in full only if the levels of the whole zone change, or
-//! if a delegation or a DNAME hides or reveals level names.
+//! A region or availability zone name of a Service (a *level name*) that has no records of its own *climbs*: it answers
+//! with a CNAME to the level above. These CNAMEs are not stored, but transfers must send them.
+//!
+//! Only the names in the `ZonePatch` that led to the new generation are compared, and their level names if they start
+//! or stop climbing. So the cost is proportional to the change. Both generations are compared in full only if the
+//! levels of the whole zone change, or if a delegation or a DNAME hides or reveals level names.
 
 use std::collections::BTreeSet;
 
@@ -139,7 +142,8 @@ impl ZoneDifference {
                     rrset.data().iter().filter(|data| there.binary_search(data).is_err()).cloned().collect();
                 if !data.is_empty() {
                     let new = Rrset::new(rrset.record_type, rrset.ttl, data);
-                    // The hosts of one object change alike, and clones share their data.
+                    // The host names of one Ingress or route usually get the same change. A recent equal RRset is
+                    // therefore cloned, which shares its data and saves memory.
                     let recent = out.iter().rev().take(8).map(|(_, other)| other).find(|other| **other == new).cloned();
                     out.push((owner.clone(), recent.unwrap_or(new)));
                 }

@@ -1,4 +1,9 @@
-//! The records of a zone as transfers and files have them: level names that climb are CNAMEs here.
+//! Lists the records of a zone as transfers and master files have them, including the CNAMEs that are not stored.
+//!
+//! A region or availability zone name of a Service (a *level name*) that has no records of its own *climbs*: it answers
+//! with a CNAME to the level above. Such an *empty level* is only implied by the `climb` mark of its global name.
+//! Below, P is the labels of the global name, R a region and Z an availability zone. A *node* is a stored name, and its
+//! *key* is its labels below the apex.
 //!
 //! ```text
 //!   node with RRsets ──────────────────────────────► its records
@@ -125,7 +130,7 @@ impl AuthoritativeZone {
     }
 
     /// Estimated size of the zone's records when sent, in octets: the size of the table plus that of its empty levels.
-    /// The cost grows with the number of shards.
+    /// The cost grows with the number of shards, the blocks in which the hash table stores its nodes.
     pub fn weight(&self) -> usize {
         /// Octets of a level name's CNAME with a compressed owner: labels, a pointer, the fixed part, and the target.
         const LEVEL: usize = 64;

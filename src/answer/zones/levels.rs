@@ -1,6 +1,7 @@
 //! A hash index of the regions and availability zones of a zone.
 //!
-//! It tells a lookup whether `us-east-2.apex` is a region, or `us-east-2a.us-east-2.apex` an availability zone.
+//! A Service has *level names* for regions and availability zones, most of which are not stored. To recognise them, a
+//! lookup asks this index whether `us-east-2.apex` is a region, or `us-east-2a.us-east-2.apex` an availability zone.
 
 use hashbrown::HashTable;
 

@@ -1,5 +1,7 @@
-//! Loads a whole zone at once, as from a master file. The result is the same as that of a patch with all of its names,
-//! but no entry has to be made for each name.
+//! Builds the hash table of a whole zone at once, from a checked master file.
+//!
+//! The result is the same as that of a `Patch` that adds all of its names, but the records are encoded directly,
+//! without an `Entry` value for each name.
 //!
 //! A patch with a million names would need millions of small allocations. A master file is instead read into one arena,
 //! from which the table is built directly. A property test checks that both ways agree.
@@ -17,7 +19,7 @@ use crate::{
     master::Records,
 };
 
-/// The table of the zone, and where in it there are cuts.
+/// Returns the table of the zone, and the depths below the apex at which it has delegations or DNAMEs.
 pub(super) fn load(contents: &ZoneContents) -> Result<(Table, CutDepths), PatchError> {
     let tree = contents.tree();
     let records = contents.records();

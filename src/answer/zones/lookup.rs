@@ -10,10 +10,16 @@
 //!   else                        ──► the name does not exist
 //! ```
 //!
-//! Level names are not stored (see [`Levels`](super::Levels)). The node of `P.apex` says whether `P.region.apex`
-//! climbs, that is, answers with a CNAME to the level above. Each node also counts the climbing names at and below it,
-//! which shows whether its level names are empty non-terminals. That includes withheld levels, so a name
-//! with only withheld levels below it is an empty non-terminal too.
+//! A *level name* is the region or availability zone name of a Service, such as `P.region.apex` for the global name
+//! `P.apex`. One without records of its own (an *empty level*) is not stored; see [`Levels`](super::Levels). The node
+//! of `P.apex` says whether such a name *climbs*, that is, answers with a CNAME to the level above. A level name can
+//! also be *withheld*: marked so that it gets no such CNAME.
+//!
+//! Each node also counts the names at and below it whose levels climb, which shows whether its own level names are
+//! empty non-terminals. The count ignores withholding, so a name with only withheld levels below it is an empty
+//! non-terminal too.
+//!
+//! The *views* in this file are versions of a zone for the clients in each cluster, not those of `serve.views`.
 
 use std::ops::Range;
 

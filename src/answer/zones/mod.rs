@@ -6,11 +6,14 @@
 //!   QueryName ───┴── find_zone ── lookup ──► Outcome (RRset, alias, climb, referral, negative)
 //! ```
 //!
-//! Zones of other kinds are [`OtherZone`]s, with answer functions of their own.
+//! Most zones store their RRsets in a hash table, whose *shards* are blocks of *nodes*, one node for each name. Zones
+//! that compute their answers instead, such as SkyDNS zones, are [`OtherZone`]s. A *climb* is the synthesised CNAME
+//! from a region or availability zone name without records to the level above.
 //!
-//! A [`Snapshot`] is a value: [`Snapshot::apply`] makes the next one and shares what did not change, so that
-//! readers take no lock and a change costs what it touches. Looking up allocates nothing. Chains of aliases are
-//! joined by the caller, name by name, since they may lead through several zones.
+//! A [`Snapshot`] has all served zones, and a `Patch` lists changes to them. A snapshot is a value: [`Snapshot::apply`]
+//! makes the next one and shares what did not change, so that readers take no lock and a change costs what it touches.
+//! Looking up allocates nothing. Chains of aliases are joined by the caller, name by name, since they may lead through
+//! several zones.
 
 pub mod assembly;
 mod difference;

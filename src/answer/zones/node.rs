@@ -1,4 +1,8 @@
-//! The byte layout of one owner name in a shard, and RRsets encoded for the wire.
+//! The byte layout of a *node*, the stored form of one owner name, and RRsets encoded for the wire.
+//!
+//! A zone's hash table packs its nodes into blocks called *shards*. A node is encoded from an `Entry`, which has the
+//! name's RRsets. If the entry of a global name has `climb`, its region and availability zone names without records
+//! (*empty levels*) answer with a CNAME to the level above.
 //!
 //! ```text
 //!   key length (1) | flags (1) | key: labels below the apex, lower case
@@ -19,7 +23,7 @@ use super::patch::Entry;
 pub(super) const COUNTS: u8 = 1;
 /// The entry has `climb`.
 pub(super) const CLIMB: u8 = 2;
-/// The entry withholds the name.
+/// The entry has neither RRsets nor `climb`. Its only effect is that the name gets no CNAME as an empty level.
 pub(super) const WITHHELD: u8 = 4;
 /// The node has NS and is not the apex.
 pub(super) const CUT: u8 = 8;
@@ -38,7 +42,7 @@ const IN: [u8; 2] = [0, 1];
 pub struct EncodedRrset<'a> {
     octets: &'a [u8],
     records: u16,
-    /// The distance from its node if it is shared, and otherwise 0.
+    /// If several nodes share these octets, their distance from the node that they were read through; otherwise 0.
     distance: u32,
 }
 

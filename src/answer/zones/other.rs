@@ -7,9 +7,9 @@
 //!                   Elsewhere: what other zones of the snapshot say, for aliases that lead there
 //! ```
 //!
-//! An authoritative zone is a table of RRsets; a zone of another kind makes its answers when they are asked for. It
-//! writes them to [`Records`], a buffer that is reused from query to query, so that answering allocates next to
-//! nothing. The buffer also counts the work for one query, over all zones that take part in it.
+//! An authoritative zone is a table of RRsets; a zone of another kind, such as a SkyDNS zone, makes its answers when
+//! they are asked for. It writes them to [`Records`], a buffer that is reused from query to query, so that answering
+//! allocates next to nothing. The buffer also counts the work for one query, over all zones that take part in it.
 
 use std::{fmt, sync::Arc};
 
@@ -20,9 +20,11 @@ use super::{
     views::Views,
 };
 
-/// Steps that one query may cost: entries examined in all zones that take part. Zones skip what the question is not
-/// about, so more steps are needed only for an answer that no message could carry, or if almost nothing is found.
-/// Examining everything then would take about 10 ms, too much for a single query over UDP.
+/// The work that one query may cost, in *steps*: one for each stored item, such as a SkyDNS key, that a zone examines.
+///
+/// Zones skip what the question is not about, so more steps are needed only for an answer that no message could carry,
+/// or if almost nothing is found. Examining everything then would take about 10 ms, too much for a single query over
+/// UDP.
 const STEPS: usize = 65_536;
 /// The maximum size of a message in octets (RFC 1035 section 4.2.2).
 const MAX_MESSAGE: usize = 65_535;
@@ -52,7 +54,8 @@ pub trait OtherZone: fmt::Debug + Send + Sync {
         false
     }
 
-    /// The views that answer the clients of some clusters ahead of this zone.
+    /// The versions of this zone for the clients in particular clusters, if it has any. They take precedence over
+    /// `answer`.
     fn views(&self) -> Option<&Views> {
         None
     }

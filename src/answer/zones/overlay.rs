@@ -1,4 +1,8 @@
-//! Applies the changed names of a patch to a [`Table`].
+//! Applies changed names to a [`Table`], the hash table of one zone.
+//!
+//! A patch gives each changed name a new `Entry` with its RRsets, or none. The table stores a name as a *node*, packs
+//! the nodes into immutable *shards*, and the shards into *groups*. A node also counts its children, and the names at
+//! or below it that have the flag `CLIMB`.
 //!
 //! First, the changes are collected in *drafts*, one for each node that changes: the names themselves, and their
 //! ancestors whose counts change. Then each shard with drafts is written once. A node without an entry and without
@@ -70,8 +74,10 @@ impl CutDepths {
         self.mask
     }
 
-    /// Sets or clears the bit of a depth that no name below a top-level domain can have. Any set bit makes lookups
-    /// leave their fast path, as they must in a zone with views. So zones without views need no extra test for views.
+    /// Makes lookups leave their fast path, as they must in a zone with a version for each cluster (`Views`).
+    ///
+    /// Any set bit of the mask has that effect, so this uses the bit of a depth that no name below a top-level domain
+    /// can have. Other zones thus need no extra test for views.
     pub(super) fn divert(&mut self, is_diverted: bool) {
         self.mask = self.mask & !(1 << MAX_LABELS) | u128::from(is_diverted) << MAX_LABELS;
     }
@@ -189,7 +195,8 @@ impl<'t, 'p> Overlay<'t, 'p> {
 }
 
 impl Draft<'_> {
-    /// True if the name exists by itself or as an empty non-terminal. (Level names are not counted here.)
+    /// True if the name exists by itself or as an empty non-terminal. The synthesised region and availability zone
+    /// names are not counted here.
     fn exists(&self) -> bool {
         self.flags & RRSETS != 0 || self.children > 0 || self.key.is_empty()
     }

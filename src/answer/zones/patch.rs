@@ -1,7 +1,8 @@
 //! The changes that turn one [`Snapshot`](super::Snapshot) into the next.
 //!
-//! A patch states the new contents of names, independent of how a snapshot stores them. It is plain serialisable data,
-//! because the journal, IXFR and the feeds to other servers are derived from it.
+//! A snapshot has all zones that are served. A patch states the new contents of names, independent of how a snapshot
+//! stores them. It is plain serialisable data, because the journal in the state directory, IXFR and the feeds to other
+//! servers are derived from it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,9 +1,8 @@
 //! A name that is looked up, with a hash for it and for every name above it.
 //!
-//! The hash of a name is computed from the root towards the left, label by label: the hash of `a.b.c` is that of
-//! `b.c` continued by `a`. One pass thus yields what zone selection, cuts and the closest encloser need. The seed
-//! differs from process to process, so that nobody can choose names that collide; nothing that is rendered
-//! depends on it.
+//! The hash of a name is computed from the root towards the left, label by label: the hash of `a.b.c` is that of `b.c`
+//! continued by `a`. One pass thus yields what zone selection, cuts and the closest encloser need. The seed differs
+//! from process to process, so that nobody can choose names that collide; no output depends on it.
 
 use std::{fmt, hash::BuildHasher as _, ops::Range, sync::LazyLock};
 
@@ -45,7 +44,8 @@ struct Seed {
 pub struct QueryName {
     /// Octets after the name are left over from earlier names.
     wire: [u8; BUFFER],
-    /// Where each label starts in `wire`; the root's is the last of `labels + 1`. Half of it is never used.
+    /// Where each label starts in `wire`; `starts[labels]` is the root label. Only half of the array is ever used, but
+    /// with 256 elements a `u8` index needs no bounds check.
     starts: [u8; 2 * MAX_LABELS],
     /// `hashes[i]` is that of the name which starts with label `i`.
     hashes: [u64; MAX_LABELS],

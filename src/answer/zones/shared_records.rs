@@ -1,4 +1,5 @@
-//! Stores equal large RRsets once in a shard. The hosts of an Ingress on 150 nodes would otherwise take 2.4 kB each.
+//! Stores equal large RRsets only once in a *shard*, a block of a zone's hash table that has a *node* for each of its
+//! names. Otherwise each host name of an Ingress with 150 addresses would take 2.4 kB.
 //!
 //! The shared RRsets follow the last node. A node refers to them by their distance; see [`super::node`].
 

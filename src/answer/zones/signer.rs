@@ -1,4 +1,5 @@
-//! Zones that are signed while queries are answered.
+//! Online DNSSEC signing: the interface to a zone's keys, and how their DNSKEY, CDS, CDNSKEY and DS records enter the
+//! served zones.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -82,7 +83,8 @@ impl Snapshot {
     }
 }
 
-/// Static DNSKEY records stay, so that the keys of another operator can be published during a move (RFC 8901).
+/// Adds the signer's RRsets to those of the apex, replacing any of the same type. Static DNSKEY records stay, so that
+/// the keys of another operator can be published during a move (RFC 8901).
 fn with_keys(mut entry: Entry, keys: &[Rrset]) -> Entry {
     for rrset in keys {
         let replaced = entry.rrsets.extract_if(.., |other| other.record_type == rrset.record_type).next();

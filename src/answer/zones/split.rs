@@ -1,4 +1,4 @@
-//! Split-horizon DNS: one snapshot for each entry of `serve.views`.
+//! Split-horizon DNS: each entry of `serve.views` has its own snapshot, a complete set of served zones.
 //!
 //! A query is answered only from the snapshot of its view, which has no reference to the others. So no alias,
 //! additional record or denial can reveal another view. This module is not part of the stable API.
@@ -14,8 +14,8 @@ pub(super) type ViewSnapshots = Arc<[(Arc<View>, Snapshot)]>;
 
 #[doc(hidden)]
 impl Snapshot {
-    /// Combines the snapshots of all views. The result lists the zones and serials of the last one, and its generation
-    /// counts the patches of all.
+    /// Combines the snapshots of all views. The result lists the zones and serials of the last one. Its generation
+    /// (version number) is the sum of theirs, so it rises when any view changes.
     pub fn of_views(views: impl IntoIterator<Item = (Arc<View>, Self)>) -> Self {
         let numbered = |(view_index, (view, mut snapshot)): (usize, (Arc<View>, Self))| {
             snapshot.view_index = view_index;

@@ -1,7 +1,7 @@
 //! Empty non-terminals that do not hide a wildcard.
 //!
 //! By RFC 4592, `_acme-challenge.foo.example.com` makes `foo.example.com` exist, so `*.example.com` stops answering for
-//! it. A certificate request must not take its own name down, so lookups treat such names as absent.
+//! it. A certificate request must not take its own name down, so lookups treat such *transparent* names as absent.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,12 +12,12 @@ use mcdns_dns::OwnerName;
 
 use super::{AuthoritativeZone, QueryName, Snapshot, node::Node};
 
-/// The keys of the transparent nodes of a zone.
+/// The transparent names of a zone, each as its labels below the apex.
 pub(super) type Transparent = BTreeSet<Box<[u8]>>;
 
 impl Snapshot {
     /// Keeps wildcards answering for the names that exist only because `leaves` are below them. Call it after every
-    /// change of the zone. This is not part of the zone's content, so the generation does not change.
+    /// change of the zone. This is not part of the zone's content, so the snapshot's version number does not change.
     pub fn see_through(&mut self, apex: &OwnerName, leaves: &BTreeSet<OwnerName>) {
         let Some(zone) = self.authoritative(apex) else { return };
         let transparent = Some(zone.transparent_above(leaves)).filter(|keys| !keys.is_empty()).map(Arc::new);

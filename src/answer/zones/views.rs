@@ -1,4 +1,6 @@
-//! Versions of the names below `svc.<apex>` for the clients in each cluster.
+//! Some names, such as those of multi-cluster Services, have a different answer in each cluster. This module keeps a
+//! version of the names below `svc.<apex>` for the clients in each cluster. These *views* are distinct from the
+//! split-horizon views of `serve.views`.
 //!
 //! The zone's own content is the default view. A client's cluster follows from the source address of its query, never
 //! from a client subnet option, so an answer is valid for all clients of the resolver that asked (scope 0).

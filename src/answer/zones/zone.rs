@@ -1,4 +1,8 @@
 //! A zone that answers with authority from its own names (RFC 1034 section 4.2.1).
+//!
+//! Each name has an `Entry` with its RRsets, which the zone's hash table stores as a *node*. The *key* of a node is the
+//! name's labels below the apex. A *level name* is the region or availability zone name of a Service; if it has no
+//! entry, lookups can synthesise a CNAME to the level above.
 
 use std::sync::Arc;
 
@@ -21,8 +25,8 @@ use super::{
 };
 use crate::assembly::ZoneContents;
 
-/// All names of one zone at one generation. A clone shares everything; see [`Snapshot`](super::Snapshot) for how
-/// a zone changes.
+/// All names of one zone in one version. A clone shares everything; see [`Snapshot`](super::Snapshot) for how a zone
+/// changes.
 #[derive(Debug, Clone)]
 pub struct AuthoritativeZone {
     apex: Arc<Apex>,

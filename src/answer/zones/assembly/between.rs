@@ -1,4 +1,5 @@
-//! Rules between names: delegations, glue, DNAME subtrees, and what NS, MX and SRV point to.
+//! The checks of a master file that involve several names: delegations, glue, DNAME subtrees, and what NS, MX and SRV
+//! point to.
 
 use std::collections::BTreeSet;
 

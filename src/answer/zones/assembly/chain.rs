@@ -1,5 +1,7 @@
 //! Whether the NSEC or NSEC3 chain is closed, and lists exactly the names and types of its zone (RFC 4035 section 2.3,
 //! RFC 5155 section 7.1). A signed file that has lost a name or an RRset fails this check.
+//!
+//! A *link* is one NSEC or NSEC3 record of the chain, and a *node* is the number of a name in the zone's `Tree`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +35,7 @@ struct Zone<'z> {
     hashing: Option<Hashing>,
 }
 
-/// Checks the chain that answers use. Another one may be incomplete, as it is while the parameters change.
+/// Checks the chain that answers use. A second chain may be incomplete, as it is while the NSEC3 parameters change.
 pub(super) fn check(tree: &Tree, records: &Records) -> Result<(), Fault> {
     let mut zone = Zone { tree, records, kind: RecordType::NSEC, hashing: None };
     let parameters: BTreeSet<_> = zone.data(APEX, RecordType::NSEC3PARAM).collect();

@@ -48,7 +48,8 @@ pub(super) fn find_gap(tree: &Tree, records: &Records) -> Option<Finding> {
     Some(finding.help("sign the file again, or use the zone as it was before it was signed"))
 }
 
-/// Reports the RRsets that fit into a message only without their signatures. They stay, because the chain lists them.
+/// Reports the RRsets that fit into a message only without their signatures. They stay in the zone, because the NSEC or
+/// NSEC3 chain lists them.
 pub(super) fn check_sizes(tree: &Tree, records: &Records, findings: &mut LimitedFindings) {
     let at = |&number: &u32| records.at(number as usize);
     for (node, signatures) in signed_nodes(tree, records) {

@@ -252,7 +252,8 @@ impl Tree {
         node
     }
 
-    /// Returns the start of each label of a key with the hash of the name from there on, and the number of labels.
+    /// `key` has the labels of a name below the apex. Returns the start of each label with the hash of the name from
+    /// there on, and the number of labels.
     fn hashes(&self, key: &[u8]) -> ([(u8, u64); 128], usize) {
         let mut hashes = [(0, 0); 128];
         let mut at = 0_u8;

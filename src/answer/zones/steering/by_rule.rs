@@ -1,4 +1,8 @@
 //! The answers of a name whose policy has client rules, prepared for queries.
+//!
+//! A *client rule* of a TrafficPolicy gives the clients in certain networks, countries or continents their own pools.
+//! During a drain, a name has several *stages*: alternative sets of pools, each of which gets a percentage of the
+//! answers. Otherwise it has one stage.
 
 use std::{
     net::IpAddr,
@@ -67,8 +71,10 @@ impl ByRule {
         Self { table: tables.get_or_build(&source.rules), answers, others, is_always_answered, source }
     }
 
-    /// Returns the answers for a client, and the length of a prefix whose addresses all get the same. `uniform` is the
-    /// number that also picks the stage of a drain.
+    /// Returns the answers for a client, and the length of a prefix whose addresses all get the same.
+    ///
+    /// A drain can move a percentage of a rule's answers to the next less specific rule. `uniform`, the evenly
+    /// distributed number that also picks the stage, decides whether this query is among them.
     #[inline(never)]
     pub(super) fn select(&self, map: &ClientMap, client: IpAddr, uniform: u64) -> (Result<&EncodedName, NoPool>, u8) {
         let applies = |rule: usize| match &self.answers[rule] {

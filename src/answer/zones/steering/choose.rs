@@ -1,4 +1,13 @@
-//! Chooses one answer: stage, family, proximity, weights, `maxAddresses`, rotation.
+//! Chooses the answer to one query for a steered name.
+//!
+//! A name is *steered* if its answer is chosen for each query, for example by weight or by the client's location.
+//! During a drain, a name has several *stages*: alternative sets of pools, each of which gets a percentage of the
+//! answers. Otherwise it has one stage.
+//!
+//! The steps are: pick a stage, keep its pools that have the queried address family, keep the nearest of those, pick
+//! one by weight, apply `maxAddresses`, and rotate the addresses. With *affinity*, a hash of the client's subnet
+//! replaces the random numbers. The *scope* is the number of leading bits of the client's address that the answer
+//! depends on (RFC 7871).
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -281,8 +290,8 @@ fn draw(draws: &mut u64) -> u64 {
     mix(*draws)
 }
 
-/// Returns an index below `records`. A plain counter would never move an RRset of two records if queries alternated
-/// between two names.
+/// Returns the index of the record that comes first in the next answer. The counter advances by the golden ratio,
+/// because steps of 1 would never rotate an RRset of two records if queries alternated between two names.
 #[inline]
 fn next_turn(turn: &mut u64, records: u16) -> usize {
     let index = (((*turn >> 32) * u64::from(records)) >> 32) as usize;

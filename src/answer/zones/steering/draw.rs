@@ -1,4 +1,5 @@
-//! Random choices, and the hashed ones of affinity.
+//! The numbers by which a query picks a pool. They are random, or with *affinity* a hash of the client's subnet, so
+//! that a subnet always gets the same pool.
 //!
 //! Replicas of different releases and platforms must agree on the hashed choices, so these use only integers and the
 //! exactly rounded operations of IEEE 754. A test pins their results.

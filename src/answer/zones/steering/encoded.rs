@@ -1,4 +1,8 @@
 //! The pools of a steered name, prepared for queries.
+//!
+//! A name is *steered* if its answer is chosen for each query, for example by weight or by the client's location.
+//! During a drain, a name has several *stages*: alternative sets of pools, each of which gets a percentage of the
+//! answers. Otherwise it has one stage.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -110,7 +114,7 @@ impl EncodedName {
         self.stages.iter().all(|stage| !stage.is_alias && stage.candidates(record_type).is_some())
     }
 
-    /// Encodes the answers for the clients that have none of their own.
+    /// Encodes the stages of `source` only, without its answers for the clients in particular clusters.
     pub(super) fn general(source: Arc<SteeredName>) -> Self {
         let mut end = 0;
         let stages = source.stages.iter().map(|stage| {
@@ -195,7 +199,8 @@ pub(super) fn record_length(octets: &[u8]) -> usize {
 }
 
 impl EncodedPool {
-    /// The cluster, external target or set identifier; empty for a level that falls back.
+    /// The cluster, external target or `setIdentifier` of a DNSEndpoint. It is empty for the CNAME by which a region or
+    /// availability zone name falls back to the level above.
     #[inline]
     pub fn name(&self) -> &ClusterName {
         &self.name

@@ -1,4 +1,5 @@
-//! Explains steering: computes the share of answers that each pool gets, by the same rules as queries.
+//! Explains a name whose answer is chosen for each query (*steered*): computes the share of answers that each pool
+//! gets, by the same rules as queries.
 
 use std::{net::IpAddr, ptr, sync::Arc};
 
@@ -20,7 +21,8 @@ use crate::clients::{ClientMap, Proximity};
 pub struct PoolShare {
     /// A, AAAA, or CNAME for an alias.
     pub record_type: RecordType,
-    /// The cluster, external target or set identifier; empty for a level that falls back.
+    /// The cluster, external target or `setIdentifier` of a DNSEndpoint. It is empty for the CNAME by which a region or
+    /// availability zone name falls back to the level above.
     pub pool: ClusterName,
     /// The percentage of the answers that are taken from the pool. Without weights, an answer has several pools.
     pub percent: f64,

@@ -1,4 +1,7 @@
 //! Decides whether the steering table or the zone answers a query.
+//!
+//! A name is *steered* if its answer is chosen for each query, for example by weight or by the client's location. The
+//! steering table has these names and their ancestors, and takes precedence over the zone's stored records.
 
 use mcdns_dns::RecordType;
 use mcdns_model::traffic::Affinity;

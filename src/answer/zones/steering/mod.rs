@@ -1,4 +1,5 @@
-//! The names whose answers are chosen for each query.
+//! Steering: the names whose answers are chosen for each query, by weight, proximity, client rules or the progress of a
+//! drain.
 //!
 //! | File | Job |
 //! |---|---|

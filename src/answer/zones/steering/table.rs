@@ -1,4 +1,7 @@
-//! A persistent hash table in two levels. A change copies both levels and one of 4,096 buckets.
+//! The table of *steered* names, whose answers are chosen for each query.
+//!
+//! It is a persistent hash table with 64 groups of 64 buckets. A change copies the list of groups, one group and one
+//! bucket, so readers of the previous version are unaffected.
 
 use std::{array, hint::black_box, sync::Arc};
 
@@ -11,7 +14,8 @@ use crate::{QueryName, name_hash, zones::prefetch::PerName};
 
 /// Groups in the table, and buckets in a group.
 const WIDTH: usize = 64;
-/// Answers with fewer references belong to one or two names, so caching their encoded form is not worthwhile.
+/// `set_all` encodes answers that many names share only once. Answers whose `Arc` has fewer references than this belong
+/// to one or two names, so caching their encoded form is not worthwhile.
 const MIN_SHARING: usize = 8;
 
 /// Identifies a [`NameAnswers`] and its clones.
