@@ -1,4 +1,5 @@
-//! Reads one Service, Ingress or route on demand, whether or not a watch selects it.
+//! Reads one Service, Ingress or route on demand, whether or not a watch selects it. The admin API uses this to explain
+//! why an object has no DNS name.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! Resolves host names periodically with the system's resolvers.
+//! Resolves the host names of load balancers periodically with the system's resolvers.
 //!
 //! ```text
 //!   wanted names ──► Resolution (what is due, what an answer changes) ──► Observation
@@ -10,6 +10,9 @@
 //! All decisions are made in [`crate::resolution`]; this module does the input and output. Names are looked up exactly
 //! as written, never with the search list of `resolv.conf`. hickory's own cache is off, because it would count TTLs
 //! down a second time.
+//!
+//! Names that are due wait in one queue for each namespace, called a *lane*. The lanes take turns, so that a namespace
+//! with many names delays only itself. A name that several namespaces use gets a separate lane.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, hash_map::RandomState},

@@ -1,4 +1,6 @@
 //! Compatibility wrappers that keep the previous release's API for manifest directories, hosts files and the resolver.
+//!
+//! A function described as "like" another does the same work, but has the signature of the previous release.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

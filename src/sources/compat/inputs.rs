@@ -1,4 +1,6 @@
 //! Compatibility wrappers that keep the previous release's constructors of the runtime's sources.
+//!
+//! A function described as "like" another does the same work, but has the signature of the previous release.
 
 use std::{
     path::{Path, PathBuf},

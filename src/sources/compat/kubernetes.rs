@@ -1,4 +1,6 @@
 //! Compatibility wrappers that keep the previous release's API for watching Kubernetes clusters.
+//!
+//! A function described as "like" another does the same work, but has the signature of the previous release.
 
 use std::{sync::Arc, time::Instant};
 
@@ -29,8 +31,11 @@ pub struct Batch {
     /// The health status to write to each member's KubeFedCluster. Empty while another controller writes it. When
     /// another controller takes over, each member is listed once with `None`.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// Which clusters the host has just reported, and which are no longer watched. `observations` shows neither: a
-    /// local health probe also changes a cluster there, and the objects of a removed cluster are not listed as deleted.
+    /// The members whose registration, such as a KubeFedCluster, was just read from the host, and those that are no
+    /// longer watched.
+    ///
+    /// `observations` shows neither: a local health probe also changes a cluster there, and the objects of a removed
+    /// cluster are not listed as deleted.
     pub word: HostWord,
     /// The progress of the initial sync as of this batch.
     pub progress: Progress,

@@ -19,7 +19,8 @@ use mcdns_model::{
 
 use crate::internal;
 
-/// Converts a kind to the released enum. Unlike `Kind::from`, this is `const`, so the `RESOURCES` table can use it.
+/// Converts a kind to the previous release's enum. Unlike `Kind::from`, this is `const`, so the `RESOURCES` table can
+/// use it.
 pub(crate) const fn released_kind(kind: ResourceKind) -> Kind {
     match kind {
         ResourceKind::Domain => Kind::Domain,
@@ -42,7 +43,7 @@ fn to_internal_objects(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>
     objects.into_iter().map(|object| object_successor(&object)).collect()
 }
 
-/// Converts observations to the released type, and sorts them again because released keys have a different order.
+/// Converts observations to the previous release's type, and sorts them again because its keys have a different order.
 fn sorted(observations: &[mcdns_model::Observation]) -> Vec<Observation> {
     let mut released: Vec<Observation> = convert(observations);
     released.sort_by(|one, other| one.key.cmp(&other.key));

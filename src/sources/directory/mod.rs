@@ -138,7 +138,8 @@ pub struct Directory {
     root: PathBuf,
     /// The path as the user gave it, without a trailing slash.
     display_path: String,
-    /// The files that are shown under another name than their path.
+    /// The name that findings show for a file instead of its path. `mcdns try` puts symlinks to the user's files into a
+    /// temporary directory, and shows the original names.
     shown_names: BTreeMap<String, Arc<str>>,
     options: Options,
     discovery: Vec<DiscoveryResource>,
@@ -204,7 +205,7 @@ impl Directory {
         Self { annotation_prefix: prefix.map(Into::into), ..self }
     }
 
-    /// Shows these names in findings and origins, in place of the paths that they are given for.
+    /// Sets the name to show for each of these paths, in findings and as the origin of objects.
     pub(crate) fn with_shown_names(self, shown_names: BTreeMap<String, Arc<str>>) -> Self {
         Self { shown_names, ..self }
     }
@@ -369,7 +370,8 @@ impl Directory {
             }
         }
         for (inaccessible, reason) in &found.inaccessible {
-            // The user does not know that a file with a shown name is reached through a link.
+            // A path in `shown_names` is a symlink that the user does not know about, so a missing target is reported
+            // as a missing file, not as a dangling link.
             let is_deleted = self.shown_names.contains_key(inaccessible) && !self.root.join(inaccessible).exists();
             let reason = if is_deleted { "does not exist" } else { reason };
             let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);

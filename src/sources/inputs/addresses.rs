@@ -125,7 +125,9 @@ impl Source for ResolverSource {
 
 impl Subscriber for HostNames {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        // A further namespace may begin to use a known name, which only a review notices.
+        // Namespaces take turns at look-ups, so each host name is passed with the queue (lane) of the namespaces that
+        // use it. `host_names_changed` stays false if a further namespace begins to use a known name, so the queues are
+        // also recomputed at `commit.review`, which is set at most every two seconds after changes.
         if commit.initial || commit.review || commit.updates.iter().any(|update| update.host_names_changed) {
             let lanes = state.engine().inspect().host_name_lanes().map(|(name, lane)| (name.to_string(), lane));
             let lanes = WantedLanes(Arc::new(lanes.collect()));

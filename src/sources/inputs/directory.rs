@@ -43,7 +43,8 @@ impl DirectorySource {
         Self::follow(directory, recovered)
     }
 
-    /// Reads and watches a directory of links. `names` has the name to show for each path in it.
+    /// Reads and watches a directory of symlinks to the user's files, for `mcdns try`. `names` has the name that
+    /// findings show for each path in it.
     #[doc(hidden)]
     pub fn launch_with_names(
         path: &Path,

@@ -39,7 +39,8 @@ pub struct ClientSource {
     watch: FileWatch,
     /// Compiling a database takes seconds, so it runs on another thread.
     loading: Option<JoinHandle<Loaded>>,
-    /// What the table from this file has had so far. A new version of the file must have that too.
+    /// Whether the database in use has coordinates and countries. A new version of the file that loses either is
+    /// refused.
     contents: Contents,
 }
 
@@ -71,7 +72,7 @@ enum RecordCountry {
     Other(IgnoredAny),
 }
 
-/// Where the networks with one record are.
+/// The location in one database record, which many networks can share.
 #[derive(Clone, Copy, Default)]
 struct Place {
     coordinates: Option<Coordinates>,

@@ -1,4 +1,5 @@
-//! The runtime source that watches a host cluster and its members.
+//! The runtime source that watches a host cluster and its members. It turns the watches' batches of changes into events
+//! for the runtime.
 //!
 //! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
 //! objects.
@@ -260,7 +261,8 @@ impl KubernetesSource {
         let has_domains = !self.has_host || domains.is_some_and(|domains| domains.synced || domains.missing);
         let zones = self.has_first_batch && has_domains;
         let sync = Some(InitialSync { zones, names: self.knows_names });
-        // Without a host, no DNSEndpoint stands in for the names of an unread member, so no name may be denied.
+        // A `Gap` tells the runtime that data is missing. With a host, its DNSEndpoints still provide the names of an
+        // unread member. Without one, those names are unknown, so `Gap::List` also forbids NXDOMAIN.
         let gap = if self.has_host { Gap::Upstream } else { Gap::List };
         let gaps = self.unread.iter().flatten().map(|name| gap(format!("member {name}"))).collect();
         let lost = report.host.is_lost();

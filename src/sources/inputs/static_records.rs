@@ -1,4 +1,7 @@
-//! The runtime source for the engine's options, including the static records from the master files in `serve.zones`.
+//! The runtime source for static DNS records, which come from the master files in the setting `serve.zones`.
+//!
+//! The engine receives these records as part of its `Options`, so this source builds all of those from the settings,
+//! and sends them again when a file or the settings change.
 
 use std::{
     collections::BTreeMap,

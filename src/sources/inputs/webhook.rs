@@ -36,8 +36,8 @@ use crate::webhook::{
 
 const ID: SourceId = SourceId("webhook");
 
-/// How long to wait for the main loop to serve stored records. The loop pauses during a handover, while the new process
-/// holds the state directory.
+/// How long to wait for the main loop to serve stored records. The loop pauses during a handover (a restart without
+/// downtime), while the new mcdns process has locked the state directory.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause between attempts to bind an address that the previous process still uses.

@@ -1,10 +1,15 @@
-//! The aggregator merges the messages of all watches and probes into batches, in order of arrival.
+//! Each Kubernetes watch and each health probe of a member runs as its own task. The aggregator merges their messages,
+//! in order of arrival, into batches of changes for the runtime.
 //!
 //! ```text
 //!   watches, probes, Secrets ──► inbox ──► aggregator ──► pending (latest per object) ──► KubernetesBatch
 //! ```
 //!
-//! It only connects these parts:
+//! A *list* is the objects of one kind in one cluster. If a replica cannot read a list, it uses the *site report*
+//! instead: the leader's summary of the members, stored in the host's SiteReport objects. An *inventory entry* is the
+//! object that registers a member, such as a KubeFedCluster.
+//!
+//! The aggregator only connects these parts:
 //!
 //! | Part | Owns |
 //! |---|---|
@@ -64,7 +69,7 @@ const BATCH_PAUSE: Duration = Duration::from_millis(8);
 /// How often the state of the watches is published, and health conditions are checked for expiry.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Turns messages into batches and reports.
+/// Turns messages into batches, and into a `Report` on the state of the watches.
 pub(super) struct Aggregator {
     host: Host,
     inventory: MemberInventory,
@@ -110,7 +115,8 @@ impl Aggregator {
                 }
                 permit = batches.reserve(), if is_due => {
                     let Ok(permit) = permit else { return };
-                    // Whoever reads the first batch also finds out what it lacks.
+                    // Updates the state of the watches first, so that the receiver of the first batch can see which
+                    // lists the batch lacks.
                     if !self.sync.has_sent() {
                         self.publish_report();
                     }
@@ -326,8 +332,8 @@ impl Aggregator {
         let Some(watched) = self.host.cluster.watches.get_mut(index) else { return };
         watched.settle();
         if watched.kind == ResourceKind::Cluster && watched.stats.is_synced() {
-            // Reports the clusters that have retained objects but no entry, including those deleted while mcdns was not
-            // running.
+            // Reports as unwatched the clusters whose objects are still remembered but whose inventory entry is gone,
+            // for example because it was deleted while mcdns was not running.
             let unlisted = self.members.retained_names().filter(|name| self.inventory.chosen(name).is_none());
             self.pending.inventory.unwatched.extend(unlisted.cloned());
         }

@@ -25,8 +25,11 @@ pub struct KubernetesBatch {
     /// The health status to write to each member's KubeFedCluster. Empty while another controller writes it. When
     /// another controller takes over, each member is listed once with `None`.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// Which clusters the host has just reported, and which are no longer watched. `observations` shows neither: a
-    /// local health probe also changes a cluster there, and the objects of a removed cluster are not listed as deleted.
+    /// The members whose registration, such as a KubeFedCluster, was just read from the host, and those that are no
+    /// longer watched.
+    ///
+    /// `observations` shows neither: a local health probe also changes a cluster there, and the objects of a removed
+    /// cluster are not listed as deleted.
     pub inventory: InventoryReport,
     /// Whether each discovery kind in each cluster is current, stale or unread. `None` if unchanged, or if the site
     /// report is not watched.

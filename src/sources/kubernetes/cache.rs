@@ -1,4 +1,5 @@
-//! The cache of one resource in one cluster. Each event and list is compared with it.
+//! The cache of one resource in one cluster. Each watch event and list is compared with the cache, and only the
+//! differences go to the *aggregator*, the task that merges the changes of all watches.
 //!
 //! An *auxiliary object* holds extra data derived from a watched object, such as a Node's networks. A *standing* is the
 //! current state of the fields that mcdns writes in an object. A *record* is a ServiceDNSRecord or an IngressDNSRecord.

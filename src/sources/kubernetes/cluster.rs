@@ -1,6 +1,7 @@
 //! The watches of one cluster, which may be the host or a member, and how far each has got.
 //!
-//! A watch is *settled* once start-up need not wait for it.
+//! A watch is *settled* once start-up need not wait for it. The *aggregator* is the task that merges the changes of all
+//! watches.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -202,7 +203,8 @@ impl Cluster {
     }
 
     /// Starts the Endpoints watch once the EndpointSlices are known. The first Endpoints list removes the placeholder
-    /// endpoints that stand in for an unread member, so an earlier start would leave Services without any.
+    /// endpoints that an unread member gets from the statuses of record objects, so an earlier start would leave
+    /// Services without any.
     pub(super) fn begin_endpoints(&mut self) {
         let slices =
             self.watches.iter().find(|watched| watched.kind == ResourceKind::EndpointSlice && watched.is_known());

@@ -1,4 +1,5 @@
-//! The inventory of `mcdns try`: contexts of the user's kubeconfig, which become members without a host cluster.
+//! `mcdns try` has no host cluster in which members could be registered. This module turns contexts of the user's
+//! kubeconfig into members instead.
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
@@ -22,7 +23,7 @@ pub struct Contexts {
 }
 
 impl Contexts {
-    /// Returns an inventory entry for each context, as the watch of KubeFedClusters would.
+    /// Returns the changes that the watch of KubeFedClusters would report if each context had a KubeFedCluster.
     pub(super) fn entries(&self, system_namespace: &str) -> Changes {
         let mut changes = Changes::default();
         for (name, context) in &self.members {

@@ -1,5 +1,5 @@
-//! Tracks the annotation `mcdns.io/cordon`, which takes a cluster out of DNS answers, on inventory entries such as
-//! KubeFedClusters.
+//! Tracks the annotation `mcdns.io/cordon`, which takes a cluster out of DNS answers, on *inventory entries*: the
+//! objects that register members, such as KubeFedClusters.
 //!
 //! Linked sites must distinguish an operator's edit from an old value that a restored backup brings back. So each
 //! observed state (a `Sighting`) is reported with how it was learned (its `Evidence`).

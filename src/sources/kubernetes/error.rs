@@ -56,7 +56,7 @@ pub(crate) enum ApiError {
 }
 
 impl ApiError {
-    /// Returns the machine-readable reason. These strings are part of the released interface.
+    /// Returns the machine-readable reason. These strings are a public interface, and must not change.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::Unauthorized(_) => "Unauthorized",

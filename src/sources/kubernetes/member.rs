@@ -1,4 +1,4 @@
-//! A member cluster: its connector, its health probes and its watches.
+//! A member cluster: its health probes, its watches, and the connector task that keeps its client up to date.
 //!
 //! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
 //! or an Argo CD cluster Secret.
@@ -47,9 +47,10 @@ pub(super) struct Member {
     pub(super) started: Instant,
     /// True until the first login to its kubeconfig context has ended. A plug-in may wait for the user.
     pub(super) is_logging_in: bool,
-    /// `lastProbeTime` in the host, and when this replica saw it change.
+    /// The `lastProbeTime` in the member's KubeFedCluster, and when this replica saw it change.
     pub(super) written: Option<(Timestamp, Instant)>,
-    /// Whether the condition in the host took precedence over local probes at the last check.
+    /// Whether the health condition in the member's inventory entry took precedence over local probes at the last
+    /// check.
     pub(super) written_counts: bool,
     /// When it was last probed.
     pub(super) probed: Option<Timestamp>,

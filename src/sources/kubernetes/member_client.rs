@@ -1,5 +1,5 @@
-//! Builds the Kubernetes client of a member cluster from the object that registers it, such as a KubeFedCluster, and
-//! the Secret named there.
+//! Builds the Kubernetes client of a member cluster from its *inventory entry* (the object that registers it, such as a
+//! KubeFedCluster) and the Secret named there.
 //!
 //! Write access to that Secret must not give access to the machine that runs mcdns, so a kubeconfig in it may neither
 //! run commands nor read files.

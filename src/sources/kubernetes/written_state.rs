@@ -1,4 +1,5 @@
-//! Reads the current state of the fields that mcdns writes in the host, as a [`Standing`]: their digest and last field
+//! mcdns writes statuses, annotations and DNSEndpoints in the host, and must know whether they are up to date. This
+//! module reads the current state of those fields from a watched object, as a [`Standing`]: their digest and last field
 //! manager.
 
 use mcdns_api::{Standing, StandingKey, StandingKind};

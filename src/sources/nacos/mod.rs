@@ -1,10 +1,10 @@
-//! Reads the services of one namespace and group in Nacos.
+//! Reads the services of one namespace and group in the Nacos service registry.
 //!
 //! | File | Job |
 //! |---|---|
 //! | `client.rs` | the gRPC protocol, and why the SDK is not used |
 //! | `login.rs` | access tokens |
-//! | `service.rs` | converting instances to facts |
+//! | `service.rs` | parsing and validating instances |
 //! | `grace.rs` | keeping instances while they register again |
 //! | `follow.rs` | listing, subscribing and reconnecting |
 

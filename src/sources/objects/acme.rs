@@ -1,6 +1,7 @@
 //! Recognises the objects and paths of HTTP-01 challenges (RFC 8555 section 8.3).
 //!
-//! The Pod that answers a challenge says nothing about the application, so it is no backend.
+//! The Pod that answers a challenge says nothing about the application, so it does not count as a backend when mcdns
+//! checks an Ingress or a route for ready endpoints.
 
 use super::parser::Input;
 

@@ -8,7 +8,7 @@ use mcdns_model::{
 
 use super::{field::FieldError, parser::Input, wire};
 
-/// Returns the hosts that a Service asks for. The engine validates them.
+/// Returns the host names that a Service asks for. The engine validates them.
 pub(super) fn annotated(input: &mut Input<'_>) -> Box<[String]> {
     let Some(text) = value(input.meta) else { return Box::default() };
     let hosts = host_list(text);

@@ -1,7 +1,7 @@
 //! The table of Kubernetes kinds that mcdns reads, whether by watches, from files or in CLI commands. Each kind has a
 //! *row*, a `ResourceType`. The rows for optional discovery sources, such as Istio, are in `discovery/`.
 //!
-//! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
+//! To read another kind, write a parser in a module such as `kubefed.rs` and add a row to [`RESOURCES`].
 //! Grant access to the kind in the chart or in `join`.
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -459,7 +459,8 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_similar_group(row)) {
         return Recognised::Misspelt(format!("did you mean `{}`?", row.kind_name()));
     }
-    // An export of the host cluster can contain `SiteReport` objects. Ignore them rather than report a misspelt kind.
+    // A dump of the host cluster's objects can contain `SiteReport` objects. Ignore them rather than report a misspelt
+    // kind.
     if ![DNS, TRAFFIC].contains(&group) || kind == mcdns_api::report::KIND {
         return Recognised::Unknown;
     }

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! All keys are listed once, page by page at a single revision, and then watched from that revision on: answering a
-//! question reads nothing from etcd. A watch that breaks is reopened where it ended, on any member. Only if etcd no
-//! longer has the changes since then (compaction), or is another cluster or a restored backup (with a smaller
+//! question reads nothing from etcd. A watch that breaks is reopened where it ended, on any etcd server. Only if etcd
+//! no longer has the changes since then (compaction), or is another etcd cluster or a restored backup (with a smaller
 //! revision), are all keys listed and compared again.
 //!
 //! An unreadable etcd is never treated as empty: before the first list, zones answer SERVFAIL; after it, an outage
@@ -35,7 +35,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// The released name of [`Freshness`].
+/// The former name of [`Freshness`], kept for compatibility.
 pub use self::Freshness as Standing;
 
 /// Capacity of the channel for release requests.

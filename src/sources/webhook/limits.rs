@@ -10,7 +10,7 @@ pub(super) const MAX_ENDPOINTS: usize = 2 * MAX_NAMES;
 const MAX_JSON_VALUES: usize = 10 * MAX_ENDPOINTS;
 /// Limit for all stored records.
 const MAX_TOTAL: Size = Size { values: 4 * MAX_NAMES, octets: 8 << 20 };
-/// Limit for one name, which must fit a Kubernetes object and a line of the journal.
+/// Limit for one name, which must fit a Kubernetes object and a line of the state directory's journal file.
 const MAX_PER_NAME: Size = Size { values: 5000, octets: 256 << 10 };
 
 /// Checks the number of endpoints and JSON values in a body without parsing it, because parsing can need a hundred

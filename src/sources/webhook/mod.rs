@@ -66,7 +66,7 @@ pub const MAX_NAMES: usize = 50_000;
 /// If at least this many names are stored, a request that would delete all of them is refused as a likely mistake.
 pub const GUARDED_FROM: usize = 10;
 
-/// The stored entries by owner name; an empty list means that there are none.
+/// The stored RRsets by owner name; an empty list means that there are none.
 pub(crate) type StoredNames = BTreeMap<OwnerName, Vec<EndpointEntry>>;
 
 /// Stores the records.

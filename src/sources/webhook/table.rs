@@ -1,6 +1,7 @@
 //! Computes the effect of an external-dns webhook request on the stored records. No I/O.
 //!
-//! An *ownership record* is the TXT record that external-dns writes for each record that it manages.
+//! An *ownership record* is the TXT record that external-dns writes for each record that it manages. An *endpoint* is
+//! an RRset as external-dns sends it, and an *entry* is its stored form.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map};
 

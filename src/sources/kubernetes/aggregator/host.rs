@@ -1,4 +1,7 @@
 //! The watches of the host cluster: its objects, the site report, and the names of changed Secrets.
+//!
+//! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
+//! objects.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,4 +1,5 @@
-//! Decides how long the first batch waits for the initial lists, and reports which lists are complete.
+//! At start-up, each Kubernetes watch first lists all its objects. This module decides how long the first batch of
+//! changes for the engine waits for these initial lists, and reports which lists are complete.
 //!
 //! A replica without a state directory does not know the discovered names until it has listed their objects, so it
 //! waits for those lists in all clusters. It does not wait for a kind that is missing or forbidden, for an unresponsive
@@ -114,7 +115,8 @@ impl InitialSync {
         let awaits_host = !host.is_reported(&Scope::Host)
             && host.cluster.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
         let awaits_member = members.iter().any(|(name, member)| !is_reported(host, name) && awaits_lists(member));
-        // A login has no time limit while there is nothing else to answer from.
+        // In `mcdns try`, logging in to a kubeconfig context may wait for the user. That wait has no time limit as long
+        // as no member has been read.
         let awaits_login = members.iter().any(|(_, member)| member.is_logging_in)
             && !members.iter().any(|(_, member)| member.observed);
         self.is_discovering = awaits_host || awaits_member || awaits_login;

@@ -1,5 +1,5 @@
-//! Tracks whether each list (the objects of one kind in one cluster) is current, stale or unread, and follows the site
-//! report.
+//! Tracks whether each list (the objects of one kind in one cluster) is current, stale (read earlier, but unreadable
+//! now) or unread, and follows the site report.
 //!
 //! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
 //! objects. A replica uses it in place of the lists that it cannot read.

@@ -1,14 +1,17 @@
 //! Starts and stops the tasks of member clusters, and retains the objects of those that are not being watched.
 //!
+//! A member's *inventory entry* is the object that registers it, such as a KubeFedCluster.
+//!
 //! ```text
-//!   entry deleted ──► watches stop, objects are retained ──► the inventory report lists the cluster as unwatched
+//!   entry deleted ──► watches stop, objects are retained ──► the engine is told that the cluster is unwatched
 //!                                     │
 //!                                     ├─ the entry returns ──► the objects stay until the member is listed again
 //!                                     └─ after a day ──► the objects are dropped
 //! ```
 //!
-//! The engine removes the objects of a cluster together with its inventory entry, and may hold that deletion. No
-//! deletions are therefore reported for them, and they are retained to detect what is missing if the cluster returns.
+//! The engine removes the objects of a cluster together with its inventory entry, unless it holds that back as a mass
+//! deletion. So this module reports no deletions for those objects. It retains them, to detect which are missing if the
+//! cluster returns.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -106,7 +109,7 @@ impl Members {
         self.retained.keys()
     }
 
-    /// Returns the members whose conditions in the host are older than `lifetime`, but still in use.
+    /// Returns the members whose health conditions in the host are older than `lifetime`, but still in use.
     pub(super) fn with_expired_health(&self, lifetime: Duration) -> Vec<ClusterName> {
         let expired = self.iter().filter(|(_, member)| member.written_counts && !member.has_fresh_health(lifetime));
         expired.map(|(name, _)| Arc::clone(name)).collect()
@@ -169,8 +172,10 @@ impl Members {
         self.status_objects.extend(objects);
     }
 
-    /// Gives members that have never been read the objects that record statuses show. Record kinds are listed at
-    /// different times, so this can happen more than once per member.
+    /// Gives members that have never been read the Services and Ingresses that the statuses of record objects show.
+    ///
+    /// ServiceDNSRecords and IngressDNSRecords are listed at different times, so this can happen more than once per
+    /// member.
     pub(super) fn seed_from_status(&mut self, pending: &mut Pending) {
         let mut seeded = BTreeSet::new();
         for (name, key, object) in std::mem::take(&mut self.status_objects) {

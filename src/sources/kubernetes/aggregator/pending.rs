@@ -1,4 +1,5 @@
-//! Collects the changes for the next batch, and keeps only the latest state of each object.
+//! The Kubernetes watches deliver their changes to the runtime in batches. This module collects the changes for the
+//! next batch, and keeps only the latest state of each object.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -49,7 +50,7 @@ impl Pending {
             && !self.may_change_lists()
     }
 
-    /// Whether a list may have become current, stale or unread.
+    /// Whether a list (the objects of one kind in one cluster) may have become readable or unreadable.
     pub(super) fn may_change_lists(&self) -> bool {
         self.has_progress || self.inventory != InventoryReport::default()
     }

@@ -30,7 +30,7 @@ const UNREAD_INVENTORY: &str = "its address and credentials are in an inventory 
 /// The kinds that cannot be read in a member, each with the reason.
 type UnreadableKinds = BTreeMap<ResourceKind, Unreadable>;
 
-/// Publishes the reports.
+/// Sends the latest `Report` and findings to their subscribers.
 #[derive(Default)]
 pub(super) struct Reporter {
     report: watch::Sender<Arc<Report>>,

@@ -1,4 +1,5 @@
-//! Builds the aggregator's parts, and gives each its objects from the state directory.
+//! Builds the aggregator, the task that merges the messages of all Kubernetes watches into batches of changes. Each of
+//! its parts gets its objects from the state directory.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,7 +17,7 @@ use crate::{
     objects::{ResourceType, discovery_resources},
 };
 
-/// Capacity of the inbox. A message holds one chunk of a watch, and a full inbox pauses the watch.
+/// Capacity of the aggregator's inbox. A message holds one chunk of a watch, and a full inbox pauses the watch.
 const INBOX_CAPACITY: usize = 256;
 
 impl Aggregator {

@@ -1,4 +1,4 @@
-//! Replaces the token in a member's Secret with one of this replica's own while nobody renews it.
+//! Keeps a member readable while nobody renews the token in its Secret, by requesting a token for this replica alone.
 //!
 //! The leader normally renews the token in a Secret before a fifth of its lifetime has passed; after that, the renewal
 //! is *overdue*. This happens, for example, while the host is down. Each replica then requests its own token, so that

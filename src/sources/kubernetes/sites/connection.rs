@@ -2,6 +2,7 @@
 //!
 //! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
 //! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
+//! A `Collector` receives the copies from all servers, and decides which report of each site to use.
 
 use std::{
     collections::BTreeSet,

@@ -3,6 +3,7 @@
 //!
 //! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
 //! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
+//! A `Collector` receives the copies from all servers, and decides which report of each site to use.
 //!
 //! ```text
 //!   host ── Sites, Secrets ──► a connection to each server ── SiteReports, Leases ──► Collector ──► SiteEvent
@@ -236,7 +237,8 @@ impl SiteReader {
         (take(&mut self.events), std::mem::replace(&mut self.findings, findings) != self.findings || has_links)
     }
 
-    /// Adds the findings and gaps about sites to the host's status.
+    /// Adds the findings about sites to the status of the Kubernetes source. Also adds `Gap::Sites`, which marks the
+    /// data as incomplete, while the other sites are unread or may have a newer report of this site.
     pub(crate) fn amend(&self, status: &mut SourceStatus) {
         status.findings.extend(self.findings.iter().cloned());
         let is_unread = self.listed_at.is_some() || self.directory.is_none() && self.was_linked();
@@ -312,7 +314,8 @@ impl SiteReader {
         for (name, site) in directory.sites.iter().filter(|(_, site)| site.link.role == SiteRole::Server) {
             let is_own = *name == directory.own;
             let Some(own) = directory.own_site().filter(|_| is_own || !self.is_host_only) else { continue };
-            // A site that is linked again has a new epoch and a new token, so its connection is not reused.
+            // A site that is linked again has a new epoch (the number of its link) and a new token, so its connection
+            // is not reused.
             let is_same = |name: &SiteName| before.epoch_of(name) == directory.epoch_of(name);
             let mut connection = match known.remove(name).filter(|_| is_same(name) && is_same(&directory.own)) {
                 Some(connection) => connection,

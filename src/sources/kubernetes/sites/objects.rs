@@ -2,7 +2,10 @@
 //!
 //! Each site writes its report (SiteReport objects) and a heartbeat Lease to its own namespace, its *inbox*, in the
 //! host cluster of every other *server* site. An *agent* site only writes; servers also read the other sites' reports.
-//! An *order* is an operator's command, stored in an annotation of the local Site.
+//! A `Collector` receives the copies from all servers, and decides which report of each site to use.
+//!
+//! A *link* is what this site knows about a Site object, and outlives an accidental deletion of that object. An *order*
+//! is an operator's command, stored in an annotation of the local Site.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -112,7 +115,8 @@ impl SiteDirectory {
         Self { configured: own.clone(), own, namespace: namespace.to_owned(), ..Self::default() }
     }
 
-    /// Builds a new directory from the current Site objects. An invalid or deleted Site keeps its last valid version.
+    /// Builds a new `SiteDirectory` from the current Site objects. An invalid or deleted Site keeps its last valid
+    /// version.
     pub(super) fn with_sites(&self, objects: &Namespaces<Result<Site, String>>, memory: &mut LinkMemory) -> Self {
         let mut next = Self::new(self.configured.clone(), &self.namespace);
         for (name, parsed) in objects.values().flatten() {
@@ -181,7 +185,7 @@ impl SiteDirectory {
         self.sites.iter().map(|(name, site)| (name.clone(), site.link.clone())).collect()
     }
 
-    /// Returns the differences from an earlier directory.
+    /// Returns the differences from an earlier `SiteDirectory`.
     pub(super) fn events_since(&self, before: Option<&Self>) -> Vec<SiteEvent> {
         let (links, orders) = (self.links(), self.own_site().map(|site| &site.orders));
         let is_named = !self.own.is_empty() && before.is_none_or(|before| before.own != self.own);
@@ -194,7 +198,7 @@ impl SiteDirectory {
         events.into_iter().flatten().collect()
     }
 
-    /// Returns the namespaces of the sites that an earlier directory did not have with the same spec.
+    /// Returns the namespaces of the sites that `before` did not have with the same spec.
     pub(super) fn namespaces_since(&self, before: &Self) -> BTreeSet<String> {
         let new =
             self.sites.iter().filter(|(name, site)| before.sites.get(*name).is_none_or(|old| old.spec != site.spec));

@@ -165,7 +165,7 @@ fn needs_all_services(options: &DiscoveryOptions) -> bool {
 }
 
 /// Returns the selector for the sources `labels` and `annotations`. Label selectors have no OR, so if both are enabled,
-/// all objects are read and the engine's adapters filter them.
+/// all objects are read and the engine filters them.
 fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
     match (options.has(SourceKind::Labels), options.has(SourceKind::Annotations)) {
         (true, true) => Some(LabelSelector::default()),

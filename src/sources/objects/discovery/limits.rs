@@ -1,4 +1,6 @@
 //! Size limits for routes, Ingresses and annotated Services, so that one huge object cannot stall the engine.
+//!
+//! A *host* here is a host name that the object asks for.
 
 use mcdns_model::{
     Resource,
@@ -13,7 +15,8 @@ const MAX_BACKENDS: usize = 10_000;
 /// Gateways or routers that a route attaches to.
 const MAX_PAIRS: usize = 50_000;
 const MAX_PARENTS: usize = 256;
-/// The limits of a Service are higher, so that they admit all that fits into the chart's memory with release 660c9e76.
+/// The limits of a Service are higher for compatibility: they admit every Service that mcdns release 660c9e76 could
+/// handle within the Helm chart's memory limit.
 const MAX_SERVICE_HOSTS: usize = 20_000;
 const MAX_SERVICE_PAIRS: usize = 3_000_000;
 
