@@ -1,4 +1,5 @@
-//! Released API that the program no longer uses, implemented on top of its replacements.
+//! Public API of earlier versions of this crate, kept so that code that depends on it still compiles. The program no
+//! longer uses it, and each item wraps its replacement.
 //!
 //! A *record* is a ServiceDNSRecord, an IngressDNSRecord or a discovered workload. A *hold* is a mass deletion that the
 //! deletion guard keeps from taking effect until an operator releases it.
@@ -62,7 +63,7 @@ pub trait Desired: Send + Sync {
 /// would answer NXDOMAIN for names that the others still serve.
 pub struct AfterHolds<S>(DelayedSource<Released<S>>);
 
-/// Lets the program use an implementation of a released trait.
+/// Wraps an implementation of one of the old traits, `Desired` or `Source`, so that it implements the successor.
 struct Released<T>(T);
 
 impl DesiredState for Released<Arc<dyn Desired>> {
@@ -122,7 +123,7 @@ impl Notice {
     /// Like [`Notice::from_diagnostic`].
     pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
         let mut successor = check::Diagnostic::from(diagnostic);
-        // The released `Diagnostic` has no reason, so take it from the code and the subject where it affects the Event.
+        // The old `Diagnostic` has no reason, so derive one from the code and the subject where it affects the Event.
         successor.reason = match (successor.code, successor.key().map(|key| key.kind)) {
             (FindingCode::ClusterUnready, Some(ResourceKind::Cluster)) => Reason::ClusterNotReady,
             (FindingCode::NoTargets, Some(ResourceKind::Drain)) => Reason::DrainBlocked,
@@ -138,7 +139,8 @@ impl Notice {
 
 impl TrafficObject {
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
-    /// are those of the host's source. `limitations` lists the parts of a policy that outputs cannot express.
+    /// are those of the host's source. `limitations` lists the parts of a policy that a publisher, zone transfers or
+    /// DNSEndpoints cannot express.
     pub fn status(
         &self,
         engine: &Engine,
@@ -156,7 +158,8 @@ impl WriterHandle {
         self.queue_records(keys.into_iter().map(|key| RecordId::from(&key)), urgency);
     }
 
-    /// Reports records whose deletion is held. Every replica has to know them, because any of them may clean up later.
+    /// Reports records whose deletion is held. Every replica has to know these records, because it may be the leader by
+    /// the time that their DNSEndpoints must be deleted.
     pub fn hold(&self, records: impl IntoIterator<Item = RecordKey>) {
         self.mark_held(records.into_iter().map(|key| RecordId::from(&key)));
     }

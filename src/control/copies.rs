@@ -1,4 +1,5 @@
-//! Recreates a configuration object, such as a Domain, in a host cluster from the copy in another site's report.
+//! Each linked site sends copies of its configuration objects, such as Domains, to the other sites in its *report*.
+//! This module recreates an object in a host cluster from such a copy.
 
 use std::time::Duration;
 

@@ -177,7 +177,8 @@ pub(crate) fn workload_endpoints(view: &ServedView<'_>, name: &str, groups: &[St
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
 }
 
-/// Whether the DNSEndpoint with this name would certainly be refused. Building it would stall the engine for seconds.
+/// Whether the DNSEndpoint with this name has more targets than an API server accepts. Building such an object would
+/// stall the engine for seconds.
 pub(crate) fn is_too_large(view: &ServedView<'_>, name: &str) -> bool {
     /// An API server accepts requests of 3 MiB, and an address takes at least ten bytes of JSON.
     const MAX_TARGETS: usize = (3 << 20) / 10;

@@ -29,7 +29,7 @@ pub struct StoredDrain {
     pub name: String,
     /// Its spec, or why that is invalid.
     pub spec: Result<Drain, String>,
-    /// Its schedule; `None` until the leader has started it.
+    /// Its *schedule*, the phase and times in its status; `None` until the leader has started it.
     pub status: Option<DrainStatus>,
     /// Whether the schedule follows from the current spec.
     pub is_current: bool,

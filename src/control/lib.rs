@@ -1,5 +1,7 @@
 //! All writes of mcdns to Kubernetes. This crate makes no decisions about DNS names.
 //!
+//! The *engine* computes the names, and the runtime announces each change of its results in a *commit*.
+//!
 //! ```text
 //!   sources: existing objects ────┐           ┌── status of records
 //!   sources: health of members ───┤           ├── DNSEndpoints
@@ -25,10 +27,10 @@
 //!
 //! * Only the leader writes, whatever its version, and the Lease itself is written by replacing what was
 //!   read, so that fields a version does not know survive.
-//! * Every version applies with the same field manager ([`MANAGER`]). When the lease moves to an older version, that
-//!   applies what it knows; fields that only the newer one knows are removed (the same manager no longer
-//!   sets them). That is one write per object and leader change, not a loop: the replica that lost the lease does not
-//!   write back, it has stopped writing. Fields of other managers stay.
+//! * Every version applies with the same field manager ([`MANAGER`]). When a replica of an older version becomes the
+//!   leader, it applies the fields that it knows. Server-side apply then removes the fields that only the newer version
+//!   knows, because the same manager no longer sets them. That is one write per object and leader change, not a loop:
+//!   the replica that lost the lease does not write back, it has stopped writing. Fields of other managers stay.
 //! * The writer backs off from objects that other field managers keep changing, but never because of [`MANAGER`].
 //! * Digests of what was written are kept in memory only; no version reads another's.
 //! * A field that must survive a rollback belongs to a field manager of its own.

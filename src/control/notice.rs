@@ -1,6 +1,6 @@
 //! Builds the Kubernetes Events of the host. There are three kinds:
 //!
-//! * A problem in the runtime's list gets the Event that the table of reasons gives it.
+//! * A problem in the runtime's list of current problems gets the Event that its `Reason` specifies (`EventRule`).
 //! * A failed write is a diagnostic too, but is not in the list. The task that made the write sends its Event.
 //! * A transition, such as a failover or a new phase of a Drain, is no problem that lasts. The code that observes it
 //!   sends its Event.
@@ -92,7 +92,8 @@ impl Notice {
         Self { regarding, reason: reason.to_owned(), about: "".into(), note, is_warning }
     }
 
-    /// Returns the Event for [`EventRule::AtEverySite`]. Its note names the subject, which the Lease would not show.
+    /// Returns the Event for [`EventRule::AtEverySite`]. If the subject exists only at a linked site, the Event is
+    /// attached to the leader Lease. Its message therefore names the subject.
     fn at_every_site(diagnostic: &Diagnostic, is_remote: bool, lease: &Regarding) -> Option<Self> {
         let key = diagnostic.key()?;
         let subject = regarding(key)?;
@@ -115,7 +116,7 @@ pub(crate) fn is_of_record(problem: &Problem) -> bool {
 pub(crate) fn needs_event(problem: &Problem) -> bool {
     match (problem.reason.event(), problem.severity) {
         (EventRule::Never | EventRule::Unlisted(_), _) => false,
-        // For a record, information needs no Event.
+        // A record gets no Event for a problem with the severity `Info`, or with the rule `UnlessRecord`.
         (EventRule::UnlessRecord, _) | (_, Severity::Info) => !is_of_record(problem),
         // Skip a record's warning if another problem (its parent) causes it, so that a cluster outage gives one Event.
         (_, Severity::Warning) => !is_of_record(problem) || problem.parent.is_none(),
@@ -123,7 +124,7 @@ pub(crate) fn needs_event(problem: &Problem) -> bool {
     }
 }
 
-/// Returns the `reason` of an Event: the word in the table of reasons, or else the finding's code.
+/// Returns the `reason` of an Event: the word that the diagnostic's `EventRule` names, or else the finding's code.
 pub(crate) fn event_reason(diagnostic: &Diagnostic) -> String {
     match diagnostic.reason.event() {
         EventRule::Named(reason) | EventRule::AtEverySite(reason) | EventRule::Unlisted(reason) => reason.to_owned(),

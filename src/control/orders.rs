@@ -1,7 +1,8 @@
 //! Stores and executes *orders*: requests to cordon or uncordon a cluster, or to end a drain, at a linked site.
 //!
-//! An order is stored as an annotation of the requesting site's own Site object, and reaches the other sites in its
-//! report. The leader of the site that has the KubeFedCluster or the Drain then changes that object.
+//! An order is stored as an annotation of the requesting site's own Site object, and reaches the other sites in the
+//! report that this site sends them. The leader of the site that has the KubeFedCluster or the Drain then changes that
+//! object.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -49,7 +50,7 @@ pub enum Linkage {
     Unlinked,
     /// The host is an agent site, which only reports its clusters.
     Agent,
-    /// The host is the server site with this name.
+    /// The host is the server site (one that is not an agent) with this name.
     Server(String),
 }
 

@@ -1,9 +1,10 @@
 //! Writes this site's *report* to SiteReport objects in the system namespace of the host cluster, while this replica is
 //! the leader.
 //!
-//! The report has the site's clusters and exports, for servers that cannot read those clusters. A linked site adds
-//! *statements*, such as its configuration objects. Each change creates a *version* of the report with a higher
-//! sequence number. The `sites` module copies each version to the other sites.
+//! The report lists the site's clusters, and the names and addresses of the workloads in each, for servers that cannot
+//! read those clusters. A linked site adds *statements*: the items that it shares with the other sites, such as its
+//! configuration objects and cordons. Each change creates a *version* of the report with a higher sequence number. The
+//! `sites` module copies each version to the other sites.
 
 pub(crate) mod store;
 
@@ -46,7 +47,7 @@ const CONFLICT_PAUSE: Duration = Duration::from_millis(500);
 /// The pause after any other failure.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// The subscriber that keeps the SiteReports up to date.
+/// Keeps the SiteReports up to date. It subscribes to the runtime's *commits*, each of which says what has changed.
 #[derive(Debug)]
 pub struct ReportWriter {
     changes: ReportChanges,
@@ -259,7 +260,7 @@ impl Writer {
                 () = self.changes.0.wake.notified() => {}
                 () = sleep_until(due) => {}
             }
-            // Each read interrupts the engine, so reads are limited to the write rate.
+            // Each read of the runtime's state interrupts the engine, so these reads are limited to the write rate.
             tokio::time::sleep_until(self.next_write.max(viewed + WRITE_PAUSE)).await;
         }
     }
@@ -283,7 +284,7 @@ fn last_read(state: &State) -> Arc<SiteReport> {
     state.sites().roster.own_report().cloned().unwrap_or_default()
 }
 
-/// Passes the changed entries, or `all` entries, to the planner, which computes the objects to write.
+/// Passes the changed items of the report, or `all` of them, to the planner, which computes the objects to write.
 fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
     let engine = state.engine();
     let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));

@@ -1,15 +1,15 @@
 //! Renews the `ServiceAccount` tokens with which mcdns reads member clusters, after a tenth of their lifetime.
 //!
 //! The leader uses the current token to request a new token from the member, and stores it in the Secret. The watch of
-//! the Secret then builds a new client. While the host is unavailable, replicas request their own tokens
-//! (`mcdns-sources`).
+//! the Secret then builds a new client. While the host is unavailable, each replica requests its own token and keeps it
+//! in memory, which the crate `mcdns-sources` implements.
 //!
 //! ```text
 //!   Secret ── annotated? due? ── yes ──► TokenRequest to the member ──► Secret.data.token, mcdns.io/expires
 //! ```
 //!
-//! * A Secret without the annotations belongs to another tool (`kubefedctl join`, for instance) and is never
-//!   changed.
+//! * `mcdns join` annotates the Secret with the `ServiceAccount` and the expiry time of its token. A Secret without
+//!   these annotations belongs to another tool (`kubefedctl join`, for instance) and is never changed.
 //! * Only `token` and its annotations are written. The write checks the resource version, so that a token replaced
 //!   by a person in the meantime is kept.
 //! * A token that does not expire later than the one it replaces is not used.

@@ -47,7 +47,8 @@ const INCIDENTAL: &[(&str, &str)] = &[
 pub struct UnjoinRequest {
     /// The member.
     pub member: MemberName,
-    /// Name of the host as given to join; used for the name of the `ServiceAccount` if the Secret does not have that.
+    /// Name of the host as given to join; used for the name of the `ServiceAccount` if the member's Secret does not
+    /// name one.
     pub host: String,
     /// System namespace, in host and member.
     pub namespace: String,

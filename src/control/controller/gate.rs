@@ -80,7 +80,7 @@ impl WriteGate {
         self.awaits_probes = awaits;
     }
 
-    /// Records whether names are missing because the host is being restored.
+    /// Records whether names are missing because the host is being restored from a backup.
     pub(super) fn await_restore(&mut self, awaits: bool) {
         self.awaits_restore = awaits;
         if awaits && self.is_open() {

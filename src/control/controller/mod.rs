@@ -1,8 +1,10 @@
-//! The subscriber that keeps the host cluster up to date while this replica is the leader.
+//! Keeps the statuses, DNSEndpoints and Events in the host cluster up to date while this replica is the leader.
 //!
-//! The controller starts the leader election and the writer, and after each commit queues the objects that may have
-//! changed. The *write gate* (`gate.rs`) blocks these writes until the initial sync is done, and is then *open*. A
-//! *term* is one uninterrupted period as the leader. A *hold* is a mass deletion that the deletion guard has held back.
+//! The controller starts the leader election and the *writer*, the task that sends the requests. Whenever the runtime
+//! has processed an input, it tells its subscribers in a *commit* what has changed, and the controller queues the
+//! affected objects for the writer. The *write gate* (`gate.rs`) blocks these writes until the initial sync is done,
+//! and is then *open*. A *term* is one uninterrupted period as the leader. A *hold* is a mass deletion that the
+//! deletion guard has held back.
 
 mod gate;
 mod leadership;
@@ -108,13 +110,14 @@ struct WriteTasks {
     term: Option<u64>,
     /// Whether the runtime has recomputed its problems since the initial sync, so that those of records are reliable.
     record_problems_ready: bool,
-    /// Whether, at the last commit, the policies of linked sites were unknown, which forbids [`Action::AddTargets`].
+    /// Whether, at the last commit, the TrafficPolicies of linked sites were unknown, which forbids
+    /// [`Action::AddTargets`].
     lacked_configuration: bool,
     complete: Vec<StandingKind>,
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
     members: BTreeMap<ClusterName, Vec<Condition>>,
     held: BTreeSet<RecordId>,
-    /// The TrafficPolicies and Drains whose spec is refused.
+    /// The TrafficPolicies and Drains whose spec is invalid.
     refused: BTreeSet<TrafficObject>,
 }
 
@@ -439,8 +442,9 @@ impl WriteTasks {
         notices.for_each(|notice| self.writer.tell(notice));
     }
 
-    /// Handles configuration objects that linked sites share. If a site's copy has changed, or the local copy is
-    /// superseded by another, queues the local object's version annotation and status.
+    /// Handles configuration objects of which several linked sites have a copy. If a copy has changed, or another
+    /// site's copy overrides the local one, queues the local object's status, and the annotation with which sites find
+    /// the newest copy.
     fn update_copies(&self, commit: &Commit, state: &State, opened: bool) {
         let changed = commit.statements.iter().filter_map(|key| match key {
             StatementKey::Config(config::Key::Object(key)) => Some(key),

@@ -108,8 +108,9 @@ impl DesiredRecords {
         let objects = superseded::mark_record(objects, state, key)
             .map(|one| RecordObjects { unsettled: one.unsettled || !state.may(Action::AddTargets), ..one });
         if engine.guard().is_record_settling(key) {
-            // The record was just deleted, and the deletion guard has not decided whether to hold that. Until it has,
-            // do not recreate DNSEndpoints that Kubernetes is garbage-collecting.
+            // The record was just deleted, and the deletion guard has not decided whether this is part of a mass
+            // deletion that it must hold. Until it has, do not recreate DNSEndpoints that Kubernetes is
+            // garbage-collecting.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
         }
         match state.diagnostics_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {

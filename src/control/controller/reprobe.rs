@@ -33,7 +33,7 @@ pub(super) fn delay_after_outages(
                 if timeout(TIMEOUT, reprobe()).await.is_err() {
                     tracing::warn!("unready members could not be probed in time; using their last probe results");
                 }
-                // Wait for the runtime's current step, which passes the probe results to the writer.
+                // Wait until the runtime has processed its current input, which passes the probe results to the writer.
                 runtime.view(|_| ()).await;
                 lease.mark_changed();
                 continue;

@@ -1,8 +1,8 @@
 //! Writes a *stamp*, an annotation with the version of the spec, on each configuration object of a linked site. If
 //! several sites have a copy of an object, they compare the stamps to find the newest.
 //!
-//! DNS answers never wait for a stamp. A stamp contains the hash of its spec, so it is ignored if the spec was edited
-//! before the stamp was written.
+//! DNS answers never wait for a stamp. A stamp contains the hash of its spec, so a stamp that was computed for an
+//! earlier spec is ignored.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -141,7 +141,7 @@ impl EventCorrelator {
     /// Drops a pending Event because another replica now leads. If this replica leads again, the notice counts as new.
     pub(super) fn discard(&mut self, queued: &PendingEvent) {
         let topic = topic(&queued.notice);
-        // If the notice was repeated meanwhile, it is queued again and needs its entry.
+        // If the notice was repeated meanwhile, it is queued again, and must stay in `known`.
         if self.known.get(&topic).is_some_and(|known| !known.is_pending) {
             self.known.remove(&topic);
             self.known_slots.release(&topic.0.namespace);

@@ -1,7 +1,8 @@
 //! Shares two kinds of state between replicas, through one `ConfigMap`.
 //!
 //! A *hold* is a mass deletion that the deletion guard keeps from taking effect until an operator *releases* it. A
-//! checksum identifies each hold. A *holder* is the current owner of a DNS name that several objects request.
+//! checksum identifies each hold. A *name holder*, which is unrelated to holds, is the object that currently owns a DNS
+//! name that several objects request.
 //!
 //! Each replica repeats this *exchange*:
 //!
@@ -9,8 +10,8 @@
 //!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
 //! ```
 //!
-//! The leader makes the `ConfigMap` equal to its own holds. It is the only object that followers write too, and only to
-//! add a release, a hold or a holder that the leader did not see. Every write is conditional on the resource version
+//! The leader makes the `ConfigMap` equal to its own holds. Followers may also write the `ConfigMap`, but only to add a
+//! release, a hold or a name holder that the leader did not see. Every write is conditional on the resource version
 //! that was read.
 
 mod store;
@@ -138,9 +139,10 @@ struct Sharing {
     /// before, and those that the replica had at startup.
     known: BTreeSet<String>,
     has_synced: bool,
-    /// The holders of this replica at its last exchange.
+    /// The name holders that this replica knew at its last exchange.
     offered: NameHolders,
-    /// Whether the `ConfigMap` had holders when it was last read. If so, even an empty one is passed to the engine.
+    /// Whether the `ConfigMap` had name holders when it was last read. If so, the next read is passed to the engine
+    /// even if the `ConfigMap` has become empty.
     had_holders: bool,
 }
 

@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use crate::named::NamedObject;
 
-/// Key of the holds. Another format needs another key.
+/// The key of the holds in the `ConfigMap`. A new format must use a new key.
 const DATA_KEY: &str = "holds.v1.json.gz";
 /// Key of the human-readable summary.
 const SUMMARY_KEY: &str = "summary";

@@ -12,8 +12,8 @@ use thiserror::Error;
 /// How a member is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberEndpoint {
-    /// URL of the API server. The host is lower-cased, because KubeFed's admission webhook rejects the upper-case names
-    /// of EKS.
+    /// URL of the API server. Its host name is lower-cased, because KubeFed's admission webhook rejects the upper-case
+    /// names of EKS.
     pub url: String,
     /// The CA certificates in PEM format; `None` if the kubeconfig relies on the system's roots.
     pub authority: Option<String>,
@@ -162,7 +162,7 @@ impl MemberEndpoint {
     }
 }
 
-/// The URL with its host in lower case and without a final slash; `None` if it is not a valid URL.
+/// The URL with its host name in lower case and without a final slash; `None` if it is not a valid URL.
 fn lower_case_host(server: &str) -> Option<String> {
     let (scheme, rest) = server.split_once("://")?;
     let scheme = scheme.to_ascii_lowercase();

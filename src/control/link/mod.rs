@@ -1,7 +1,7 @@
 //! Links and unlinks sites with the operator's credentials. This module is not part of the stable API.
 //!
-//! A *server* site receives the reports of all other sites. An *agent* site only sends its own. Site objects in each
-//! host cluster describe the linked sites.
+//! Each site describes its clusters and configuration in a *report*. A *server* site receives the reports of all other
+//! sites. An *agent* site only sends its own. Site objects in each host cluster describe the linked sites.
 //!
 //! [`Host`] reads the installation in each cluster, [`plan()`] turns the installations into steps without any I/O, and
 //! [`apply()`] carries the steps out.
@@ -10,7 +10,8 @@
 //!   interrupted command completes it.
 //! * Deleting a Site does not unlink the site. That needs the annotation that [`Host::note_unlink`] writes.
 //! * The link, not the chart, grants the RBAC permissions that only linked sites need.
-//! * The clusters and namespaces that a linked agent may report are read from the servers, so it cannot extend them.
+//! * The clusters and namespaces that a linked agent may report are read from the servers, so the agent cannot extend
+//!   these lists itself.
 
 mod apply;
 mod host;
@@ -55,7 +56,7 @@ pub struct Site {
     pub spec: SiteSpec,
     /// `status`.
     pub status: SiteStatus,
-    /// The object was deleted without an unlink, and is known from the host's report.
+    /// The object was deleted without `mcdns unlink`, and was recovered from the copy in the host's own report.
     #[serde(skip)]
     pub is_deleted: bool,
 }

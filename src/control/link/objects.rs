@@ -19,7 +19,8 @@ pub(super) const ACCOUNT: &str = "mcdns-site";
 pub(super) const REPORT_COUNT: &str = "count/sitereports.mcdns.io";
 /// Annotation of created objects: `namespace/name` of the Site that they belong to.
 pub(super) const OWNER_ANNOTATION: &str = "mcdns.io/site";
-/// The name of the Secret with a server's DNSSEC keys, and of the Role with which the receiver reads it.
+/// The name of the Secret with a server's DNSSEC keys, and of the Role with which the server that has the inbox reads
+/// it.
 const KEYS: &str = "mcdns-keys";
 const RBAC: &str = "rbac.authorization.k8s.io";
 const COORDINATION: &str = "coordination.k8s.io";
@@ -75,7 +76,8 @@ impl Objects<'_> {
         let namespace = inbox(self.name);
         let (account, here) = ((namespace.clone(), ACCOUNT.to_owned()), Some(namespace.as_str()));
         let shards = if role == Role::Server { SERVER_SHARDS } else { AGENT_SHARDS };
-        // A report is split into shards. It needs one index object, and two objects per shard that are written in turn.
+        // A report is too large for one object, so it is stored in parts (shards). It needs one SiteReport as an index,
+        // and two per part that are written in turn.
         let quota = json!({"spec": {"hard": {
             (REPORT_COUNT): (2 * shards + 1).to_string(), "count/leases.coordination.k8s.io": "1",
         }}});

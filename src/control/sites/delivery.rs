@@ -45,7 +45,7 @@ const CONCURRENT_WRITES: usize = 4;
 const RETRY: Duration = Duration::from_secs(2);
 /// The pause after the first failure, which may only mean that the Secret or a new permission is not in use yet.
 const FIRST_RETRY: Duration = Duration::from_millis(250);
-/// If the server's copy has newer entries than this site's report, how long to wait for the runtime to merge them
+/// If the server's copy has newer data than this site's report, how long to wait for the runtime to merge that data
 /// before the copy is overwritten.
 const ADOPTION_LIMIT: Duration = Duration::from_secs(5);
 /// The time between checks of the token: a tenth of the shortest lifetime that Kubernetes allows.

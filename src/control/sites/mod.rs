@@ -1,5 +1,7 @@
-//! Runs one *delivery* for each linked server site: a task that writes this site's SiteReports and heartbeat Lease to
-//! that site's Kubernetes API. Also writes the statuses of the Site objects in this site's host cluster.
+//! Linked sites share their state by writing it to each other's Kubernetes APIs. This module runs one *delivery* for
+//! each *server*, a linked site that is not an agent. A delivery is a task that writes this site's SiteReports and
+//! heartbeat Lease to that site's Kubernetes API. The module also writes the statuses of the Site objects in this
+//! site's host cluster.
 
 mod delivery;
 mod status;
@@ -45,8 +47,9 @@ pub struct SiteObjects {
     pub clients: BTreeMap<SiteName, Client>,
 }
 
-/// Identifies a delivery, which restarts if any part changes: the server's name, this site's `spec.epoch`, the
-/// namespace to write to, and the Secret with the token (`None` for this site's own host).
+/// Identifies a delivery, which restarts if any part changes: the server's name, this site's `spec.epoch` (which grows
+/// if it is unlinked and linked again), the namespace to write to, and the Secret with the token (`None` for this
+/// site's own host).
 type Destination = (SiteName, u64, String, Option<String>);
 type Deliveries = BTreeMap<Destination, (Arc<Delivery>, JoinSet<()>)>;
 

@@ -43,7 +43,7 @@ pub enum TrafficObject {
 pub struct TrafficStatus {
     /// `None` if no valid version of the object is known.
     report: Option<Report>,
-    /// The condition `Accepted` of a refused spec.
+    /// The condition `Accepted`, if the current spec is invalid (*refused*).
     refusal: Option<Condition>,
 }
 
@@ -87,7 +87,8 @@ impl TrafficObject {
     }
 
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
-    /// are the [`host_findings`]. `limitations` lists the parts of a policy that outputs cannot express.
+    /// are the [`host_findings`]. `limitations` lists the parts of a policy that a publisher, zone transfers or
+    /// DNSEndpoints cannot express.
     pub(crate) fn desired_status(
         &self,
         engine: &Engine,
@@ -282,7 +283,7 @@ pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
 }
 
 /// Adapts a status to an older CRD. If the stored status lacks `lastValid`, the CRD may have pruned it, so it is
-/// repeated in a condition. Pruned `views` are only reported.
+/// repeated in a condition. If the CRD has pruned `views`, a condition warns of that, but does not repeat them.
 pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     let (mut status, field) = (status.clone(), &status[LastValid::FIELD]);
     let is_pruned = field.is_object() && stored.is_object() && stored[LastValid::FIELD].is_null();

@@ -117,7 +117,7 @@ pub(crate) fn drain_status(status: &DrainStatus) -> Value {
     })
 }
 
-/// Reads the `status` of a Drain; `None` if it has no complete, valid schedule.
+/// Reads the `status` of a Drain; `None` if it has no complete, valid phase and times.
 pub(crate) fn stored_schedule(status: &Value) -> Option<DrainStatus> {
     let status = api::DrainStatus::deserialize(status).ok()?;
     let time = |text: &Option<String>| parse_time(text.as_deref()?).map(Timestamp);

@@ -32,7 +32,7 @@ use crate::MANAGER;
 
 /// Foreign writes that are less than this apart form a series.
 const CONFLICT_WINDOW: Duration = Duration::from_mins(1);
-/// A series of this length stops writes to the object. Manual edits do not reach it.
+/// A series of this length stops writes to the object. A person who edits by hand does not cause that many.
 const MAX_FOREIGN_WRITES: u8 = 10;
 /// How long a watch may lag behind a write.
 const MAX_WATCH_LAG: Duration = Duration::from_mins(1);

@@ -1,10 +1,10 @@
 //! Writes the annotation of a Domain with the published serial of its zone, and the status of the Domain.
 //!
 //! The annotation is a merge patch, because mcdns does not own the Domain. Serials never decrease: the patch is
-//! conditional on the resource version, and a newer serial from another replica is kept and continued.
+//! conditional on the resource version, and a newer serial that another replica wrote is not overwritten.
 //!
-//! KubeFed's own Domain CRD has no status, so conditions are not written with it. This is reported once, and the CRD is
-//! probed until it is replaced.
+//! KubeFed's own Domain CRD has no status, so no conditions are written while it is installed. This is reported once,
+//! and the CRD is probed until it is replaced.
 
 use std::{cmp::Ordering, time::Duration};
 

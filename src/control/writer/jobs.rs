@@ -1,5 +1,6 @@
-//! The state and the steps that all jobs of the writer share. A job reconciles one Kubernetes object: it compares,
-//! waits for the rate limiter, checks the leader lease, applies the object and records the result.
+//! The *writer* keeps the statuses and DNSEndpoints in the host cluster up to date. This module has the state and the
+//! steps that all its jobs share. A job reconciles one Kubernetes object: it compares, waits for the rate limiter,
+//! checks the leader lease, applies the object and records the result.
 //!
 //! A `Standing` is the cached summary of an existing object, and a `StandingKey` identifies it.
 

@@ -20,19 +20,20 @@
 //! * A key is in the queue at most once, and says which object to check, not what to write: the newest state wins, and
 //!   ten changes in a tenth of a second are one write. So each object is written at most ten times per second, and all
 //!   of them together at most [`WriterOptions::writes_per_second`] times on average. Only changes of existing
-//!   DNSEndpoints may burst. The leader lease, reports and Events do not pass through the writer.
-//! * Nothing is lost: failures are retried with growing pauses, and the holder checks everything when its term begins,
+//!   DNSEndpoints may burst. The leader lease, SiteReports and Events do not pass through the writer.
+//! * Nothing is lost: failures are retried with growing pauses, and the leader checks everything when its term begins,
 //!   and again every [`WriterOptions::recheck`].
 //! * Nothing is written if nothing has changed (`cache.rs` describes how that is decided).
 //! * The lease is checked before each request, and no request outlives the term that allowed it.
-//! * A DNSEndpoint is deleted only if mcdns owns it and three sources agree that its record is gone: the engine, the
+//! * A DNSEndpoint is deleted only if mcdns owns it and three checks agree that its record is gone: the engine, the
 //!   watch, and a request for the record itself. DNSEndpoints in an API group that is no longer in use are deleted once
 //!   they exist in the desired groups (`unused_groups.rs`). Discovered workloads have no record to request
 //!   (`discovered.rs`).
 //! * After ten foreign writes to an object in quick succession, it is not written until there has been none for ten
 //!   minutes.
 //!
-//! Endpoints received by webhook are written separately, at once (`webhook.rs`), because external-dns waits for it.
+//! Endpoints received by webhook are written separately, at once (`webhook.rs`), because external-dns waits for the
+//! result.
 //!
 //! DNSEndpoints have priority over record statuses, which keep a minimum share (`queue.rs`). Records whose answers
 //! changed have priority over other records. Drains and changed verdicts of TrafficPolicies alternate with records.

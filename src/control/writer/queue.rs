@@ -1,4 +1,5 @@
-//! The writer's work queue: deduplicated, prioritized, with retries and without starvation.
+//! The work queue of the task that writes to the host cluster: deduplicated, prioritized, with retries and without
+//! starvation.
 //!
 //! ```text
 //!             add                 pop                 done: written, due again after a pause
@@ -10,7 +11,8 @@
 //! ```
 //!
 //! Within one priority, namespaces take turns, and none gets all workers. Failed keys alternate with other keys, and
-//! only a few are in flight at a time. Otherwise a webhook that hangs for one namespace would occupy every worker.
+//! only a few are in flight at a time. Otherwise an admission webhook that hangs for one namespace would occupy every
+//! worker.
 //!
 //! A key identifies an object to check, not a value to write. If it is added while in flight, it is processed again
 //! with the newest state. So the queue is bounded by the number of keys, and ten changes during a cooldown cause one
@@ -89,7 +91,7 @@ enum State {
     Ready,
     /// Queued, but not due before this time.
     Later(Instant),
-    /// Postponed. The fields are the due time if the key is added again, and the due time otherwise.
+    /// Postponed. The first field is the due time if the key is added again meanwhile, and the second if it is not.
     Idle(Instant, Instant),
     Working,
     /// In flight, and queued again with this priority.

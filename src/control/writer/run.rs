@@ -72,7 +72,7 @@ impl Task {
         }
     }
 
-    /// The namespace whose turn the task uses.
+    /// The namespace that the task counts against, because namespaces take turns in the queue.
     fn lane(&self) -> Lane {
         match self {
             Self::Record(record) | Self::Status(record) => record.name.namespace.clone(),
@@ -132,8 +132,8 @@ pub(super) struct WriterLoop {
     /// Set while the API server does not answer: the time of the next attempt, and the current backoff. Only one job
     /// runs at a time.
     outage: Option<(Instant, Duration)>,
-    /// The last task that timed out. Timeouts of a single task are not an outage, because a webhook may hang only for
-    /// it.
+    /// The last task that timed out. Timeouts of a single task are not an outage, because an admission webhook may hang
+    /// only for its object.
     timed_out: Option<Task>,
     stopping: bool,
 }

@@ -1,7 +1,7 @@
 //! Reconciles the status of a TrafficPolicy or a Drain.
 //!
 //! The object is read first, the status is computed from it, and the write is conditional on its resource version. So a
-//! write never reaches a recreated object, and never overwrites a newer drain schedule.
+//! write never reaches a recreated object, and never overwrites a newer phase or newer times in a Drain's status.
 
 use std::time::Duration;
 

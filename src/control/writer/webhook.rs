@@ -2,11 +2,12 @@
 //! cluster.
 //!
 //! They are written immediately, not from a queue: external-dns waits for the response, and the content cannot be
-//! recomputed. Their names begin with `webhook-`, so they are treated like third-party DNSEndpoints: served, and never
-//! cleaned up.
+//! recomputed. mcdns recognizes the DNSEndpoints that it generates by their names, such as `service-NAME`. The names of
+//! the webhook's DNSEndpoints begin with `webhook-` instead, so they are treated like third-party DNSEndpoints: served,
+//! and never cleaned up.
 //!
-//! Only the leader writes, and no request outlives its term. Each object is applied on its own: if one
-//! fails, the others may have been written, and repeating the call does no harm.
+//! Only the leader writes, and each request times out before this replica's leadership could expire. Each object is
+//! applied on its own: if one fails, the others may have been written, and repeating the call does no harm.
 
 use std::time::Duration;
 
