@@ -2,7 +2,8 @@
 //!
 //! An IAM policy can depend on record names, and AWS does not report which name it denied. If any write is known to be
 //! allowed, a denied request is bisected down to single names, which are refused. Otherwise it is split only a few
-//! times, and a few names are tried alone. If those are denied too, the entire batch is deferred.
+//! times, and a few names are tried alone. If those are denied too, the entire batch is deferred. A search lasts for
+//! one `apply`, the call that publishes one batch of changes.
 
 use std::{
     collections::{BTreeSet, VecDeque},

@@ -5,8 +5,8 @@
 //! interface endpoints (`<name>.<region>.vpce.amazonaws.com`) and regional API Gateways
 //! (`<name>.execute-api.<region>.amazonaws.com`). In China the names end in `.com.cn`.
 //!
-//! Host names that are not in it (S3 websites, Elastic Beanstalk, newer regions) or in another partition are
-//! resolved like any other, unless the settings name their zone.
+//! Host names that are not in the table (S3 websites, Elastic Beanstalk, newer regions) or in another partition are
+//! published as the addresses that they resolve to, unless the setting `aliasZones` names their hosted zone.
 
 use std::{
     collections::{BTreeMap, HashMap},

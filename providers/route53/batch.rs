@@ -1,4 +1,5 @@
-//! Turns changes of names into change batches, within the limits of a request.
+//! Turns the planned changes of DNS names into Route 53 change batches, within the size limits of a request. Each name
+//! has TXT *ownership records* that say which writer owns its record sets.
 //!
 //! ```text
 //!   Change ──► NameChange: the DELETEs and CREATEs of one name and its ownership records ──► pack ──► requests
@@ -13,8 +14,8 @@
 //! them. Unchanged TXT ownership records (marks) are not sent, so a change of owner alone is noticed only at the next
 //! full read of the zone.
 //!
-//! With linked sites, each request also replaces the publishing lease, which already makes a former holder's request
-//! fail. A few [`precondition_sets`] are then enough.
+//! With linked sites, each request also replaces the *publishing lease*, a TXT record that says which site may write.
+//! That already makes a former holder's request fail. A few [`precondition_sets`] are then enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -294,8 +294,9 @@ impl Account {
         };
         let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| {
             let error = refused(error);
-            // If a write of the publishing lease is throttled twice, empty the local token bucket for record changes.
-            // The batches of all zones then pause, so that AWS has capacity for the next attempt.
+            // If a write of the publishing lease (the record that says which linked site may write) is throttled twice,
+            // empty the local token bucket for record changes. The batches of all zones then pause, so that AWS has
+            // capacity for the next attempt.
             if urgency == Urgency::Lease
                 && matches!(error, ApiError::Throttled(_))
                 && was_throttled.swap(true, Ordering::Relaxed)

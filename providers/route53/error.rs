@@ -29,7 +29,8 @@ pub(crate) enum ApiError {
     Unavailable(String),
     /// A malformed response. The call may have taken effect.
     Garbage(String),
-    /// The publishing lease of linked sites is lost or cannot be checked. Nothing was done.
+    /// This site has lost the publishing lease, which lets one linked site write to the zone, or cannot check it.
+    /// Nothing was done.
     Lease(PublishError),
 }
 

@@ -1,4 +1,6 @@
-//! Translates `spec.clientRules` into geolocation sets, each of which leads to the tree of its rule's pools.
+//! A TrafficPolicy's `spec.clientRules` send the clients of certain countries or continents to certain pools. This
+//! module translates them into Route 53 geolocation record sets. Each leads to a *tree*: the nested failover, latency
+//! and weighted sets that choose among the rule's pools.
 //!
 //! ```text
 //!   www  DE, FR  stay/europe  ─► the tree of the rule's pools
@@ -92,7 +94,8 @@ impl Translator<'_> {
         located
     }
 
-    /// Builds the sets by the best method that works.
+    /// Builds the sets with the first usable way to detect a failed pool: Route 53 health checks, the load balancers'
+    /// target health, or mcdns's own probes.
     fn locate(
         &self,
         name: &RoutedName,
@@ -130,7 +133,8 @@ impl Located {
 
 impl<'a> Audience<'a> {
     fn of(routed: &'a RoutedRule, general: &NamePolicy) -> Self {
-        // Clients that may leave prefer other pools to those of weight 0, which have the odd ranks.
+        // Each tier has two ranks in the failover order, and the odd one is for pools of weight 0. With
+        // `whenDown: Leave`, omit those pools, so that clients go to pools outside the rule instead.
         let usable = |pools: &[RoutedPool]| {
             pools.iter().filter(|pool| routed.rule.is_strict() || pool.rank.is_multiple_of(2)).cloned().collect()
         };
@@ -190,7 +194,8 @@ impl Attempt<'_> {
         Ok(Located { sets: Some(sets), ..self.result })
     }
 
-    /// Builds the trees of an audience by this attempt's method, or else by mcdns's choice.
+    /// Builds the trees of an audience by this attempt's method, or else from the pools that mcdns has chosen as
+    /// active.
     fn trees_of(&mut self, audience: &Audience<'_>) -> Result<Trees, String> {
         let pools_for = |method| self.translator.pools_for(method, &self.wanted.owner, &audience.policy);
         let Some(published) = pools_for(self.method).or_else(|| pools_for(Method::Mcdns)) else {
@@ -216,7 +221,8 @@ impl Attempt<'_> {
         FAMILIES.into_iter().filter_map(tree).collect()
     }
 
-    /// Whether the name gets sets of a family. If a rule lacks it, Route 53 gives the rule's clients those of `*`.
+    /// Whether the name gets sets of an address family. If a rule's pools lack that family, Route 53 gives the rule's
+    /// clients the addresses of `*`.
     fn can_publish(&mut self, record_type: RecordType, trees: &[(&Audience<'_>, Trees)]) -> bool {
         let lacking: Vec<_> = trees.iter().filter(|(_, own)| !own.contains_key(&record_type)).collect();
         if lacking.len() == trees.len() {
@@ -278,8 +284,10 @@ fn limitation(rule: &ClientRule, what: &str) -> String {
     format!("spec.clientRules: rule {}: {what}", rule.name)
 }
 
-/// Puts back the sets with `whenDown: Stay`, and their helpers, that `reduced` has lost although it keeps other sets of
-/// their type.
+/// Puts back the sets of rules with `whenDown: Stay`, and the nested sets behind them, that `reduced` has lost.
+///
+/// `reduced` is `published` with some targets removed. Without its set, a rule's clients would get other pools. If
+/// `reduced` has no set of a type left, that type is not restored.
 pub(crate) fn restore_strict_sets(published: &Group, reduced: Group) -> Group {
     let is_lost = |set: &&RecordSet| {
         let identifiers: Vec<_> = reduced.sets_of(set.record_type).map(|other| &other.identifier).collect();

@@ -6,12 +6,14 @@
 //!   hosted zone ───read────► CurrentName ┘                   ◄─rejection── the names that were refused
 //! ```
 //!
-//! A `Group` holds the desired record sets of one name, and a `CurrentName` its stored sets and their owners.
+//! A `Group` holds the desired record sets of one name, and a `CurrentName` its stored sets and their owners, which TXT
+//! *ownership records* identify. The *publishing loop* in `mcdns-publish` compares the two, and passes the differences
+//! to `apply` as a `Batch`.
 //!
 //! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `policy`, `geolocation`, `tree`: traffic policies and their client rules as nested record sets.
-//! * `nested`, `checks`: the helper names and the health checks of those sets.
+//! * `nested`, `checks`: the additional DNS names that store the inner sets, and the health checks.
 //! * `batch`, `rejection`, `access_denied`: builds requests, and handles those that are rejected or denied.
 //! * `access`, `client`, `limiter`, `quotas`, `error`: accounts, calls, their rate, and errors.
 //! * `zones`, `read`: the hosted zone to use, and its content.

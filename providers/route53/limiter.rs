@@ -4,9 +4,9 @@
 //! Other clients of the account are invisible to it, so the buckets are estimates, and are reduced when AWS answers
 //! `Throttling`.
 //!
-//! Record changes and calls for the publishing lease are served first, in order of arrival. *Background* calls, such as
-//! zone listings and status polls, use the remaining capacity. Health checks are also created and deleted only when
-//! there is capacity to spare.
+//! Record changes and calls for the *publishing lease*, the record that says which linked site may write, are served
+//! first, in order of arrival. *Background* calls, such as zone listings and status polls, use the remaining capacity.
+//! Health checks are also created and deleted only when there is capacity to spare.
 //!
 //! Route 53 has a separate limit on the number of changed records. The publishing loop waits for that limit
 //! (`Account::budget`). This limiter does not, so a backlog of changes cannot delay the renewal of a lease.

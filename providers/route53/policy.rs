@@ -5,8 +5,9 @@
 //! ```
 //!
 //! A *pool* is the targets of one cluster or external target, and its *rank* is its position in the failover order.
-//! Inner levels of the tree are stored at helper names (see `nested`), and a level with one branch is left out.
-//! Client rules add a level above the tree (see `geolocation`).
+//! Route 53 allows one routing policy per name and type, so inner levels of the tree are stored at *helper names* such
+//! as `_mcdns-1.www` (see `nested`). A level with one branch is left out. Client rules add a level above the tree (see
+//! `geolocation`).
 //!
 //! Routing is *native* if Route 53 performs it. If Route 53 cannot express one level, mcdns makes that choice itself
 //! and publishes the result, while the other levels stay native. For example, weights still apply when the quota of
@@ -226,8 +227,8 @@ impl Translator<'_> {
     }
 
     /// Whether Route 53 can fail over from this pool without a health check created by mcdns. All targets must be
-    /// aliases that evaluate target health. For the last rank that need not have any effect, as there is nothing to
-    /// fail over to.
+    /// aliases that evaluate target health. Their target health must also be meaningful, as that of a load balancer is,
+    /// except in the last rank, which has nothing to fail over to.
     fn reports_health(&self, owner: &OwnerName, pool: &RoutedPool, is_last: bool) -> bool {
         let is_exempt = is_last || self.settings.health_checks.contains_key(&*pool.name);
         let evaluates = |set: &RecordSet| {

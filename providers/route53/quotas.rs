@@ -1,4 +1,5 @@
-//! The setting `quotas`: the token buckets of an account, and the size of its hosted zones.
+//! AWS limits the rate of API calls and record changes per account with token buckets, and the number of record sets
+//! per hosted zone. The setting `quotas` tells mcdns these limits.
 //!
 //! The defaults are from the Route 53 Developer Guide, "Throttling for Amazon Route 53 API requests".
 
@@ -9,8 +10,8 @@ use serde_json::Value;
 
 /// The largest value allowed for `burst` and `perSecond`.
 const MAX: f64 = 1_000_000.0;
-/// The part of the burst of record changes that is reserved for publishing leases. A renewal takes two changes, so this
-/// covers ten zones at once.
+/// The part of the burst of record changes that is reserved for publishing leases, the records that say which linked
+/// site may write to a zone. A renewal takes two changes, so this covers ten zones at once.
 const LEASE_RESERVE: u32 = 20;
 
 /// What a bucket of calls counts.

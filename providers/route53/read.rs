@@ -1,4 +1,5 @@
-//! Turns the record sets of a hosted zone into the state of its names, and reads single names.
+//! Before it changes a name, mcdns must know the name's record sets, and who owns them according to the TXT *ownership
+//! records*. This module derives both from a listing of the hosted zone, and reads single names without a full listing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -111,7 +112,7 @@ pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<R
 /// Reads one name with its ownership records. That takes one call if they sort after the name, as they do by default.
 ///
 /// Returns `None` if the entire zone must be read: the name looks like an ownership record, may have an ownership
-/// record with an unknown prefix or suffix, or has helper names for nested routing.
+/// record with an unknown prefix or suffix, or stores nested routing policies at further names such as `_mcdns-1.NAME`.
 pub(crate) async fn name(
     account: &Account,
     zone: &str,

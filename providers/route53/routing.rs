@@ -1,8 +1,8 @@
 //! Translates *routed sets* for Route 53: DNSEndpoint entries with a set identifier or provider-specific properties,
 //! such as `aws/weight`. The properties have the same names and meaning as in external-dns.
 //!
-//! The result has the form in which Route 53 returns a set. One invalid entry fails its whole type: publishing the
-//! other sets alone would shift traffic to them.
+//! The result has the form in which Route 53 returns a set. If one entry is invalid, no set of its name and record type
+//! is published: publishing the other sets alone would shift traffic to them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -209,7 +209,8 @@ impl Settings {
         self.quotas.resolve(self.requests_per_second)
     }
 
-    /// Different zone filters may still select the same zones; only a listing of the account would show that.
+    /// Whether two publishers write to the same zones. Different zone filters may still select the same zones; only a
+    /// listing of the account would show that.
     fn overlap(&self, other: &Self) -> Overlap {
         let choice = |settings: &Self| (settings.zone_type, settings.zone_ids.clone(), settings.zone_tags.clone());
         if !Access::of(self).is_same_account(&Access::of(other)) {

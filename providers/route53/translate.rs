@@ -1,4 +1,5 @@
-//! Translates wanted names into the form of Route 53.
+//! Translates the desired records of a DNS name into Route 53 record sets. Targets that are AWS load balancers become
+//! aliases instead of resolved addresses, so that Route 53 follows their address changes itself.
 //!
 //! | targets in use at a name | becomes |
 //! |---|---|
@@ -91,7 +92,7 @@ impl Translator<'_> {
         Ok(Translation { group, ignored })
     }
 
-    /// Refuses a group that one request could not replace.
+    /// Refuses a name's record sets if one request could not replace them all.
     pub(crate) fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
         let groups = nested::unfold(group).map_err(Unpublishable)?;
         // Reject a name that is too long to have an ownership record.

@@ -1,4 +1,8 @@
-//! A tree of routing choices, and the record sets that store it. Inner nodes are stored at helper names (see `nested`).
+//! A TrafficPolicy can nest routing choices, such as weights within a failover, but Route 53 allows one routing policy
+//! per name and type. This module converts between a tree of such choices and record sets.
+//!
+//! Each inner node is stored at a *helper name*, such as `_mcdns-1.www`, to which its parent has an alias (see
+//! `nested`). A `Group` has the sets of a name and of its helpers.
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::check::shorten;
@@ -78,7 +82,7 @@ impl<'a> Emitter<'a> {
     pub(crate) fn emit(&mut self, node: Node, is_root: bool) -> Result<Vec<RecordSet>, String> {
         let branches = match node {
             Node::Choice(branches) => branches,
-            // A check has no effect on a simple set.
+            // A health check has no effect on a set without a routing policy.
             Node::Leaf(set) => return Ok(vec![without_check(set)]),
         };
         if branches.len() > MAX_SETS {

@@ -1,4 +1,5 @@
-//! The health checks that mcdns creates, tags and deletes.
+//! With `managedHealthChecks`, Route 53 runs a TrafficPolicy's health check itself, so that failover works while mcdns
+//! is down. This module creates, tags and deletes those Route 53 health checks.
 //!
 //! ```text
 //!   read: list the zone's checks ─► apply: create the missing ones, then change the sets ─► maintain: delete, tag
@@ -15,8 +16,8 @@
 //! propagated.
 //!
 //! `DeleteHealthCheck` cannot be made conditional, so a delayed call could delete a check that another linked site has
-//! begun to use. A site therefore first *retires* the check: it lists the ID in the publishing lease, and no later
-//! holder of the lease uses that check.
+//! begun to use. A site therefore first *retires* the check: it lists the ID in the *publishing lease*, the TXT record
+//! that says which site may write, and no later holder of the lease uses that check.
 
 mod calls;
 mod config;
@@ -75,8 +76,8 @@ pub(crate) struct Checks {
     tagged: BTreeSet<String>,
     /// The IDs that the publishing lease lists as retired. They are never in `ids`.
     retired: BTreeSet<String>,
-    /// The checks that must not be deleted, because foreign sets or sets with an explicit check ID used them at the
-    /// last read.
+    /// The checks that must not be deleted, because sets of other writers or sets with an explicit check ID used them
+    /// at the last read.
     pinned: BTreeSet<String>,
     /// Why checks cannot be listed.
     list_error: Option<String>,
@@ -122,7 +123,7 @@ impl Checks {
         })
     }
 
-    /// Protects from deletion the checks that are used by foreign sets, or by sets with an explicit check ID.
+    /// Protects from deletion the checks that are used by sets of other writers, or by sets with an explicit check ID.
     fn pin(&mut self, sets: &[ResourceRecordSet], zone: &CurrentZone, known: &Descriptions) {
         let owned = zone
             .ours()
