@@ -1,4 +1,7 @@
-//! Reads one entry of a DNSEndpoint.
+//! Parses and validates one *entry* of a DNSEndpoint: an item of `spec.endpoints`, with a name, a type and targets.
+//!
+//! An *alias* is an entry that answers with the addresses of its target, as in Route 53. Unlike a CNAME, it may be at
+//! the apex of a zone.
 
 use std::net::IpAddr;
 

@@ -1,5 +1,8 @@
-//! Exports: the addresses that a workload offers in one cluster. The adapter of each source, such as the Gateway API or
-//! Karmada, converts its resources to this common form.
+//! The common form in which all sources describe their workloads.
+//!
+//! An *export* is the addresses that a workload offers in one cluster; it need not come from a ServiceExport. Each
+//! source, such as the Gateway API or Karmada, has an adapter in the engine that converts its objects to exports.
+//! *Host* means a host name here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,7 +47,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     pub outside: Option<Box<Outside>>,
     /// The key of the annotation that the addresses come from, if any.
     pub target_annotation: Option<Arc<str>>,
-    /// Set for a route or an Ingress in a member, and for a template that has no rule with a Service for the host.
+    /// Set for a route or an Ingress in a member, and for an Ingress template in Karmada that has no rule with a
+    /// Service for the host.
     pub forwarding: Option<Arc<Forwarding>>,
     /// The views that it is confined to; `None` for all.
     pub views: Option<ViewNames>,
@@ -53,8 +57,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
 /// How a route or an Ingress forwards the requests for one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Forwarding {
-    /// The Gateways that have accepted it. They are only compared; outside the Gateway API, their names start with
-    /// the source and a colon.
+    /// The Gateways that have accepted the route. Their names are only compared with each other. Outside the Gateway
+    /// API, a name starts with the source and a colon.
     pub gateways: BTreeSet<NamespacedName>,
     /// The addresses that controllers report. Unlike the targets in an annotation, the object's author cannot choose
     /// them.
@@ -65,7 +69,8 @@ pub struct Forwarding {
     pub path: Path,
 }
 
-/// The hops of the requests for one host in one cluster. This is also their form in reports.
+/// The *hops*, such as a proxy, that the requests for one host pass in one cluster on their way to the backends. Sites
+/// send it to each other in this form.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Path {
@@ -73,7 +78,7 @@ pub struct Path {
     pub proxies: BTreeSet<NamespacedName>,
     /// What is known of the hops.
     pub hops: BTreeSet<Hop>,
-    /// The addresses behind which a hop is down. They are used only if no cluster has any other.
+    /// The addresses behind which a hop is down. They are used only if no cluster has an address that is not blocked.
     pub blocked: Shared<BTreeSet<LoadBalancerItem>>,
     /// Whether all addresses are cluster IPs of the proxy.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -234,7 +239,7 @@ impl<A> Export<A> {
         self.source == SourceKind::Nacos
     }
 
-    /// An export that is placed, needs no endpoint and has the default TTL.
+    /// An export with `is_placed` set, which needs no endpoint and has the default TTL.
     pub fn new(source: SourceKind, cluster: ClusterName, addresses: A) -> Self {
         Self {
             source,

@@ -1,11 +1,11 @@
 //! The threshold, timer and checksums that the deletion guards share.
 //!
 //! A guard keeps the items of a mass deletion in effect until they return or an operator releases their checksum. The
-//! engine guards objects, `mcdns-sites` the entries of other sites' reports, and the SkyDNS source its keys. Each guard
-//! decides which deletions count together.
+//! engine guards objects, `mcdns-sites` the entries (clusters and workloads) in the reports that other sites send, and
+//! the SkyDNS source its keys. Each guard decides which deletions count together.
 //!
-//! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason
-//! publishers and dynamic records keep their own algorithms.
+//! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason the
+//! guards of publishers and of dynamic records keep their own checksum algorithms.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ pub const RETURN_SECONDS: i64 = 60;
 pub struct Threshold {
     /// The fewest items that are held; 0 turns the guard off.
     pub min_objects: u32,
-    /// The share of a group that must be deleted.
+    /// The share of a group that must be deleted. A group is the items that a guard counts together.
     pub percent: u32,
 }
 
@@ -96,7 +96,8 @@ pub fn object_checksums(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = Stri
     Fnv::of_lines(stored::checksum_lines(keys)).rounds()
 }
 
-/// Like [`object_checksums`], for the entries that the report of a site lost in the version `sudden_at`.
+/// Like [`object_checksums`], for the entries that the report of a site lost at once. `sudden_at` is the sequence
+/// number of that report.
 pub fn report_checksums(site: &str, sudden_at: u64) -> impl Iterator<Item = String> + use<> {
     Fnv::of_lines([site.to_owned(), sudden_at.to_string()]).rounds()
 }
@@ -106,7 +107,7 @@ pub fn version_checksums(version: String) -> impl Iterator<Item = String> {
     Fnv::of_lines([version]).rounds()
 }
 
-/// Returns the checksum that ends the wait for the restore with this name.
+/// Returns the checksum that ends the wait for a restore from a backup. `restore` is the name of that restore.
 pub fn restore_checksum(restore: &str) -> String {
     Fnv::of_lines([format!("restore {restore}")]).round(0)
 }

@@ -1,4 +1,7 @@
 //! Which namespace keeps each contested name, in the form that servers store and exchange.
+//!
+//! A name is *contested* if several namespaces ask for it. The namespace that has the name is its *holder*. Servers
+//! store and exchange the holders, so that they agree on them, also after a restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +34,8 @@ pub struct FormerHolder {
 
 /// The value that [`NameHolders`] stores for each name.
 pub trait Holder: Clone + PartialEq {
-    /// Limits the names and namespaces, in bytes, so that no tenant can make a report or a `ConfigMap` too large to write.
+    /// Limits the names and namespaces, in bytes, so that no tenant can make a site's report or a `ConfigMap` too large
+    /// to write.
     const MAX_BYTES: usize;
 
     /// The namespace whose share of the limit it uses.

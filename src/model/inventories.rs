@@ -1,8 +1,10 @@
-//! Clusters from inventories other than KubeFedClusters.
+//! Merges the clusters that KubeFed and other systems list.
 //!
-//! A source reads an entry of such an inventory under the key of its own kind, with a [`Resource::Cluster`].
-//! [`Inventories`] chooses one entry for each name and gives it the key of a KubeFedCluster, so the engine knows one
-//! kind of cluster.
+//! An *inventory* is a system that lists clusters, such as Karmada or Argo CD, and an *entry* is its object for one
+//! cluster. Several inventories may list the same cluster.
+//!
+//! A source reads an entry under the key of its own kind, with a [`Resource::Cluster`]. [`Inventories`] chooses one
+//! entry for each name and gives it the key of a KubeFedCluster, so the engine knows only one kind of cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

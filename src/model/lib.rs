@@ -1,4 +1,5 @@
-//! The values that sources report and the engine computes with: identities, resources, exports, policies and findings.
+//! The values that sources report and the engine computes with: identities, parsed objects, the addresses of workloads,
+//! policies and findings.
 //!
 //! This crate is internal to mcdns and has no stable interface. Other programs use `mcdns-core`.
 

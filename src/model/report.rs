@@ -1,4 +1,12 @@
-//! What a site has observed, for the servers and commands that cannot read it themselves.
+//! The *report*: what a site has observed, for the servers and commands that cannot read its clusters themselves.
+//!
+//! A report has an *entry* for each cluster and for each object that gives names. The entry of such an object has its
+//! *exports*, the addresses that it offers to each record in one cluster. The report of a linked site also has
+//! *statements*: all other shared data, such as configuration and cordons. Entries and statements are stored in pieces,
+//! called *shards*. Each change makes a new *version* of the report, which has a higher sequence number.
+//!
+//! A *list* is all objects of one kind in one cluster. The report says which lists the site has read, so that a reader
+//! can tell an absent object from an unknown one. An *inventory* is a system that lists clusters, such as Karmada.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -111,7 +119,7 @@ pub struct Backend {
     pub rules: BTreeMap<String, Vec<Arc<str>>>,
 }
 
-/// What the adapter of an object has produced.
+/// What the engine has derived from an object that asks for names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exporter {
     /// When the object was created.
@@ -130,7 +138,7 @@ pub type Shard = BTreeMap<ObjectKey, Arc<Entry>>;
 pub struct SiteReport {
     /// Rises with every version.
     pub sequence: u64,
-    /// The Domain of three-level names.
+    /// The Domain for the global, region and availability-zone names of Services.
     pub domain: Arc<str>,
     /// What the site has read of the host and of each member.
     pub scopes: BTreeMap<Scope, ScopeReport>,
@@ -161,8 +169,8 @@ pub struct ScopeReport {
     pub changed: Option<Timestamp>,
     /// The state of each list. The site has no names from a kind that is missing here.
     pub lists: BTreeMap<ResourceKind, ListState>,
-    /// The stale lists that a linked site carries over from an earlier version of its report, each with the sequence
-    /// number of that version.
+    /// The lists that a linked site cannot read now and carries over from an earlier version of its report, each with
+    /// the sequence number of that version.
     pub repeated: BTreeMap<ResourceKind, u64>,
 }
 
@@ -171,7 +179,7 @@ pub struct ScopeReport {
 pub struct Substitution {
     /// The report; empty if there is none.
     pub report: Arc<SiteReport>,
-    /// The lists whose entries replace what the server has of them.
+    /// The lists for which the server uses the report's entries instead of its own objects.
     pub lists: BTreeSet<ListId>,
     /// The lists that may hold published names, and are neither read nor reported.
     pub unknown: BTreeSet<ListId>,
@@ -232,7 +240,7 @@ impl ListId {
 }
 
 impl ResourceKind {
-    /// Whether its entries serve record objects, so that only a linked site reports them.
+    /// Whether its entries exist only for record objects to refer to. Only a linked site reports such entries.
     pub fn is_for_records(self) -> bool {
         matches!(self, Self::Member | Self::Service | Self::Ingress)
     }

@@ -1,4 +1,10 @@
 //! What sources report. A source parses each object once, and makes no decisions.
+//!
+//! An *inventory* is a system that lists clusters, such as KubeFed or Karmada, and its *entry* is the object for one
+//! cluster.
+//!
+//! Linked sites may each have a *copy* of the same configuration object. A *stamp* gives the spec of a copy a version,
+//! so that all sites agree on which copy is the newest.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -89,7 +95,7 @@ pub enum Resource {
     Nacos(Arc<NacosFact>),
     /// For the kinds of Istio, OpenShift and Traefik.
     Router(Arc<RouterObject>),
-    /// An object that is known only by its entry in the report. It is never observed or stored.
+    /// An object that is known only from a site's report. It is never observed or stored.
     Reported,
     /// Stored contents that a later release wrote. They have no effect, and are stored again unchanged.
     Unknown(Vec<crate::ForeignRrset>),
@@ -129,7 +135,7 @@ pub struct Sharing {
     pub edited: Option<Timestamp>,
     /// The other site that the object's spec comes from, if any.
     pub site: Option<Arc<str>>,
-    /// The copy in this host, if the spec of another site's copy applies instead.
+    /// This site's own copy, if the spec of another site's copy applies instead.
     pub displaced: Option<Content>,
 }
 
@@ -142,7 +148,8 @@ pub struct Stamp {
     /// The time of the change in Unix milliseconds, or higher if the site had seen a higher version. It is negative for
     /// a copy that must yield to all existing ones.
     pub version: i64,
-    /// Set in a Drain once a different copy has won. Older releases set it in all kinds, where it is ignored.
+    /// Set in a Drain once a different copy has superseded this one. Older releases set it in all kinds, where it is
+    /// ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_to: Option<Winner>,
     /// For a TrafficPolicy, the [`Policy::SCHEMA`](crate::traffic::Policy::SCHEMA) of the release that made the stamp.
@@ -193,8 +200,8 @@ pub struct Observation {
     pub object: Option<Arc<Object>>,
 }
 
-/// What the host reports about clusters and CRDs. A source that also probes the members observes clusters for other
-/// reasons too.
+/// What the host reports about clusters and CRDs. Observations alone cannot say this, because a source that probes the
+/// members also observes a cluster after a probe.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct InventoryReport {
     /// The clusters whose entries were just read, because they changed or because the host is reachable again.
@@ -273,7 +280,7 @@ impl Observation {
         Self::new(ObjectKey::imports_listed(cluster), Resource::Mcs(McsFact::Listed.into()))
     }
 
-    /// Returns the notice of a restore that this holds, if any.
+    /// Returns its contents, if it is the notice that an object was restored from a backup.
     pub fn restored(&self) -> Option<&Restored> {
         if let Resource::Restored(restored) = &self.object.as_ref()?.resource { Some(restored) } else { None }
     }

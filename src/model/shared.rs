@@ -1,5 +1,5 @@
-//! Lets equal values share one allocation. The memory for an object with many hosts and many addresses then grows with
-//! the sum of the two numbers instead of their product.
+//! Lets equal values share one allocation. The memory for an object with many host names and many addresses then grows
+//! with the sum of the two numbers instead of their product.
 //!
 //! Use it for any list that the hosts of one object have in common.
 
@@ -87,7 +87,8 @@ impl<T> Default for Recent<T> {
 }
 
 impl<T: Clone + PartialEq> Recent<T> {
-    /// The hosts of one object are processed together, and have only a few different lists.
+    /// A few values suffice: the host names of one object are processed together, and have only a few different lists
+    /// of addresses.
     const LIMIT: usize = 8;
 
     /// Replaces the value with a clone of an equal recent one, or else remembers it.

@@ -1,4 +1,5 @@
-//! Version 1 of the stored form of keys and objects, which is their released form.
+//! Version 1 of the format in which keys and objects are stored. It is the JSON of the *released* types in `compat`,
+//! which earlier versions of the library published.
 //!
 //! The state directory and the `ConfigMap` of holds use it. Replicas of different releases share that `ConfigMap`, and a
 //! rollback reads both, so the format does not follow the types of the program. It only gains optional fields, which
@@ -329,8 +330,8 @@ impl From<&Object> for StoredObject {
     }
 }
 
-/// The kind of a stored hold. The stored form has one value for DNSEndpoints, discovered kinds, TrafficPolicies and
-/// Drains, so only the keys in the hold distinguish them.
+/// The kind of the objects in a stored hold. The stored form has the same value for DNSEndpoints, discovered kinds,
+/// TrafficPolicies and Drains, so only the keys in the hold distinguish them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HoldKind(compat::Kind);

@@ -32,9 +32,9 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
 /// Converts UTF-16 and UTF-32 to UTF-8. Other octets pass unchecked, for formats that allow Latin-1.
 ///
 /// Byte order marks at the start of a line (concatenated files have several) and a final Ctrl-Z are removed. In a text
-/// without any LF, each CR becomes one.
+/// without any LF, each CR becomes an LF.
 pub fn transcode(bytes: &[u8]) -> Result<Cow<'_, [u8]>, DecodeError> {
-    // Without a mark, a first character in ASCII shows the encoding (YAML 1.2, section 5.2).
+    // Without a byte order mark, a first character in ASCII shows the encoding (YAML 1.2, section 5.2).
     let text = match bytes {
         [0xff, 0xfe, 0, 0, ..] | [1..=0x7f, 0, 0, 0, ..] => utf32(bytes, u32::from_le_bytes)?,
         [0, 0, 0xfe, 0xff, ..] | [0, 0, 0, 1..=0x7f, ..] => utf32(bytes, u32::from_be_bytes)?,

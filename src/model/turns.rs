@@ -182,7 +182,7 @@ impl Slots {
     }
 }
 
-/// Counts the users of something in each namespace.
+/// Counts, by namespace, the users of a shared piece of work, such as a probe.
 #[derive(Debug, Clone, Default)]
 pub struct Users(Vec<(Arc<str>, usize)>);
 

@@ -19,7 +19,7 @@ pub struct View {
     pub name: Arc<str>,
     /// The source addresses that select it; `None` for all.
     pub clients: Option<Vec<AddressRange>>,
-    /// The generated addresses that it has; `None` for all.
+    /// The addresses of load balancers and other targets that its generated names may have; `None` for all.
     pub addresses: Option<Vec<AddressRange>>,
 }
 
@@ -40,7 +40,8 @@ pub fn parse_annotation(value: &str) -> ViewNames {
     Arc::new(if names.is_empty() { [Arc::from("")].into() } else { names })
 }
 
-/// One line for each view, for digests. Releases compare them, so the text must not change.
+/// Returns one line for each view, as input to digests. Servers of different releases compare those digests, so the
+/// text must not change.
 pub fn definitions<'a>(views: impl IntoIterator<Item = &'a View>) -> impl Iterator<Item = String> {
     let show = |ranges: &Vec<AddressRange>| {
         let sorted: BTreeSet<_> = ranges.iter().map(ToString::to_string).collect();

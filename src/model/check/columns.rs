@@ -1,11 +1,15 @@
 //! The columns of the table of reasons, and their values.
+//!
+//! Each finding has a *reason*, its precise cause. The table in `reason.rs` has a row for each reason, whose columns
+//! say how such a problem is reported. The *list of problems* is the current findings of all components of a server.
 
 use std::sync::Arc;
 
 /// How a problem is reported. Each column is optional in the table, which calls the method of the same name.
 #[derive(Default)]
 pub(super) struct Columns {
-    /// The check of `mcdns status` that shows the problem. By default, its subject decides.
+    /// The check of `mcdns status` that shows the problem. By default, the object that the problem is about determines
+    /// the check.
     pub(super) topic: Option<Topic>,
     /// Set if the problem is an outage that can explain other problems.
     pub(super) rank: Option<OutageRank>,
@@ -84,7 +88,8 @@ pub enum EventRule {
     UnlessRecord,
     /// The Event has this reason, whichever component reports the problem.
     Named(&'static str),
-    /// Like `Named`. A site that has no copy of the subject attaches the Event to its leader Lease.
+    /// Like `Named`. If the subject exists only at other linked sites, this site attaches the Event to its leader
+    /// Lease.
     AtEverySite(&'static str),
     /// The list of problems produces no Event.
     Never,

@@ -35,9 +35,9 @@ pub enum ParentSays {
         /// Records in the DS RRset.
         ds: usize,
     },
-    /// It has no delegation; the text is what it says instead (`NXDOMAIN`, `no NS`).
+    /// The server has no delegation; the text is what it says instead (`NXDOMAIN`, `no NS`).
     Nothing(String),
-    /// It is a server of the zone too and answers from there, so that its delegation cannot be seen.
+    /// The server also serves the delegated zone and answers from that zone, so the delegation cannot be seen.
     Itself,
     /// No usable answer, and why.
     Silent(String),

@@ -24,9 +24,9 @@ pub struct Diagnostic {
     pub reason: Reason,
     /// The DNS name concerned, as written, if it is about one.
     pub dns_name: Option<Arc<str>>,
-    /// The kind of objects concerned, if its subject is the cluster that holds them.
+    /// The kind of objects concerned, if the subject is a cluster in which that kind is watched.
     pub watched: Option<Arc<str>>,
-    /// The outage that would explain it.
+    /// The cluster or site whose outage would explain the problem.
     pub cause: Option<Cause>,
     /// Whether the problem leaves data of the server out of date. `/readyz` then shows its headline as a `stale` line.
     pub is_stale: bool,
@@ -247,8 +247,9 @@ impl Deref for Diagnostic {
 
 /// Lists unreadable input that may explain why `name` is missing or has an unexpected answer.
 ///
-/// These are the rejected objects whose name and namespace match the first two labels. If there are none and the name
-/// `is_missing`, they are all rejected host objects and unreadable sources.
+/// These are the rejected objects whose name and namespace match the first two labels, such as `shop/web` for
+/// `web.shop.example.com`. If there are none and the name `is_missing`, the result lists all rejected objects that
+/// could define names, and all unreadable sources.
 pub fn hints<'d>(
     name: &OwnerName,
     is_missing: bool,

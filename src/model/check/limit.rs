@@ -1,4 +1,5 @@
-//! Bounds the findings about one file, which would otherwise take a hundred times the memory of the file.
+//! A large, broken file can cause findings that take a hundred times its size in memory. This module limits their
+//! number.
 
 use std::sync::Arc;
 

@@ -1,7 +1,11 @@
 //! The table of reasons: the precise causes of findings, grouped by code, and how each is reported.
 //!
-//! A row may have columns in square brackets, which [`Columns`] describes. The columns of a code apply to the code
-//! itself, and to each of its reasons that does not set them.
+//! The comments on the rows are shown to users. A *report* is what a site writes about its clusters for other servers,
+//! and an *inventory* is a system that lists clusters, such as Karmada. The *list of problems* is the current findings
+//! of all components of a server.
+//!
+//! A row may have columns in square brackets, which [`Columns`] describes. The columns of a finding's code, such as
+//! `Held`, apply to the code itself, and to each of its reasons that does not set them.
 //!
 //! To add a finding:
 //!

@@ -1,4 +1,7 @@
-//! The released choice among the clusters of a record without a policy.
+//! Chooses the clusters whose addresses answer for a record without a TrafficPolicy.
+//!
+//! Earlier versions of the library published this interface, so it is kept for compatibility. It wraps `Decider`, which
+//! the program uses directly.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,11 +25,11 @@ pub struct Candidate<'a> {
     pub cluster: ClusterName,
     /// Whether its targets may be used.
     pub standing: Participation,
-    /// What it holds, or why there is nothing.
+    /// Its load balancer for the record, or why it has none.
     pub offer: Offer<'a>,
 }
 
-/// What a cluster holds for a record.
+/// The load balancer that a cluster has for a record, or why it has none.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Offer<'a> {
     /// The federated object is not placed there.

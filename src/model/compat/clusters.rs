@@ -1,4 +1,10 @@
-//! The released interface of inventories, and the released methods that take a [`ClusterFact`].
+//! The released interface of cluster inventories, and the released methods that take a [`ClusterFact`].
+//!
+//! *Released* means published in an earlier version of the library, and kept for compatibility. These wrappers only
+//! convert their arguments and results.
+//!
+//! An *inventory* is a system that lists clusters, such as Karmada or Argo CD, and an *entry* is its object for one
+//! cluster. If several entries have the same cluster name, only one counts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

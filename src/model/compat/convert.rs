@@ -1,4 +1,11 @@
 //! Conversions between the released forms of objects and their successors.
+//!
+//! *Released* means published in an earlier version of the library, and kept for compatibility. A *successor* is the
+//! type that the program uses instead.
+//!
+//! The released `Kind` and `Fact` (the contents of an object) cannot gain variants. So a newer kind is represented as a
+//! DNSEndpoint, called an *envelope*: its contents are JSON in the only entry, and its name ends in `@` and a *family*
+//! that identifies the real kind, as in `web@mcdns.io/policy`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,11 @@
-//! Envelopes: resources that [`Fact`] has no variant for, as JSON in the only entry of a [`Fact::ForeignRrsets`].
+//! Represents newer kinds of objects in types that cannot gain variants.
+//!
+//! Earlier versions of the library published [`Fact`], the contents of an object, and stored state has the same form. A
+//! kind that was added later, an *extension*, is therefore wrapped in an *envelope*: JSON in the only entry of a
+//! [`Fact::ForeignRrsets`], the variant for DNSEndpoints. The name in its key ends in `@` and a *family* that
+//! identifies the real kind, as in `web@mcdns.io/policy`.
+//!
+//! The *successor* of a kind is the `ResourceKind` that the program uses instead.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -152,7 +159,7 @@ pub enum Extension {
     Nacos(Arc<NacosFact>),
     /// For an [`ExtensionKind::ImportedSlice`] that has the cluster IP of a Service instead of its Pods.
     ClusterIpSlice(Arc<ImportedSlice>),
-    /// For the kinds of Istio, OpenShift and Traefik. Its contents are not part of the released interface.
+    /// For the kinds of Istio, OpenShift and Traefik. Its contents are not part of the stable interface.
     #[doc(hidden)]
     Router(Arc<RouterObject>),
 }

@@ -1,4 +1,5 @@
-//! The released forms of diagnostics and their subjects.
+//! Diagnostics and their subjects, in the form that earlier versions of the library published. They are kept for
+//! compatibility, and convert to and from the types in `check` that the program uses.
 
 use std::{fmt, ops::Deref, sync::Arc};
 
@@ -9,7 +10,7 @@ use crate::{
 };
 use mcdns_dns::OwnerName;
 
-/// The origin of a model value, or the subject of a diagnostic.
+/// The object that a value was derived from, or the subject of a diagnostic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum ObjectRef {

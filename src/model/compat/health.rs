@@ -1,4 +1,7 @@
-//! The released views and decisions, which do not distinguish address families.
+//! The health of a record and the decision about its pools, in the form that earlier versions of the library published.
+//! They are kept for compatibility. Unlike the types in `traffic`, they do not distinguish address families.
+//!
+//! A *view* here is what one server knows about the health of a record, not a split-horizon view.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

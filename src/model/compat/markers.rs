@@ -1,4 +1,7 @@
-//! Routing properties in a list of [`ForeignRrset`]s: an entry that has any is followed by a marker that holds them.
+//! Stores the routing properties of DNSEndpoint entries, such as weights, in a list of [`ForeignRrset`]s.
+//!
+//! That type has no field for them, and must stay compatible with earlier versions. So an entry with routing properties
+//! is followed by a *marker*: a pseudo-entry that contains the properties.
 
 use std::iter;
 
@@ -34,7 +37,7 @@ pub fn pack_endpoints(entries: impl IntoIterator<Item = (ForeignRrset, Routing)>
     entries.into_iter().flat_map(pack).collect()
 }
 
-/// The inverse of [`pack_endpoints`]. Read the contents of a fact only through this function.
+/// The inverse of [`pack_endpoints`]. Read the contents of a `Fact::ForeignRrsets` only through this function.
 pub fn unpack_endpoints(packed: &[ForeignRrset]) -> impl Iterator<Item = (&ForeignRrset, Routing)> {
     let mut entries = packed.iter().peekable();
     iter::from_fn(move || {

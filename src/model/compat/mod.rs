@@ -1,6 +1,6 @@
-//! Types of the released interface that the program has replaced internally, and the conversions to and from their
-//! replacements, which are called *successors*. Only [`stored`](crate::stored) and the `compat` modules of other crates
-//! use these types.
+//! Types that earlier versions of the library published (the *released* interface), and that the program has since
+//! replaced. They are kept for compatibility, with conversions to and from their replacements, which are called
+//! *successors*. Only [`stored`](crate::stored) and the `compat` modules of other crates use these types.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,8 @@
 //! The released forms of keys and objects. They are also version 1 of the stored format.
+//!
+//! *Released* means published in an earlier version of the library, and kept for compatibility. A *fact* is the parsed
+//! contents of an object. An *extension* is a kind that was added later, and is represented as a `ForeignRrsets` fact;
+//! see `extension.rs`. An *inventory* is a system that lists clusters, such as Karmada.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -242,7 +246,8 @@ impl ObjectKey {
         ExtensionKind::of_family(self.plain_name().1?)
     }
 
-    /// For the DNSEndpoint of a discovered workload, returns a key under which it counts as input.
+    /// For the DNSEndpoint of a discovered workload, returns a key under which it is read as input, although mcdns
+    /// wrote it.
     pub fn as_stand_in(&self) -> Option<Self> {
         crate::ObjectKey::from(self).as_stand_in().as_ref().map(Into::into)
     }

@@ -1,4 +1,5 @@
-//! The released spec of a TrafficPolicy. It is also the stored form, and what publishers receive.
+//! The spec of a TrafficPolicy, in the form that earlier versions of the library published. It cannot gain fields, so
+//! the program uses `Policy` and converts. This is also the stored form, and what publishers receive.
 
 use std::{
     collections::BTreeMap,
@@ -56,7 +57,7 @@ pub struct TargetRef {
 pub struct Failover {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
-    /// Further tiers become active until this share of the placed pools in the active tiers is healthy.
+    /// Further tiers become active until this share of the pools in the active tiers is healthy.
     pub min_healthy_percent: u8,
     /// How long a preferred tier must be healthy before traffic returns to it.
     pub failback_delay: Duration,
@@ -106,7 +107,7 @@ impl TrafficPolicy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
     pub const DEFAULT_MAX_STALE: Duration = Policy::DEFAULT_MAX_STALE;
 
-    /// Describes what an output of plain records leaves out, if anything.
+    /// Describes the fields, such as weights, that have no effect where only plain DNS records can be published.
     pub fn static_limitation(&self) -> Option<String> {
         self.without_targets().static_limitation()
     }
@@ -252,7 +253,7 @@ impl From<&ProbeKey> for Probe {
 }
 
 impl Selection {
-    /// The selection at a global name or a host.
+    /// Returns how each query for a global name or a host name chooses among the pools.
     pub fn of(policy: &TrafficPolicy) -> Self {
         policy.without_targets().selection()
     }

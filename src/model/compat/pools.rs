@@ -1,4 +1,7 @@
-//! The released pools and their results, which have no classes.
+//! Pools and the decisions about them, in the form that earlier versions of the library published. They are kept for
+//! compatibility; the program uses the types in `traffic`.
+//!
+//! A decision removes pools in *steps*: first the ineligible ones, then by health, drains and failover tiers.
 
 use std::{collections::BTreeSet, fmt, net::IpAddr};
 
@@ -23,11 +26,12 @@ pub struct Pool {
     pub eligibility: Eligibility,
     /// The index of its failover tier.
     pub tier: usize,
-    /// Its weight; 1 without `weights`. With `ReadyEndpoints`, the hosts of an ingress record differ from this.
+    /// Its weight; 1 without `weights`. With `ReadyEndpoints`, each host name of an IngressDNSRecord has a weight of
+    /// its own instead.
     pub weight: u32,
 }
 
-/// The result of the first step for one pool.
+/// Whether a pool may receive traffic before health is considered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Eligibility {
     /// What a record without a policy does with the pool.

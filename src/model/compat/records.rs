@@ -1,4 +1,8 @@
-//! The released methods that take or return a [`RecordKey`], whose name holds the kind and the host of a workload.
+//! The methods with a [`RecordKey`] that earlier versions of the library published. They are kept for compatibility;
+//! the program uses `RecordId`.
+//!
+//! A `RecordKey` has no fields for the kind and the host name of a discovered workload, so they are part of its name,
+//! as in `web@HTTPRoute/www.example.com`.
 
 use std::{fmt, sync::Arc};
 
@@ -22,7 +26,7 @@ pub struct PolicyStatus {
 pub struct RecordHealth {
     /// The record.
     pub target: TargetRef,
-    /// The leader's view of it.
+    /// Its health according to the leader.
     pub view: HealthView,
 }
 
@@ -91,7 +95,8 @@ impl fmt::Display for RecordKey {
 }
 
 impl WorkloadRef {
-    /// Returns the key of the record that has one host of the workload or, without a host, its three-level names.
+    /// Returns the key of the record that has one host of the workload or, without a host, its global, region and
+    /// availability-zone names.
     pub fn record(&self, host: Option<&str>) -> RecordKey {
         (&RecordId::of_workload(self, host)).into()
     }

@@ -10,7 +10,7 @@ use crate::LoadBalancerItem;
 /// The annotation that sets the TTL of the names that an object gives.
 pub const TTL_ANNOTATION: &str = "mcdns.io/ttl";
 
-/// The annotation that gives a labelled Service host names besides its three-level names.
+/// The annotation that gives a labelled Service host names besides its global, region and availability-zone names.
 pub const HOSTNAME_ANNOTATION: &str = "mcdns.io/hostname";
 
 /// The field of [`HOSTNAME_ANNOTATION`], for findings.

@@ -1,6 +1,9 @@
-//! The facts about built-in Kubernetes kinds that several sources share.
+//! The parsed contents (*facts*) of the built-in Kubernetes kinds that several sources share.
 //!
 //! A source may read every Service and EndpointSlice of a member, so defaults are not stored.
+//!
+//! The structs of the published library interface (the *released form*) cannot gain fields, so newer fields are in a
+//! struct around them. *Host* means a host name here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -92,7 +95,7 @@ pub struct ServiceFact {
     /// `spec.externalName`, if its type uses that.
     #[serde(skip_serializing_if = "is_default")]
     pub external_name: Option<Arc<str>>,
-    /// Set if it has annotations of external-dns, or labels that matter.
+    /// Set if it has annotations of external-dns, or labels that discovery needs.
     #[serde(skip_serializing_if = "is_default")]
     pub annotated: Option<Box<AnnotatedService>>,
 }
@@ -171,8 +174,8 @@ impl Ingress {
         found.filter(|(rule, backends)| !rule.is_empty() || !backends.services.is_empty() || backends.allows_unready)
     }
 
-    /// Returns the backends of a host. If no rule matches, all count: requests reach such a name through a CNAME or a
-    /// CDN, and can carry the host of any rule.
+    /// Returns the backends of a host. If no rule matches, the backends of all rules count: requests reach such a name
+    /// through a CNAME or a CDN, and can carry the host of any rule.
     pub fn backends_of(&self, host: &str) -> HostBackends {
         if let Some((_, backends)) = self.rule_of(host) {
             return backends.clone();
@@ -224,10 +227,11 @@ pub struct SliceFact {
     /// Whether its address type is IPv6.
     #[serde(skip_serializing_if = "is_default")]
     pub is_ipv6: bool,
-    /// The nodes of its ready endpoints, or of all if none is ready. Sorted, and only read for `annotations`.
+    /// The nodes of its ready endpoints, or of all if none is ready. Sorted, and only read for the source
+    /// `annotations`.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes: Vec<Arc<str>>,
-    /// Its ready endpoints, if its Service is headless. Only read for `annotations`.
+    /// Its ready endpoints, if its Service is headless. Only read for the source `annotations`.
     #[serde(skip_serializing_if = "is_default")]
     pub pods: Vec<HeadlessPod>,
 }

@@ -1,4 +1,5 @@
-//! The objects of ErieCanal and FSM.
+//! The parsed objects of ErieCanal and FSM, the multi-cluster systems of Flomesh. They expose an exported Service
+//! through a gateway in its cluster.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,4 +1,7 @@
-//! The facts about the objects of the Gateway API.
+//! The parsed contents (*facts*) of the objects of the Gateway API.
+//!
+//! The structs of the published library interface (the *released form*) cannot gain fields, so newer fields are in a
+//! struct around them.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -188,7 +191,7 @@ pub struct ParentRef {
 pub struct Acceptance {
     /// Whether its status is `True`.
     pub is_accepted: bool,
-    /// Whether it is missing, unknown or about an earlier generation.
+    /// Whether the condition is missing, unknown or about an earlier generation.
     #[serde(skip_serializing_if = "is_default")]
     pub is_behind: bool,
     /// Its reason, if its status is `False`.
@@ -201,7 +204,7 @@ pub struct Acceptance {
 pub struct EarlierAttachment {
     /// The parent.
     pub parent: ParentRef,
-    /// What it accepted.
+    /// The hosts and backends that the parent accepted.
     pub rules: RouteRules,
     /// When the parent was removed from the spec.
     pub removed: Option<Timestamp>,

@@ -1,4 +1,5 @@
-//! The objects of Karmada.
+//! The parsed objects of Karmada. Karmada copies a *template*, an ordinary object in its own API server, to the
+//! clusters that a `ResourceBinding` lists.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! The objects of the MCS API.
+//! The parsed objects of the Kubernetes Multi-Cluster Services (MCS) API.
 
 use std::{net::IpAddr, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! The services of Nacos.
+//! The services that are read from Nacos, a service registry outside Kubernetes.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterName, Timestamp, level_label};
 
-/// A service in Nacos. Its key has the target namespace.
+/// A service in Nacos. The namespace in its object key is the Kubernetes namespace that the settings map it to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NacosFact {

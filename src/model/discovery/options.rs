@@ -1,4 +1,6 @@
 //! Which sources are enabled, and their settings.
+//!
+//! An *inventory* is a system that lists clusters, such as Karmada or Argo CD.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -52,7 +54,7 @@ pub enum SourceKind {
 pub struct DiscoveryOptions {
     /// The enabled sources.
     pub sources: BTreeSet<SourceKind>,
-    /// The name of the Domain for three-level names.
+    /// The name of the Domain for the global, region and availability-zone names of Services.
     pub domain: Arc<str>,
     /// Narrows the objects whose annotations and routes are read.
     pub selector: LabelSelector,
@@ -67,7 +69,7 @@ pub struct DiscoveryOptions {
 pub struct ClusterSetOptions {
     /// The zone.
     pub zone: OwnerName,
-    /// The importing cluster whose view is served by default.
+    /// The cluster whose ServiceImports are served by default.
     pub cluster: ClusterName,
 }
 
@@ -125,7 +127,7 @@ impl ClusterSetOptions {
     /// The TTL of imported names and of negative answers, in seconds. Pod addresses are short-lived.
     pub const TTL: mcdns_dns::Ttl = 5;
 
-    /// Returns the import that a name would belong to.
+    /// Returns the ServiceImport that a name would belong to, such as `shop/web` for `web.shop.svc.ZONE`.
     pub fn import_of(&self, name: &OwnerName) -> Option<NamespacedName> {
         let depth = name.label_count().checked_sub(self.zone.label_count() + 3)?;
         let mut labels = name.labels().skip(depth).map(|label| str::from_utf8(label).ok());
@@ -159,7 +161,7 @@ pub struct InventoryOptions {
     pub karmada_members: KarmadaMembers,
     /// Patterns of the host names that may receive IAM tokens.
     pub eks_servers: Vec<String>,
-    /// Patterns of the roles that may be assumed for them.
+    /// Patterns of the roles that may be assumed to create those tokens.
     pub eks_roles: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The facts about the objects of *routers*: ingress controllers that have their own kinds of routes.
+//! The parsed objects of *routers*: ingress controllers that have their own kinds of routes.
 
 use std::{
     borrow::Cow,
@@ -54,7 +54,8 @@ pub enum RouterFact {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RouteBackends {
-    /// The Services with a non-zero weight; `None` if it has no backends, or forwards only to others.
+    /// The Services with a non-zero weight; `None` if it has no backends, or forwards only to backends that are not
+    /// Services.
     pub services: Option<Vec<NamespacedName>>,
     /// Whether it forwards to something whose endpoints cannot be counted.
     #[serde(skip_serializing_if = "is_default")]
@@ -76,9 +77,9 @@ pub struct VirtualService {
     /// Only in objects that were stored without `rules`: the destinations of each Gateway that has rules of its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub by_gateway: Vec<(NamespacedName, RouteBackends)>,
-    /// The objects that those rules delegate to.
+    /// The VirtualService objects that its rules delegate to.
     pub delegates: BTreeSet<NamespacedName>,
-    /// Those rules, in their order.
+    /// Its rules in their order, except for those that only sidecars apply.
     #[serde(skip_serializing_if = "is_default")]
     pub rules: Vec<IstioRule>,
 }
@@ -135,7 +136,8 @@ impl VirtualService {
 pub struct IstioGateway {
     /// `spec.selector`.
     pub selector: BTreeMap<String, String>,
-    /// The hosts of its servers, as pairs of a namespace and a host. If the namespace is set, only it may use the host.
+    /// The hosts of its servers, as pairs of a namespace and a host. If the namespace is set, only routes in that
+    /// namespace may use the host.
     pub hosts: BTreeSet<(Option<String>, String)>,
     /// The ports of the servers that list each host.
     #[serde(skip_serializing_if = "is_default")]

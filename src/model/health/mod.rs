@@ -50,7 +50,7 @@ pub enum Participation {
 }
 
 impl Health {
-    /// The health that an inventory reports.
+    /// Converts the readiness from the cluster's KubeFedCluster, or from another system that lists the cluster.
     pub fn from_readiness(readiness: Readiness) -> Self {
         match readiness.status {
             ConditionStatus::True => Self::Ready,

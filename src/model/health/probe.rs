@@ -1,4 +1,4 @@
-//! The outcome of probing a member, and the status that follows.
+//! The outcome of probing a member's API server, and the status of the member that follows from it.
 
 use std::sync::Arc;
 

@@ -40,7 +40,7 @@ pub struct Monitor {
     current: Option<Current>,
     /// Number of latest results in a row that contradict the current outcome.
     streak: u32,
-    /// The latest of them.
+    /// The latest of those results.
     last: Option<ProbeOutcome>,
     probed: Option<Timestamp>,
 }

@@ -1,4 +1,4 @@
-//! The systems that list clusters, beside KubeFed.
+//! The *inventories*: systems other than KubeFed that list clusters. An *entry* is the object for one cluster.
 
 use super::ResourceKind;
 

@@ -19,7 +19,7 @@ pub struct ObjectKey {
     pub name: Arc<str>,
 }
 
-/// Identifies a DNSEndpoint. The order decides between DNSEndpoints of equal age.
+/// Identifies a DNSEndpoint. The sort order decides between DNSEndpoints of equal age that ask for the same DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct EndpointId {
     /// Its namespace and name.
@@ -97,8 +97,8 @@ impl ObjectKey {
         Some(EndpointId { name: self.namespaced_name(), family })
     }
 
-    /// For the DNSEndpoint of a workload, returns a key under which it counts as input. Commands that cannot read
-    /// members show it in place of the workload.
+    /// For the DNSEndpoint of a workload, returns a key under which it is read as input, although mcdns wrote it.
+    /// Commands that cannot read members show that DNSEndpoint in place of the workload.
     pub fn as_stand_in(&self) -> Option<Self> {
         let is_output = self.endpoint().is_some() && WorkloadRef::of_endpoint(&self.name).is_some();
         is_output.then(|| Self::host(ResourceKind::DnsEndpoint(EndpointFamily::StandIn), &self.namespace, &self.name))
@@ -111,7 +111,7 @@ impl EndpointId {
         ResourceKind::DnsEndpoint(self.family).key(Scope::Host, &self.name)
     }
 
-    /// Whether the webhook stores records in it, with or without Kubernetes.
+    /// Whether it stores the records that external-dns sends to the webhook, with or without Kubernetes.
     pub fn is_from_webhook(&self, system_namespace: &str) -> bool {
         let is_in_host = *self.name.namespace == *system_namespace && self.name.name.starts_with("webhook-");
         is_in_host || self.family == EndpointFamily::Webhook

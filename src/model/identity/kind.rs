@@ -1,4 +1,5 @@
-//! The kinds of resources.
+//! The kinds of resources. A *resource* is what a source has parsed from an object for one purpose. For example, a
+//! Service can give one resource for record objects and another for discovered names.
 
 /// Distinguishes DNSEndpoints with the same namespace and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -9,7 +10,8 @@ pub enum EndpointFamily {
     ExternalDns,
     /// Records that external-dns has written to the webhook, and that no Kubernetes object holds.
     Webhook,
-    /// The DNSEndpoint that mcdns wrote for a workload, read in place of the workload's members.
+    /// The DNSEndpoint that mcdns wrote for a workload, which is read in place of the workload if the members cannot be
+    /// read.
     StandIn,
 }
 
@@ -49,7 +51,7 @@ macro_rules! resource_kinds {
 resource_kinds! {
     /// A Domain.
     Domain = "Domain",
-    /// A cluster of any inventory.
+    /// A member, whether KubeFed or another system such as Karmada lists it.
     Cluster = "KubeFedCluster",
     /// A ServiceDNSRecord.
     ServiceRecord = "ServiceDNSRecord",

@@ -86,7 +86,8 @@ impl fmt::Display for NamespacedName {
     }
 }
 
-/// Compares two names, each with whether a qualifier follows it. A qualifier sorts like the character `@`.
+/// Compares two names, each with whether a qualifier follows it. A qualifier, such as the kind in `web@Service`, sorts
+/// like the character `@`.
 ///
 /// This order decides between objects of equal age that claim one DNS name. Changing it would move traffic.
 fn compare_names(one: (&str, bool), other: (&str, bool)) -> Ordering {

@@ -1,4 +1,7 @@
 //! The identity of records.
+//!
+//! A Service's *three-level names* are its global, region and availability-zone names. *Host* means a host name here,
+//! except in "the host" that stores record objects.
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
@@ -157,7 +160,8 @@ impl RecordId {
         }
     }
 
-    /// Compares by namespace, name and kind. This order decides between claims of equal age.
+    /// Compares by namespace, name and kind. This order decides between records of equal age that ask for the same DNS
+    /// name.
     pub fn compare_by_name(&self, other: &Self) -> Ordering {
         let by_name = super::compare_shared(&self.name.namespace, &other.name.namespace).then_with(|| {
             compare_names(

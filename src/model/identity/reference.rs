@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use super::{NamespacedName, ObjectKey, RecordId, ResourceKind};
 
-/// The origin of a model value, or the subject of a diagnostic.
+/// The object that a value was derived from, or the subject of a diagnostic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ObjectRef {
     /// One object of a supported kind.

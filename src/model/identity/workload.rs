@@ -54,7 +54,8 @@ impl WorkloadKind {
         Self::IngressRoute,
     ];
 
-    /// The first five of [`WorkloadKind::KNOWN`]. The length is part of its released type.
+    /// The first five of [`WorkloadKind::KNOWN`]. Earlier versions of the library published this array, so its length
+    /// cannot change.
     pub const ALL: [Self; 5] = [Self::Service, Self::Ingress, Self::HttpRoute, Self::GrpcRoute, Self::TlsRoute];
 
     /// The Kubernetes kind.

@@ -64,6 +64,8 @@ impl NamespaceRule {
     }
 
     /// Returns the name in a pattern, and whether the pattern means the names below it; `None` for an invalid pattern.
+    ///
+    /// For the namespace `shop`, `*.{namespace}.example.com` gives `shop.example.com` and true.
     pub fn expand(pattern: &str, namespace: &str) -> Option<(OwnerName, bool)> {
         let base = pattern.strip_prefix("*.");
         let text = base.unwrap_or(pattern).replace(Self::PLACEHOLDER, namespace);

@@ -1,4 +1,7 @@
-//! The contents of KubeFed's objects, and of the built-in objects that its records read.
+//! The parsed contents (*facts*) of KubeFed's objects, and of the built-in objects that record objects refer to.
+//!
+//! An *inventory* is a system that lists clusters, such as KubeFed, Karmada or Argo CD. A *report* is what a site
+//! writes about its clusters for other servers.
 
 mod domain_rules;
 mod locality;
@@ -64,9 +67,10 @@ pub struct ClusterFact {
     pub is_under_traffic_control: bool,
     /// Whether it is known to be the host, by the annotation `mcdns.io/in-cluster`.
     pub is_host: bool,
-    /// The UID of its namespace `kube-system`, if that has been read. It is reported, but not stored.
+    /// The UID of its namespace `kube-system`, if that has been read. It is part of the site's report, but not of the
+    /// saved state.
     pub identity: Option<Arc<str>>,
-    /// Whether only some of its namespaces are read. It is neither reported nor stored.
+    /// Whether only some of its namespaces are read. It is part of neither the report nor the saved state.
     pub is_partly_read: bool,
     /// Only in a report: whether the site knows all its ServiceExports of ErieCanal or FSM, and its gateway.
     pub has_known_exports: bool,
@@ -121,7 +125,7 @@ pub struct Unreadable {
 }
 
 impl Unreadable {
-    /// The conditions of a KubeFedCluster that report it, by kind. [`ResourceKind::Cluster`] stands for new
+    /// The conditions of a KubeFedCluster that report each unreadable kind. [`ResourceKind::Cluster`] stands for new
     /// connection settings that are unusable while the previous connection still works.
     pub const BY_KIND: [(ResourceKind, &str); 6] = [
         (ResourceKind::Cluster, "SettingsUnreadable"),
@@ -266,7 +270,7 @@ pub struct NodeFact {
     pub availability_zone: Option<Arc<str>>,
 }
 
-/// One endpoint of a foreign DNSEndpoint, as written.
+/// One entry of a third-party DNSEndpoint, as written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignRrset {
     /// `dnsName`.

@@ -1,4 +1,5 @@
-//! Where a federated object is placed.
+//! Evaluates the `spec.placement` of a FederatedService or FederatedIngress, which selects the clusters that get the
+//! object.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The entries of DNSEndpoints.
+//! The entries of a DNSEndpoint (the items of `spec.endpoints`), with the properties that ask a provider for routing.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
-//! The copies of configuration objects that linked servers exchange, and the stamps that order them.
+//! What linked servers tell each other about configuration objects, such as Domains and TrafficPolicies.
+//!
+//! Each site may have its own *copy* of an object, and the copies may differ. A *stamp* gives the spec of a copy a
+//! version, so that all sites agree on which copy is the newest. A *statement* is a keyed value that a site writes to
+//! its report for the other sites.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,8 +38,8 @@ pub enum Key {
     Releases,
     /// The zone serial of a Domain that exists only at other sites. Only the site's own replicas use it.
     Serial(Arc<str>),
-    /// The leader's verdicts for a TrafficPolicy that exists only at other sites. Only the site's own replicas use
-    /// them.
+    /// The leader's health verdicts for a TrafficPolicy that exists only at other sites. Only the site's own replicas
+    /// use them.
     Verdicts(NamespacedName),
 }
 
@@ -59,8 +63,8 @@ pub enum Statement {
 pub struct Verdicts {
     /// The health of each record, sorted.
     pub records: Vec<(RecordId, HealthView)>,
-    /// The health of each record within each view. A shard stores this outside the statements, so that older releases
-    /// ignore it.
+    /// The health of each record within each view. The report stores this outside the statements, so that older
+    /// releases ignore it.
     #[serde(skip)]
     pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
 }
@@ -75,10 +79,12 @@ pub struct ObjectStatement {
     /// until that site has a newer copy, even if the site is unlinked.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
-    /// A policy keeps `failback: Manual` at this site, although its only copies are at sites that lack the field.
+    /// A policy keeps `failback: Manual` at this site, although its only copies are at sites whose release lacks the
+    /// field.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keeps_manual_failback: bool,
-    /// The `clientRules` that a policy keeps at this site, although its only copies are at sites that lack the field.
+    /// The `clientRules` that a policy keeps at this site, although its only copies are at sites whose release lacks
+    /// the field.
     #[serde(skip_serializing_if = "ClientRules::is_empty")]
     pub kept_client_rules: ClientRules,
 }
@@ -205,7 +211,7 @@ impl Content {
         }
     }
 
-    /// Returns it with another creation time.
+    /// Returns the content with another creation time.
     #[must_use]
     pub fn created_at(mut self, created: Option<Timestamp>) -> Self {
         if self.object.created != created {

@@ -1,5 +1,10 @@
-//! The statements that servers make about the reports of other sites and about deletions, and the description of a
-//! site's name server and Nacos groups.
+//! What linked servers tell each other about deletions, so that their deletion guards agree. Also describes a site's
+//! name server and Nacos groups.
+//!
+//! Each site writes a report for the others, with an *entry* for each cluster and workload, and *statements* for all
+//! other data. Each *version* of the report has a sequence number. A server that has missed versions cannot see whether
+//! a missing entry was deleted normally or *lost* in a mass deletion, which it must hold. Most statements here answer
+//! that question. A *copy* is a configuration object at one site.
 
 use std::{collections::BTreeSet, net::IpAddr, ops::RangeInclusive, sync::Arc};
 
@@ -42,7 +47,7 @@ pub type CopyId = (u32, u32);
 /// A Nacos group that a site reads.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Registry {
-    /// The target namespace of its services.
+    /// The Kubernetes namespace that its services are mapped to.
     pub namespace: Arc<str>,
     /// The common prefix of the IDs of its services.
     pub prefix: Arc<str>,
@@ -61,15 +66,17 @@ impl Registry {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Key {
-    /// The claim of an agent.
+    /// An agent's request for the names of a record. The oldest request wins a name, and an agent could backdate its
+    /// objects, so the servers note when they first saw it.
     Claim(SiteName, RecordId),
-    /// An entry that has vanished from the report of a site.
+    /// An entry that has vanished from the report of a site, and whose deletion is held.
     Held(SiteName, ObjectKey),
-    /// The checksum of a hold.
+    /// The checksum of a hold that was released.
     Released(String),
     /// An entry that vanished from the site's own report together with many others. Agents state this too.
     Lost(ObjectKey),
-    /// A part of the last version that a site has forgotten, because it was rebuilt or restored.
+    /// The last version that a site has forgotten, because it was rebuilt or restored. Its summary is split into
+    /// numbered parts to limit their size.
     Forgotten(SiteName, u32),
     /// The final deletions of configuration objects.
     Removals,
@@ -84,7 +91,7 @@ pub enum Key {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Statement {
-    /// When a server first saw the claim.
+    /// When a server first saw the agent's request.
     FirstSeen(Timestamp),
     /// The deleted copies for which other servers wait until the deletion guard has decided.
     Settling(BTreeSet<CopyId>),
@@ -92,7 +99,7 @@ pub enum Statement {
     Held {
         /// The checksum that releases the hold.
         checksum: String,
-        /// The entry, in the format of a shard.
+        /// The entry, encoded as in a stored report.
         entry: String,
         /// The last version in which the server saw the entry.
         seen: Option<u64>,
@@ -112,7 +119,7 @@ pub enum Statement {
     Removals {
         /// Rises with each change.
         revision: u64,
-        /// The last ones, oldest first.
+        /// The most recently deleted copies, oldest first.
         recent: Arc<Vec<CopyId>>,
     },
     /// The checksum and the objects of each hold.

@@ -1,4 +1,9 @@
-//! Linked sites, and what their reports hold beside observations.
+//! Linked sites, and what their reports contain beside the observed clusters and workloads.
+//!
+//! Each linked site writes a *report* for the others, and renews a Lease at each server as a *heartbeat*. The report
+//! has a header that describes the site, and *statements*: keyed values for all other shared data, such as
+//! configuration, cordons and dynamic records. A *server* is a site that is not an agent. Each site may have its own
+//! *copy* of a configuration object.
 
 pub mod config;
 pub mod facts;
@@ -20,7 +25,7 @@ pub type SiteName = Arc<str>;
 /// The links in one host, including that of its own site.
 pub type Links = BTreeMap<SiteName, Link>;
 
-/// A part of the statements of a server.
+/// The statements in one shard. A report is stored in several such pieces.
 pub type Statements = BTreeMap<StatementKey, Arc<Statement>>;
 
 /// What a site runs.
@@ -55,7 +60,7 @@ pub struct Link {
     pub epoch: u64,
     /// The server with the highest term above 0 is the coordinator.
     pub coordinator_term: u64,
-    /// The site is the first server, which has the name `ns1` whatever `site.join` says.
+    /// The site is the first server, whose name server is called `ns1` whatever `site.join` says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_first: bool,
     /// The clusters that an agent may report.
@@ -116,7 +121,7 @@ pub struct SiteHeader {
     pub region: Option<Arc<str>>,
     /// The addresses of its name server.
     pub name_servers: facts::NameServers,
-    /// The highest term that it knows, with the coordinator of that term.
+    /// The highest `coordinator_term` that it knows, with the coordinator of that term.
     pub coordinator: Option<(u64, SiteName)>,
     /// The most recently linked server and agent that the site has reports from, each with its epoch. Another site uses
     /// them to notice that its host lacks a link, as after a restore.
@@ -129,17 +134,18 @@ pub struct SiteHeader {
     /// Whether the report has all statements of the site. If not, a missing statement has not been read yet, and does
     /// not count as withdrawn.
     pub is_complete: bool,
-    /// How many holds were released there. A loss that comes with a release is not held again.
+    /// How many holds were released there. If entries vanish from the report while this number rises, other servers do
+    /// not hold their deletion again.
     pub releases: u64,
     /// The thresholds of its deletion guard: the number of objects, and their share in percent.
     pub deletion_guard: (u32, u32),
     /// The last edit of the cordon annotation of each of its clusters.
     pub cordons: BTreeMap<ClusterName, operations::AnnotationState>,
-    /// The namespaces that keep contested names there.
+    /// For each name that several namespaces ask for, the namespace that has it at the site.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
     pub holders: crate::holders::NameHolders,
-    /// The namespaces that may take a name back at the site; `None` for release 660c9e76 and earlier, which never give
-    /// a name back.
+    /// The namespaces that have given up a name at the site and may still take it back; `None` for release 660c9e76 and
+    /// earlier, which never give a name back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former_holders: Option<crate::holders::FormerNameHolders>,
     /// Its self-check has found that resolvers cannot use its name server.
@@ -182,7 +188,7 @@ pub enum Contact {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum StatementKey {
-    /// The report of another site.
+    /// Deletions, and the reports of other sites.
     Fact(facts::Key),
     /// Configuration.
     Config(config::Key),

@@ -1,4 +1,12 @@
 //! What linked servers tell each other about cordons, drains and publishers.
+//!
+//! An operator may cordon a cluster or remove a Drain at any server, even if the object is at another site. The command
+//! writes an *order*, which all servers apply. The servers also share the *schedule* of each drain, so that they move
+//! traffic together. A *statement* is a keyed value that a site writes to its report for the other sites.
+//!
+//! An *inventory entry* is the object that lists a cluster, such as its KubeFedCluster; it has the cordon annotation.
+//! Each site may have its own *copy* of a Drain, and the *stamp version* in an annotation identifies the spec of a
+//! copy. A *restore* is a restore from a backup.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,7 +85,7 @@ pub struct AnnotationState {
     pub amendments: u64,
     /// Whether the cluster is cordoned. After a restore, the annotation may differ.
     pub cordoned: bool,
-    /// The entry that the next change is compared with.
+    /// The state of the inventory entry that the next change is compared with.
     pub seen: Sighting,
 }
 
@@ -147,8 +155,8 @@ pub struct Schedule {
 pub struct Progress {
     /// The newest schedule that it knows.
     pub schedule: Schedule,
-    /// The state of the site's publishers. Set only while the schedule waits for a confirmation and the site's answers
-    /// follow that schedule.
+    /// The state of the site's publishers. Set only while the schedule waits for the publishers to confirm a phase, and
+    /// the site's answers follow that schedule.
     pub deliveries: Option<Vec<Delivery>>,
 }
 

@@ -1,4 +1,9 @@
-//! What a server site states about the dynamic records and the DNSSEC keys of its zones.
+//! What a server site tells the other sites about the dynamic records (RFC 2136) and the DNSSEC keys of its zones.
+//!
+//! Any site may accept an update, so the sites merge their records. An *entry* is the addition or deletion of a record.
+//! It has a *version*, and the highest version wins. Records from before the sites were linked have no version, and are
+//! *imported* with version 0. Old deletions are dropped (*forgotten*) to limit the size. A *statement* is a keyed value
+//! that a site writes to its report for the other sites.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -76,7 +81,8 @@ pub type EntryId = u64;
 /// A random number for a series of updates by one process, or the digest of the link that imported unversioned records.
 pub type Origin = u64;
 
-/// A version vector, which tells a record whose deletion a site has forgotten from one that the site has never seen.
+/// A version vector. If a site lacks a record, this shows whether the site has forgotten its deletion or has never seen
+/// the record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The link under which the site has stored versions; 0 if it has none.

@@ -10,7 +10,7 @@ use std::{borrow::Cow, fmt};
 pub use load_balancer::LoadBalancer;
 pub use target::{ClusterTarget, Loopback, Target, TargetProblem};
 
-/// Whether a cluster's addresses are used, with the reason. It is derived from a decision; see
+/// Whether a cluster's addresses are used, with the reason. It is derived from the decision about a record's pools; see
 /// [`BestCluster::choice`](crate::traffic::BestCluster::choice).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Choice {

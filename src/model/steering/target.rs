@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::LoadBalancer;
 use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, check::mistakes::ends_in_number};
 
-/// What steering chooses: one thing that clients can be sent to.
+/// An address or a host name that clients can be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Target {

@@ -1,4 +1,7 @@
-//! The fields of a TrafficPolicy that release 660c9e76 does not have.
+//! Stores the newer fields of a TrafficPolicy.
+//!
+//! The *released* spec, which the library has published, cannot gain fields. This module stores the fields that release
+//! 660c9e76 does not have beside that spec.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
 //! The precomputed pools of a steered name, from which the server picks the answer to each query.
+//!
+//! A name is *steered* if its answer can differ between queries, for example by weight or by proximity. While a drain
+//! moves traffic, a name has several *stages*: sets of pools that each get a share of the answers, such as 30% without
+//! the drained cluster and 70% with it.
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc};
 
@@ -13,7 +17,8 @@ pub struct SteeredName {
     /// How an answer is chosen among the pools of a stage.
     pub selection: Selection,
     /// The alternatives that a drain moves traffic between; otherwise there is one. Their shares add up to 100. The
-    /// most drained comes first, so a client with a fixed position among the shares moves only once.
+    /// most drained stage comes first. With affinity, a client has a fixed position from 0 to 99, so it changes its
+    /// stage only once as that share grows.
     pub stages: Vec<Stage>,
     /// The answers for the clients in particular clusters, which replace `stages`. An entry without a stage gives a
     /// NODATA response. A name that has such answers has no affinity.
@@ -46,7 +51,8 @@ pub struct Stage {
 /// One pool at one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnswerPool {
-    /// The cluster, external target or set identifier; empty for a level that falls back.
+    /// The cluster, external target or set identifier; empty if a region or availability-zone name falls back to a
+    /// wider level.
     pub name: ClusterName,
     /// Its own location, followed by those of the pools that were drained to it. The nearest one counts.
     pub locations: Vec<Location>,

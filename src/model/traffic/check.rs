@@ -1,4 +1,8 @@
 //! Health checks of addresses, their results, and where probes may go.
+//!
+//! The *verdict* of an address says whether it passes its check. A *vantage point* is a group of replicas that probe
+//! from one place and share one vote. If servers exchange their results, the majority of the vantage points decides
+//! (the *quorum*).
 
 use std::{
     collections::BTreeSet,
@@ -110,7 +114,7 @@ pub struct ProbeResult {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ProbeFlags {
-    /// The probes that fail only because they have flapped.
+    /// The probes that pass again, but still count as failing because they have flapped (failed soon after a recovery).
     pub held_down: BTreeSet<Probe>,
     /// The HTTP probes that pass with a redirect to HTTPS on the same host.
     pub redirected: BTreeSet<Probe>,

@@ -1,5 +1,5 @@
-//! Ranks pools by how likely they are to serve. A workload uses its best class of pools, and tiers, weights and
-//! proximity choose within that class.
+//! Ranks pools into *classes* by how likely they are to serve. A workload uses its best class of pools, and tiers,
+//! weights and proximity choose within that class.
 //!
 //! Even the worst class is better than a negative answer, which resolvers cache (for 900 seconds with the defaults of
 //! Route 53). A class does not depend on history, so servers with equal inputs agree.

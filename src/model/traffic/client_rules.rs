@@ -82,7 +82,8 @@ pub enum RuleAnswer<Pools = Arc<SteeredName>> {
     Pools {
         /// The answers of those pools.
         answers: Pools,
-        /// The share of the answers that a drain has moved out of the rule. They come first among the stages.
+        /// The share of the answers in which a drain makes the clients fall back to the next less specific rule. For a
+        /// client with affinity, this share has the lowest positions, like the most drained stage of a `SteeredName`.
         leaving_percent: u8,
     },
     /// The answer of the next less specific rule that matches the client.
@@ -132,7 +133,7 @@ impl From<Vec<ClientRule>> for ClientRules {
         if rules.is_empty() {
             return Self::default();
         }
-        // Teams choose the input, so the hash must resist collisions.
+        // The authors of policies choose the input, so the hash must resist collisions.
         let matches: Vec<_> = rules.iter().map(|rule| &rule.clients).collect();
         let digest: [u8; 32] = Sha256::digest(serde_json::json!(matches).to_string()).into();
         let matches_digest = u64::from_be_bytes(std::array::from_fn(|index| digest[index]));

@@ -1,5 +1,10 @@
 //! Decides which pools of a record answer. These are the steps of traffic management that do not depend on the client,
 //! and they run for each address family.
+//!
+//! Each step removes pools: a pin, health, drains, `minEndpoints`, and then failover tiers. A pool that no step has
+//! removed is *live*. The health step ranks pools into *classes* (see `class.rs`), and keeps the best class. If no
+//! address passes its check, the family *fails open*: it answers with failing addresses instead of none. A `view` here
+//! is what one server knows about health, not a split-horizon view.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -371,7 +376,8 @@ impl FamilyDecision {
     fn destination(&self, source: usize, to: Option<usize>) -> Result<Option<usize>, DrainEffect> {
         let others =
             self.pools().filter(|(index, pool)| *index != source && !matches!(pool.removal, Some(Removal::Drained(_))));
-        // A family that is not in the destination, or has left it, moves to its other pools.
+        // If the destination lacks this family or is itself drained, the traffic of the family moves to the other
+        // pools.
         let named = to.filter(|to| others.clone().any(|(index, _)| index == *to));
         let others = others.filter(|(index, _)| named.is_none_or(|named| named == *index));
         match others.map(|(_, pool)| pool.is_live()).max() {
@@ -397,8 +403,8 @@ impl FamilyDecision {
     /// The first active tier is the first one that has a live pool and no failback delay. If all such tiers have a
     /// delay, the delays are ignored. Later tiers are added until `minHealthyPercent` of the pools are live.
     pub(super) fn fail_over(&mut self, failover: &FailoverPolicy, delays: &Delays) {
-        // The numbers of healthy and of placed pools, by tier. A pool that was drained to another pool is not counted,
-        // because its destination represents it.
+        // The numbers of healthy pools and of all pools, by tier. A pool that was drained to another pool is not
+        // counted, because its destination represents it.
         let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
         {
@@ -497,8 +503,9 @@ impl PoolDecision {
 }
 
 impl HealthView {
-    /// Marks the addresses that are held down after flapping as passing, if their family has no healthy pool without
-    /// them.
+    /// Marks the `held_down` addresses as passing, if their family has no healthy pool without them.
+    ///
+    /// An address is held down if it passes its check again, but still counts as failing because it has flapped.
     pub fn lift_hold_downs(&mut self, decider: Decider<'_>, held_down: &[IpAddr]) {
         for family in Family::ALL {
             let held: Vec<_> = held_down.iter().filter(|address| family.contains(**address)).collect();

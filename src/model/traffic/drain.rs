@@ -1,4 +1,7 @@
-//! The Drain and its schedule.
+//! The Drain, and the phases in which it moves traffic away from a cluster.
+//!
+//! A drain first lowers the TTL, then moves a growing *share* of the answers to other pools, and then waits until
+//! cached answers have expired.
 //!
 //! ```text
 //!   LoweringTTL ─► Moving ─► Waiting ─► Drained
@@ -6,7 +9,8 @@
 //!                  Paused    Blocked
 //! ```
 //!
-//! Query answers follow the clock, so they move even if the leader is lost. The content of zones follows the phase.
+//! Each server computes the share from its own clock, so its answers move even if the leader is lost. The content of
+//! zones, which is transferred and published, follows the phase that the leader writes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -90,7 +94,7 @@ pub struct Confirmation {
     pub fixed_ttl: Ttl,
 }
 
-/// What the records say about a drain.
+/// The state of the records that a drain affects.
 #[derive(Debug, Default)]
 pub struct DrainFacts {
     /// The longest TTL of the affected records, before it was lowered.
@@ -101,7 +105,7 @@ pub struct DrainFacts {
     pub any_unhealthy: bool,
     /// The names that keep the cluster, sorted.
     pub blocked: Vec<String>,
-    /// Set once the publishers hold what the current status asks for.
+    /// Set once the publishers have published what the current status asks for.
     pub confirmation: Option<(Confirmation, Timestamp)>,
 }
 
@@ -228,7 +232,7 @@ impl Drain {
         }
     }
 
-    /// The status without a clock, when every wait counts as over.
+    /// Returns the status for a caller without a clock, as if every wait were over.
     pub fn completed(&self, generation: i64, facts: &DrainFacts) -> DrainStatus {
         let expired = Some(Timestamp(0));
         let status = DrainStatus {

@@ -39,7 +39,10 @@ impl Family {
         pool.targets.is_empty() || pool.backends.are_down() || self.is_in(pool)
     }
 
-    /// Whether it counts as a failover that this tier is active. It does not if all earlier pools lack the family.
+    /// Whether this family has failed over if the tier `active` answers.
+    ///
+    /// It has not if all earlier pools lack the family, as when IPv6 uses the second tier because the first has only
+    /// IPv4.
     pub fn has_left_first_tier(self, active: usize, pools: &[Pool]) -> bool {
         let earlier = pools.iter().filter(|pool| pool.tier < active);
         active > 0 && earlier.map(|pool| self.may_be_in(pool)).max() != Some(false)

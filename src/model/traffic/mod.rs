@@ -1,14 +1,15 @@
 //! Traffic management: which of a record's pools answer, and for whom.
 //!
-//! A *pool* is the addresses of one cluster or external target. Every step runs for each [`Family`].
+//! A *pool* is the addresses of one cluster or external target. The steps below narrow the pools, and each runs for
+//! each [`Family`]. The step `class` keeps the healthiest pools.
 //!
 //! ```text
 //!   pin ─► class ─► drains ─► minEndpoints ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
 //!   └─────────────────────── Decision, per change ───────────────┘   └────── SteeredName, per query ─────┘
 //! ```
 //!
-//! [`Decider::decide`] runs the steps of a change, also for a record without a policy. Each [`ClientRule`] repeats
-//! all steps on the pools that it selects.
+//! [`Decider::decide`] runs the first group of steps whenever an input changes, also for a record without a policy.
+//! Each [`ClientRule`] repeats all steps on the pools that it selects.
 //!
 //! Each record is decided twice. The decision with this server's own [`HealthView`] determines its answers to queries.
 //! The decision with the leader's published `HealthView` determines the content of the zone, and so its serial, its

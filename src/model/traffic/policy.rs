@@ -31,7 +31,7 @@ use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind};
 /// The spec of a TrafficPolicy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// `spec.targetRefs`. The record with the three-level names of a workload stands for all its records.
+    /// `spec.targetRefs`. For a workload, the ID without a host name stands for all its records.
     pub targets: Vec<RecordId>,
     /// `spec.ttl`.
     pub ttl: Option<Ttl>,
@@ -56,11 +56,13 @@ pub struct Policy {
     pub external_targets: Vec<ExternalTarget>,
     /// `spec.clientRules`.
     pub client_rules: ClientRules,
-    /// `status.lastValid` and its generation. It is removed when the spec is compared with it, and is never stored.
+    /// `status.lastValid` and its generation. This is the last spec that the leader accepted. The engine compares the
+    /// current spec with it to check an edit, and then clears the field, so it is never stored.
     pub last_valid: Option<(Arc<Self>, Option<i64>)>,
 }
 
-/// A field that routes traffic, but is missing from the released spec that publishers receive.
+/// A field that routes traffic, but is missing from the spec that publishers receive. That type is part of the
+/// published library, and cannot gain fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AddedField {
     /// Its path, such as `spec.failover.failback`.
@@ -92,7 +94,7 @@ pub enum WhenNone {
 pub struct FailoverPolicy {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
-    /// Further tiers become active until this share of the placed pools in the active tiers is healthy.
+    /// Further tiers become active until this share of the pools in the active tiers is healthy.
     pub min_healthy_percent: u8,
     /// How long a preferred tier must be healthy before traffic returns to it.
     pub failback_delay: Duration,
@@ -175,7 +177,7 @@ pub struct PolicyStatus {
 pub struct RecordHealth {
     /// The record.
     pub record: RecordId,
-    /// The leader's view of it.
+    /// Its health according to the leader.
     pub view: HealthView,
 }
 
@@ -219,7 +221,7 @@ impl Policy {
         self.weights.is_some() || self.affinity == Affinity::ClientSubnet
     }
 
-    /// Returns the steps that run for each query at a global name or a host.
+    /// Returns the steps that run for each query at a global name or a host name.
     pub fn selection(&self) -> Selection {
         Selection {
             proximity: self.proximity,
@@ -229,7 +231,7 @@ impl Policy {
         }
     }
 
-    /// Describes what an output of plain records leaves out, if anything.
+    /// Describes the fields, such as weights, that have no effect where only plain DNS records can be published.
     pub fn static_limitation(&self) -> Option<String> {
         let fields = [
             ("spec.proximity", self.proximity),
@@ -247,7 +249,7 @@ impl AddedField {
     /// `spec.clientRules`.
     pub const CLIENT_RULES: Self = Self { path: "spec.clientRules", varies_by_query: true };
 
-    /// Describes what an output of plain records leaves out of this field, if anything.
+    /// Returns a description if this field has no effect where only plain DNS records can be published.
     pub fn static_limitation(self) -> Option<String> {
         self.varies_by_query.then(|| plain_records_limitation(self.path))
     }
@@ -281,7 +283,7 @@ impl Tier {
 impl Weights {
     /// The key of [`Weights::Static`] for all pools that are not listed.
     pub const OTHERS: &str = "*";
-    /// The weight of one ready endpoint, and the default of an external target beside them.
+    /// The weight of one ready endpoint, and the default weight of an external target, with `ReadyEndpoints`.
     pub const PER_ENDPOINT: u32 = 10;
 
     /// Returns the weight of a cluster. `ready` is `None` if its endpoints cannot be counted.

@@ -14,7 +14,7 @@ use crate::{
     steering::{Choice, ClusterTarget, LoadBalancer},
 };
 
-/// One cluster that a record is placed in, or one external target.
+/// The addresses that one cluster or external target contributes to a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pool {
     /// The name of the cluster or external target.
@@ -35,7 +35,8 @@ pub struct Pool {
     pub backends: Backends,
     /// The index of its failover tier.
     pub tier: usize,
-    /// Its weight; 1 without `weights`. With `ReadyEndpoints`, the hosts of an ingress record differ from this.
+    /// Its weight; 1 without `weights`. With `ReadyEndpoints`, each host name of an IngressDNSRecord has a weight of
+    /// its own instead.
     pub weight: u32,
 }
 

@@ -1,4 +1,6 @@
 //! The state of a record's tiers, and how it follows from their health.
+//!
+//! A *failback delay* keeps traffic from returning to a recovered tier until `failbackDelay` has passed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +40,7 @@ impl TierState {
 }
 
 impl HealthView {
-    /// Brings the tiers up to date with the verdicts. Returns when the next delay ends.
+    /// Brings the tiers up to date with the results of the health checks. Returns when the next delay ends.
     pub fn advance_tiers(
         &mut self,
         decider: Decider<'_>,

@@ -1,4 +1,5 @@
-//! One server's view of the health of a record.
+//! What one server knows about the health of a record: the *verdict* of each address (whether it passes its check), and
+//! the state of the failover tiers. *View* means this knowledge here, not a split-horizon view.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +28,7 @@ pub struct HealthView {
     pub rules: BTreeMap<Arc<str>, Self>,
 }
 
-/// The stored form of a view: the fields of the released one, `ipv6` and `rules`.
+/// The stored form of a view: the fields that earlier releases know, and `ipv6` and `rules`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct StoredView {

@@ -1,4 +1,8 @@
 //! The rules for failback delays.
+//!
+//! When a preferred tier recovers, a *delay* keeps traffic from returning to it until it has been healthy for
+//! `failbackDelay`. Each server computes its own delays, and aligns them with those of its leader and of linked sites.
+//! A *follower* is a replica that is not the leader.
 
 #[cfg(test)]
 mod tests;
@@ -37,7 +41,7 @@ pub enum TierHealth {
 pub struct SharedTiers {
     /// The tiers that this server served until now.
     pub served_here: BTreeSet<usize>,
-    /// The tiers that a site in contact serves.
+    /// The tiers that a linked site serves, if its leader confirms that its report is current.
     pub served_elsewhere: BTreeSet<usize>,
     /// The delays of other servers, if this one is starting.
     pub inherited: Vec<Delays>,
@@ -96,7 +100,8 @@ impl DelayInputs<'_> {
     }
 
     /// Starts a delay for each failed tier that this server was serving. Other tiers get none, so no delay follows the
-    /// first start of a server, the correction of a check or the end of failing open.
+    /// first start of a server, the correction of a check or the end of a period in which all addresses failed their
+    /// check.
     fn start(&self, delays: &mut Delays) {
         let failed = self.shared.served_here.iter().filter(|tier| self.health(**tier) == TierHealth::Failed);
         delays.extend(failed.map(|tier| (*tier, None)));

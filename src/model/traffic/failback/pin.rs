@@ -1,5 +1,8 @@
 //! The rules for pins, which keep a workload with `failback: Manual` away from the tiers that it has left.
 //!
+//! The leader creates a pin once a failover has lasted long enough, and writes it to the policy's status and to the
+//! *report* that its site sends to linked sites. Another site *takes* the pin by adopting it as its own. A site is *in
+//! contact* while its leader confirms that its report is current.
 //! Only the leader makes a pin, and it applies once it is read back. Otherwise one replica with a broken route could
 //! pin a workload for good.
 
@@ -91,7 +94,8 @@ pub struct ServedSince {
 pub struct PinState {
     /// The newest pin that this site has taken, which may have ended.
     pub taken: Option<Pin>,
-    /// A new pin of the leader. It applies once it is read back, so that no replica has a pin that the others lack.
+    /// A new pin of the leader. It applies once it is read back from the status or the report, so that no replica has a
+    /// pin that the others lack.
     pub proposed: Option<Pin>,
     /// A newer pin of another site, which the leader is about to take.
     pub awaited: Option<Pin>,
@@ -114,7 +118,7 @@ pub struct PinInputs<'a> {
     pub workload: &'a RecordId,
     /// The policy that governs it.
     pub policy: Option<&'a Policy>,
-    /// The IDs in `resume` of the copy in force and of the local one.
+    /// The IDs in `resume`, both of the policy's copy that is in force and of this site's own copy.
     pub resumed: &'a BTreeSet<PinId>,
     /// The role of this server.
     pub role: PinRole,
@@ -219,7 +223,8 @@ impl PinInputs<'_> {
         if self.now < end { PinState { taken, deadline: Some(end), ..orphaned } } else { orphaned }
     }
 
-    /// Returns since when any replica of this site has served the tier. The site's report bridges restarts.
+    /// Returns since when any replica of this site has served the tier. The site's report preserves that time across
+    /// restarts.
     fn served(&self, before: Option<ServedSince>) -> Option<ServedSince> {
         if self.role == PinRole::Starting {
             return None;

@@ -1,4 +1,6 @@
 //! What a leader tells other servers about the delays and pins of a workload.
+//!
+//! A *delay* keeps traffic from returning to a recovered tier until `failbackDelay` has passed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,19 +12,19 @@ use serde::{Deserialize, Serialize};
 use super::{Pin, PinId, ServedSince};
 use crate::{ClusterName, RecordId, Timestamp};
 
-/// A linked site's statement about a workload whose policy delays failbacks. It names pools instead of tiers, because
+/// What a linked site reports about a workload whose policy delays failbacks. It names pools instead of tiers, because
 /// the sites may have different copies of the policy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct FailbackReport {
-    /// The workload's records, by view and then by host. The empty view stands for all views together, and the empty
-    /// host for the record without a host.
+    /// The workload's records, by view and then by host name. The empty view stands for all views together, and the
+    /// empty host for the record without a host.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub records: BTreeMap<Arc<str>, BTreeMap<Arc<str>, RecordReport>>,
-    /// The newest pin that the site has taken, which may have ended.
+    /// The newest pin that the site has created or adopted, which may have ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pin: Option<Pin>,
-    /// Another site's pin that it does not take.
+    /// Another site's pin that this site does not adopt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<PinId>,
     /// The tier that the site serves, with `failback: Manual`. Only its own replicas use this.
