@@ -1,4 +1,5 @@
-//! The released types that have successors.
+//! The types of a TrafficPolicy that earlier versions of this crate published. They cannot gain fields, and are kept
+//! for compatibility. The program uses their replacements in `internal`.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

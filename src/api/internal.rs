@@ -1,4 +1,9 @@
-//! The successors of released types, and the fields that were added beside them. They are not part of the stable API.
+//! The current types of a TrafficPolicy, and the newer fields in the status of a Drain. They are not part of the stable
+//! API.
+//!
+//! The types that earlier versions of this crate published (the *released* types, in `compat` and `traffic`) cannot
+//! gain fields. The types here replace them, or add fields beside them. A *verdict* says whether an address passes its
+//! health check.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -292,7 +297,7 @@ impl LastValid {
     /// field.
     pub const CONDITION: &str = "LastValid";
 
-    /// Reads the version from a status.
+    /// Reads the last valid version from a status.
     pub fn of(status: &Value) -> Option<Self> {
         Self::deserialize(&status[Self::FIELD]).ok().or_else(|| {
             let condition = status["conditions"].as_array()?.iter().find(|one| one["type"] == Self::CONDITION)?;

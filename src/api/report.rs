@@ -1,4 +1,7 @@
 //! The kind `SiteReport` of the group `mcdns.io/v1alpha1`.
+//!
+//! A site writes a *report* about its clusters for the servers that cannot read them. A report can be too large for one
+//! object, so it is stored as an *index* and several pieces, called *shards*. Each of them is a `SiteReport`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

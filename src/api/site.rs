@@ -1,4 +1,8 @@
 //! The kind `Site` of the group `mcdns.io/v1alpha1`. The CRD is a stable interface; these Rust types are not.
+//!
+//! A Site object describes the *link* to one installation of mcdns. The *epoch* of a link increases when the site is
+//! linked anew. Each site writes a *report* about its clusters to the servers, which is stored as an *index* and
+//! several pieces, called *shards*.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +18,7 @@ pub const PLURAL: &str = "sites";
 pub const HEARTBEAT_LEASE: &str = "mcdns-heartbeat";
 /// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
 pub const UNLINKED_ANNOTATION: &str = "mcdns.io/unlinked";
-/// Annotation of the Site of the first server, which has the name `ns1`. Its value is `true`.
+/// Annotation of the Site of the first server, whose name server is called `ns1`. Its value is `true`.
 pub const FIRST_SERVER_ANNOTATION: &str = "mcdns.io/first-server";
 /// The most shards in the report of a server.
 pub const SERVER_SHARDS: usize = 128;

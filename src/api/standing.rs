@@ -1,5 +1,8 @@
 //! The current state, in the host, of the objects and fields that mcdns writes there.
 //!
+//! The leader writes to the host only if an object differs from what it wants. A `Standing` is its summary of the
+//! object as it stands there now. The *part* of an object is the fields that mcdns writes, such as its status.
+//!
 //! ```text
 //!   sources ── watch ──► Standing ──► control ── equal to what is wanted? ── no ──► write
 //! ```
@@ -15,7 +18,7 @@ use smol_str::SmolStr;
 
 use crate::meta::OwnerReference;
 
-/// Annotation of a Domain with the serial and digest that the holder of the Lease has published.
+/// Annotation of a Domain with the serial and digest of its zone, as the leader has published them.
 pub const PUBLISHED_ANNOTATION: &str = "mcdns.io/published";
 
 /// Field manager of everything that mcdns writes by itself, in every version.

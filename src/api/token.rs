@@ -91,8 +91,8 @@ impl MemberToken {
         lifetime(self.issued, self.expires)
     }
 
-    /// When the leader should replace it: after a tenth of its lifetime. The rest is how long the member may be
-    /// unreachable without having to join again.
+    /// When the leader should replace the token: after a tenth of its lifetime. The rest of the lifetime is how long
+    /// the member may be unreachable without having to join again.
     pub fn due(&self) -> Timestamp {
         self.before_end(self.life() * 9 / 10)
     }

@@ -1,4 +1,5 @@
-//! What a schema says beyond types: bounds, name patterns, rules, and fields that only others write and read.
+//! Adds to the CRD schemas what the Rust types cannot express: bounds, name patterns, validation rules, and fields that
+//! only other programs write and read. Together these are the *limits* of a kind.
 //!
 //! Names that people write are checked by a rule (CEL) and not a pattern, because a rule can say what is wrong. An API
 //! server estimates the cost of a rule beforehand from the bounds, so each string with a rule has a `maxLength` and
@@ -91,7 +92,7 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
         }
         "DNSEndpoint" => vec![
             ("spec.endpoints.[].recordTTL", ttl),
-            // As external-dns 0.21 has them: a DNSEndpoint may be written by others and for its providers.
+            // These fields are as in external-dns 0.21, because others may write a DNSEndpoint for its providers.
             (
                 "spec.endpoints.[]",
                 json!({"properties": {

@@ -41,12 +41,12 @@ struct Kind {
     version: &'static str,
     name: &'static str,
     plural: &'static str,
-    /// Not used by Kubernetes, KubeFed or external-dns.
+    /// Short names for `kubectl`. They must not collide with those of Kubernetes, KubeFed or external-dns.
     short_names: &'static [&'static str],
     /// Description of the kind.
     description: &'static str,
     columns: &'static [Column],
-    /// `properties` beside `apiVersion`, `kind` and `metadata`, and which of them are required.
+    /// Returns the `properties` beside `apiVersion`, `kind` and `metadata`, and which of them are required.
     fields: fn() -> (Value, &'static [&'static str]),
 }
 
@@ -68,14 +68,14 @@ struct TrafficStatus<Status> {
     last_valid: internal::LastValidStatus,
 }
 
-/// A column of `kubectl get`. A path can select but not count, so counts are in the messages of conditions.
+/// A column of `kubectl get`. A JSON path can select but not count, so counts are in the messages of conditions.
 struct Column {
     name: &'static str,
     path: &'static str,
     description: &'static str,
     /// `string`, `integer` or `date`.
     kind: &'static str,
-    /// Shown with `-o wide` alone.
+    /// Shown only with `-o wide`.
     wide: bool,
 }
 

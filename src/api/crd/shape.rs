@@ -2,7 +2,8 @@
 //! field).
 //!
 //! Three things are dropped from the schema of a Rust type: defaults (an API server would write them into objects),
-//! titles, and the nullability of optional fields (KubeFed's are not nullable, except the one that the limits name).
+//! titles, and the nullability of optional fields (KubeFed's are not nullable, except for `status.region`, which
+//! `limits.rs` marks).
 
 use schemars::{JsonSchema, generate::SchemaSettings};
 use serde_json::{Map, Value};

@@ -1,8 +1,9 @@
-//! The limits of TrafficPolicies and Drains. They refuse only what the parsers in `mcdns-sources` refuse.
+//! The bounds, patterns and CEL rules in the CRD schemas of TrafficPolicies and Drains. They refuse only what the
+//! parsers in `mcdns-sources` refuse.
 //!
 //! An object that is already stored may break them, and its status must still be written. Bounds and patterns of the
-//! spec do not apply to such a write, but rules do, so [`rules`] exempts it. Items of lists have patterns where
-//! possible, because a rule for each would exceed the cost limit.
+//! spec do not apply to such a write, but rules do, so [`rules`] exempts writes of the status. Items of lists have
+//! patterns where possible, because a rule for each would exceed the cost limit.
 
 use serde_json::{Value, json};
 
