@@ -1,4 +1,4 @@
-//! One probe of one address.
+//! Makes one attempt of a health check against one address.
 
 use std::{
     collections::HashMap,
@@ -44,7 +44,7 @@ pub(crate) struct Client {
     pub(crate) redirects: HashMap<SocketAddr, SocketAddr>,
 }
 
-/// A probe that the limits allow, with everything that is the same for each attempt.
+/// A probe whose address and port the settings allow, with everything that is the same for each attempt.
 pub(crate) struct Target {
     probe: Probe,
     authority: Authority,

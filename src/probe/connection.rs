@@ -18,7 +18,7 @@ use tokio::{
 
 /// Size limit of a response's header, in bytes.
 pub(crate) const MAX_HEADER: usize = 64 << 10;
-/// Most fields in it.
+/// Most fields in a response's header.
 pub(crate) const MAX_FIELDS: usize = 1024;
 
 /// The result of one probe.
@@ -67,8 +67,8 @@ impl Failure {
         }
     }
 
-    /// Classifies an error that the kernel returned at once. The same code can mean both: "network unreachable" is local
-    /// if this server has no route, and remote if a router reports it later.
+    /// Classifies an error that the kernel returned at once. The same code can be a local or a remote failure: "network
+    /// unreachable" is local if this server has no route, and remote if a router reports it later.
     fn immediate(error: &io::Error) -> Self {
         match Errno::from_io_error(error) {
             // A target on this machine answers within the call.

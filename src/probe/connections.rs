@@ -1,4 +1,8 @@
 //! Shares the connections of probes between namespaces.
+//!
+//! The limit on open files bounds the number of connections, and one namespace with hanging backends must not use them
+//! all. So each probe belongs to a *lane*, usually its namespace. A lane gets a limited share of the connections, and
+//! waiting lanes take turns.
 
 use std::sync::Mutex;
 

@@ -6,6 +6,10 @@
 //!                                     peers ◄─ listener┘     └─ poller ◄─ peers
 //! ```
 //!
+//! In this crate, a *probe* is the repeated check of one address, and an *attempt* is one run of it. Each `Commit`, the
+//! engine's notice of what has changed, says which probes to start and stop. A `Tracker` applies the thresholds to the
+//! outcomes, and the *quorum* is a majority vote with the peers.
+//!
 //! Probes run on a dedicated thread. The process's other workers may wait for the engine, or be busy with the
 //! handshakes of untrusted clients, and either would make healthy targets time out.
 
@@ -91,7 +95,7 @@ pub enum Error {
 pub struct Prober {
     shared: Arc<Shared>,
     client: Arc<Client>,
-    /// `None` only while it is dropped.
+    /// `None` only while the prober is dropped.
     thread: Option<Runtime>,
     tasks: HashMap<ProbeId, Running>,
     /// The exchange with peers, until the first commit starts it. It waits so that the probes exist when the first
@@ -173,7 +177,8 @@ impl Prober {
         Exchange::check_files(&settings.probes)
     }
 
-    /// Starts (true) and stops (false) probes. Those that start together are spread over at most one interval.
+    /// Starts the probes that map to true, and stops the others. Those that start together are spread over at most one
+    /// interval.
     fn apply(&mut self, probes: &BTreeMap<Probe, bool>, lanes: &BTreeMap<Probe, Lane>) {
         let Some(thread) = &self.thread else { return };
         for (probe, lane) in lanes {

@@ -1,4 +1,6 @@
-//! The verdict of several vantage points on one probe.
+//! Decides by majority whether an address is healthy, so that one server with a network problem cannot remove it.
+//!
+//! A *vantage point* is a group of replicas that probe from one place (`probes.vantagePoint`), and has one vote.
 
 use std::{cmp::Ordering, sync::Arc};
 
@@ -13,7 +15,7 @@ pub(crate) fn votes<'a>(replicas: impl Iterator<Item = (&'a Arc<str>, bool)>) ->
     votes
 }
 
-/// The majority decides; on a tie, `own` does.
+/// The majority decides; on a tie, this server's `own` verdict does.
 pub(crate) fn decide(own: AddressVerdict, votes: &[Vote]) -> AddressVerdict {
     match (2 * votes.iter().filter(|vote| vote.healthy).count()).cmp(&votes.len()) {
         Ordering::Greater => AddressVerdict::Passing,

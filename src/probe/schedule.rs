@@ -1,4 +1,8 @@
 //! When the attempts of a probe start.
+//!
+//! A *probe* here is the repeated check of one address, and its *verdict* says whether the address is healthy. The
+//! verdict is *in doubt* while the latest attempts contradict it but have not reached a threshold, or while an attempt
+//! is overdue.
 
 use std::time::Duration;
 
@@ -11,12 +15,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use crate::connection::Outcome;
 
-/// Probes that are added together start within this time multiplied by their number, or within one interval if that is
-/// shorter.
+/// Spreads the starts of probes that are added together. For example, 500 probes start within 500 ms, or within one
+/// interval if that is shorter.
 const START_SPACING: Duration = Duration::from_millis(1);
 /// Most probes that start at the same instant, and so share the wake-ups of their thread.
 const BATCH: usize = 32;
-/// The longest interval before the first verdict of a probe, which a starting server waits for.
+/// The longest interval between attempts until a probe has its first verdict. A starting server waits for that verdict.
 const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the schedule needs from one probe: making attempts, and counting them towards the verdict.

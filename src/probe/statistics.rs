@@ -14,9 +14,9 @@ pub const DURATION_BOUNDS: [f64; 8] = [0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 
 pub struct Statistics {
     /// Totals of the protocols that have been used.
     pub protocols: BTreeMap<Protocol, ProtocolStatistics>,
-    /// The number of probes by their verdict after the quorum. Those without a result are pending.
+    /// The number of probes by their verdict after the vote with peers. Those without a result are pending.
     pub targets: BTreeMap<AddressVerdict, u64>,
-    /// The number of probes that would pass but for their hold-down.
+    /// The number of probes that pass again, but still count as failing because they have flapped.
     pub held_down: u64,
     /// Whether each configured peer answers, by URL.
     pub peers: BTreeMap<String, bool>,

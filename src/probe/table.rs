@@ -1,4 +1,9 @@
 //! All probes with this server's results and those of its peers. Nothing here does I/O or reads a clock.
+//!
+//! A *probe* here is the repeated check of one address. This server's own *verdict* on it comes from a `Tracker`. The
+//! *quorum* then takes a majority vote, in which each *vantage point* (a group of replicas with one
+//! `probes.vantagePoint`) has one vote. An address is *held down* if it passes again, but still counts as failing
+//! because it has flapped.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -32,7 +37,8 @@ pub(crate) struct ProbeId {
     retry_ms: Option<u32>,
 }
 
-/// A digest of the address and the check without `retryInterval`. It cannot be turned into a probe.
+/// A digest of the address and the check without `retryInterval`. Peers exchange only digests, so a peer cannot make
+/// this server probe an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 struct KeyDigest([u8; 16]);
@@ -70,7 +76,7 @@ pub(crate) struct Table {
     replicas: Vec<Replica>,
     /// Probes whose result the runtime does not have yet.
     changed: HashSet<ProbeId>,
-    /// The totals and the peers; the rest is counted on demand.
+    /// Only `protocols` and `peers` are kept here; the other statistics are counted on demand.
     pub(crate) totals: Statistics,
     /// The shortest interval among all probes, as of the last [`Table::review`].
     pub(crate) shortest_interval: Option<Duration>,
@@ -159,7 +165,7 @@ impl Table {
         self.entries.get(&id).map_or(0, |entry| entry.tracker.attempts_to_decide(&entry.probe.check, is_overdue))
     }
 
-    /// Replaces the results of one replica. Those of probes that this server runs in no variant are dropped.
+    /// Replaces the results of one replica. A result is dropped unless this server runs some variant of its probe.
     pub(crate) fn hear(&mut self, report: Report, now: Instant) {
         if report.replica == self.replica {
             return;
@@ -193,7 +199,8 @@ impl Table {
 
     /// Returns the results for peers. Probes without a decided verdict abstain.
     pub(crate) fn report(&self, now: Instant) -> Report {
-        // Releases without `retryInterval` keep the last variant, which must be the one without it.
+        // A peer whose release lacks `retryInterval` keeps only the last variant in the list. The order is reversed so
+        // that this is the variant without `retryInterval`.
         let results = self.entries.iter().rev().filter_map(|(id, entry)| {
             let age = now.saturating_duration_since(entry.probed_at?);
             Some(RawResult {

@@ -1,4 +1,8 @@
-//! This server's own verdict on one probe: thresholds, and the hold-down of flapping addresses.
+//! Derives this server's own verdict on one address from the outcomes of its probes.
+//!
+//! The verdict changes after `failureThreshold` failures or `successThreshold` passes in a row. An address that flaps
+//! is *held down*: it counts as failing for a while, even if it passes again. A *local error* means that the probe
+//! never left this server.
 
 use std::time::{Duration, Instant};
 

@@ -21,7 +21,8 @@ use tokio_rustls::TlsAcceptor;
 use super::{Context, PATH, warning};
 use crate::{Error, lock};
 
-/// How long the previous process may keep the address during a handover before that is reported.
+/// How long the previous process may keep the address while it hands over to this one. After that, the failure to bind
+/// becomes a finding.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 const BIND_PAUSE: Duration = Duration::from_millis(50);
 

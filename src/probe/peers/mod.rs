@@ -1,4 +1,5 @@
-//! The exchange of results with other servers. Each server reads from its peers; nothing can be written to one.
+//! The exchange of probe results with peers. Each server polls its peers for their results; no server can push results
+//! to another.
 
 mod credentials;
 mod listener;

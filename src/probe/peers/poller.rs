@@ -1,4 +1,4 @@
-//! Reads the results of peers.
+//! Polls the peers for their probe results. The response of a peer is called a *report*.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
