@@ -10,7 +10,7 @@ pub use mcdns_model::endpoint::DEFAULT_TTL;
 /// The default TTL of SOA records, NS records and name-server addresses, in seconds.
 pub const INFRASTRUCTURE_TTL: Ttl = 3600;
 
-/// How records become names and answers.
+/// The settings that decide how workloads become names and answers.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Namespace of Domains and KubeFedClusters; others are ignored.
@@ -23,8 +23,8 @@ pub struct Options {
     pub status_entries: StatusEntries,
     /// The addresses of the default name server `ns1.<apex>`, for zones that specify no name server.
     pub advertise: Vec<IpAddr>,
-    /// Whether the addresses of host names come only from a file. No resolver will answer later, so a host name that is
-    /// not in the file has no addresses.
+    /// Whether the addresses of load balancers' host names come only from a file. No resolver will answer later, so a
+    /// host name that is not in the file has no addresses.
     pub host_names_are_final: bool,
     /// Zones from the settings, in addition to those of Domains.
     pub zones: Vec<ZoneOptions>,
@@ -53,7 +53,7 @@ pub enum StatusEntries {
 pub struct ZoneOptions {
     /// Name of the zone.
     pub apex: OwnerName,
-    /// Its name servers; if empty, those of the static records, the Domain, or the default.
+    /// Its name servers. If this is empty, the zone uses those of its static records or of its Domain, or the default.
     pub name_servers: Vec<NameServer>,
     /// Fields of the SOA that are set.
     pub soa: SoaOptions,

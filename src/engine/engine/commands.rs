@@ -1,4 +1,8 @@
-//! Commands and probe results. Unlike the inputs in `staged.rs`, each takes effect at once.
+//! Inputs of the engine that take effect at once, such as an operator's commands and the results of probes. The inputs
+//! in `staged.rs` wait for the next update instead.
+//!
+//! An *observation* says that one object was created, changed or deleted. Replicas and operators identify a hold by its
+//! checksum.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,7 +37,7 @@ impl Engine {
     /// Replaces the dynamic records of a zone.
     pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
         let mut names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
-        // These names may be the targets of records.
+        // A workload may have one of the updated names as its target, and must then be recomputed.
         let users = self.recompute(&BTreeSet::new(), &[]);
         names.extend(users.names);
         Update {
@@ -85,7 +89,7 @@ impl Engine {
     }
 
     /// Applies the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only
-    /// because they have flapped.
+    /// because they have flapped between passing and failing.
     pub fn apply_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,
@@ -97,7 +101,7 @@ impl Engine {
         self.apply_flagged_probes(results, &flags, now)
     }
 
-    /// Like [`Engine::apply_probes`], with all flags of the results.
+    /// Like [`Engine::apply_probes`], but `flags` also says which probes were redirected to HTTPS.
     #[doc(hidden)]
     pub fn apply_flagged_probes(
         &mut self,
@@ -118,7 +122,8 @@ impl Engine {
         self.update_drains(reason)
     }
 
-    /// Records that the publishers have written the content of a checkpoint. An outdated checkpoint is ignored.
+    /// Lets a drain continue, because the publishers have written the records of the phase that `checkpoint` names. An
+    /// outdated checkpoint is ignored.
     pub fn confirm_checkpoint(
         &mut self,
         checkpoint: &DrainCheckpoint,

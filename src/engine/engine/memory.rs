@@ -1,4 +1,8 @@
-//! Saves and restores the state that must survive a restart, apart from the observed objects.
+//! Some of the engine's state, such as when a cluster became unready, cannot be recomputed from the objects. This file
+//! saves that state and restores it after a restart.
+//!
+//! A name is *contested* if objects in several namespaces ask for it (*claim* it). The namespace that had it first
+//! keeps it, and is its *holder*.
 
 use std::collections::BTreeMap;
 
@@ -32,13 +36,13 @@ pub struct Memory {
     /// does not take the name from that namespace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     owners_confirmed: bool,
-    /// The replaced load balancers that stay in use.
+    /// The replaced load balancers that stay in use until the host names of their successors resolve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     replaced: SavedReplacements,
-    /// The namespaces that may take a name back.
+    /// The namespaces that have recently lost a name, and get it back if they claim it again.
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
     former_holders: FormerNameHolders,
-    /// The recent edits of Domains that have denied served names.
+    /// The recent edits of Domains whose new rules refuse names that were served before.
     #[serde(default, skip_serializing_if = "DenyingEdits::is_empty")]
     denying_edits: DenyingEdits,
 }
@@ -51,7 +55,7 @@ impl Engine {
             holds: self.guard.memory(),
             localities: self.facts.clusters().last_localities.clone(),
             holders: self.holders().clone(),
-            // Lists that are taken from the report are not among the saved objects.
+            // Objects that this server knows only from its site's report, and not from the clusters, are not saved.
             owners_confirmed: self.layers.are_owners_confirmed() && self.facts.model().reported.lists.is_empty(),
             replaced: self.layers.save_replacements(),
             former_holders: self.former_holders().clone(),
@@ -68,7 +72,8 @@ impl Engine {
         self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);
     }
 
-    /// Restores local cordons before the first observation, so that no answer is ever computed without them.
+    /// Restores the cordons that were requested at this server's admin port. Call it before the first observation, so
+    /// that no answer is ever computed without them.
     pub fn preset_cordons(&mut self, cordons: BTreeMap<ClusterName, bool>) {
         self.facts.preset_cordons(cordons);
     }

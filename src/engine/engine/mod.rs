@@ -1,4 +1,9 @@
-//! [`Engine`] owns the deletion guard, the facts, the traffic state and the layers, and calls them in that order.
+//! [`Engine`] computes names and answers from *observations*, each of which says that one object was created, changed
+//! or deleted.
+//!
+//! It owns four parts, and calls them in this order. The deletion guard holds back mass deletions, and the *facts*
+//! store the objects, clusters and settings. The traffic state applies policies, health checks and drains. The *layers*
+//! build the names: one layer for each view, and one for all views together.
 
 mod commands;
 mod memory;
@@ -62,7 +67,7 @@ impl Engine {
         }
     }
 
-    /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
+    /// Copies the inputs that `records` need, or all. Nothing is computed until the copy is given an input.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
         // A subset is not enough if a record can depend on another record or on a DNSEndpoint.
         let records =
@@ -148,13 +153,13 @@ impl Engine {
         Inspector::new(&self.facts, self.guard(), &self.traffic, &self.layers)
     }
 
-    /// Returns the namespaces that keep contested names.
+    /// Returns which namespace keeps each name that several namespaces ask for.
     #[doc(hidden)]
     pub fn holders(&self) -> &NameHolders {
         self.layers.holders()
     }
 
-    /// Returns the namespaces that may take a name back.
+    /// Returns the namespaces that have recently lost a name, and get it back if they ask for it again.
     #[doc(hidden)]
     pub fn former_holders(&self) -> &FormerNameHolders {
         self.layers.former_holders()

@@ -1,4 +1,8 @@
-//! Inputs that take effect together with the next observations, in one update.
+//! Inputs that do not take effect at once, but in one update with the next observations (changes of objects).
+//!
+//! The leader of each site writes what it has read from the clusters into the site's *report*. Linked sites read it,
+//! and so do the site's own servers and commands for what they cannot read themselves. A *list* is all objects of one
+//! kind in one cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,7 +37,8 @@ impl Engine {
     }
 
     /// Sets whether this replica has complete data, and whether it is the leader. Returns whether the role has changed.
-    /// An engine that never had complete data only adopts the name holders that other servers have recorded.
+    /// An engine that never had complete data does not decide which namespace keeps a name that several ask for. It
+    /// only adopts what other servers have recorded.
     #[doc(hidden)]
     pub fn set_holder_role(&mut self, role: HolderRole) -> bool {
         self.layers.set_holder_role(role)
@@ -55,12 +60,14 @@ impl Engine {
         self.guard.adopt_releases(checksums);
     }
 
-    /// Sets which lists are taken from the report. That takes effect with the next observations, in one update.
+    /// Sets which lists this server takes from its site's report instead of reading them. That takes effect with the
+    /// next observations, in one update.
     pub fn substitute(&mut self, substitution: Substitution) {
         self.facts.substitute(substitution);
     }
 
-    /// Takes every list from a report, except the inventories that were read directly. CLI commands use this.
+    /// Takes every list from a report, except the lists of clusters (such as KubeFedClusters) that were read directly.
+    /// CLI commands use this.
     pub fn substitute_all(&mut self, report: Arc<SiteReport>) {
         self.facts.substitute_all(report);
     }
@@ -76,7 +83,8 @@ impl Engine {
         self.traffic.set_reported_status(name, status);
     }
 
-    /// Sets this server's role in failbacks. Returns whether that needs an update.
+    /// Sets whether this server decides on failbacks as the leader, follows a leader, or does neither. Returns whether
+    /// that needs an update.
     pub fn set_failback_role(&mut self, role: FailbackRole, now: Timestamp) -> bool {
         self.traffic.set_failback_role(role, now)
     }
@@ -101,7 +109,7 @@ impl Engine {
         self.traffic.set_shared_drains(shared)
     }
 
-    /// Sets what other sites contribute, and the entries that have changed.
+    /// Sets what other sites contribute. `entries` has what they report about each object for which that has changed.
     pub fn set_remote(&mut self, remote: Remote, entries: impl IntoIterator<Item = (ObjectKey, Vec<RemoteEntry>)>) {
         if remote.holds != self.facts.model().reported.remote.holds {
             self.guard.note_remote_change();

@@ -1,4 +1,8 @@
-//! One step, from observations to an update. Its cost is proportional to what changed.
+//! One *step* of the engine: it takes observations (objects that were created, changed or deleted), and returns an
+//! update that says which answers changed. Its cost is proportional to what changed.
+//!
+//! The deletion guard filters the observations, and the *facts* store them. What depends on them is marked as
+//! *touched*, and only that is recomputed by the *layers*, which build the names of each view.
 //!
 //! ```text
 //!   guard ─► facts ─► traffic ─► touched ─┬─ Domain, new level ──► everything
@@ -26,7 +30,8 @@ impl Engine {
     /// Applies observations and returns what changed; an empty slice only lets time pass. Without a clock (`now` is
     /// none), every grace period counts as over.
     ///
-    /// Every observed cluster counts as reported by its inventory; see [`Engine::apply`].
+    /// Every observed cluster counts as freshly read from the object that lists it, such as its KubeFedCluster. That
+    /// ends a cordon from the admin port; [`Engine::apply`] lets the caller say which clusters were read.
     pub fn load(&mut self, observations: &[Observation], now: Option<Timestamp>) -> Update {
         self.apply(observations, &InventoryReport::of(observations), now)
     }
@@ -45,7 +50,7 @@ impl Engine {
         if self.facts.repack_if_grown() {
             self.layers.repack();
         }
-        // A record's precedence changes when its deletion is held, and when its object returns.
+        // A record's precedence in name conflicts changes when its deletion is held, and when its object returns.
         let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
         touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
         self.traffic.set_held_policies(self.guard.take_policy_changes());
@@ -91,7 +96,7 @@ impl Engine {
         deadlines.into_iter().flatten().min()
     }
 
-    /// Notes that the clock has stepped by `millis`, so that drains and failback delays take as long as without it.
+    /// Notes that the wall clock has jumped by `millis`, so that drains and failback delays keep their real duration.
     pub fn step_clock(&mut self, millis: i64, now: Timestamp) -> Update {
         // `set_clock` detects how far the time is behind the last observation, and shifts by that part itself.
         let visible = self.facts.now().map_or(0, |before| now.0.saturating_sub(before.0).min(0));
@@ -108,7 +113,8 @@ impl Engine {
         true
     }
 
-    /// Stores the observations and runs the adapters. Returns what must be recomputed, and the events that caused that.
+    /// Stores the observations, and derives the names and addresses of workloads from them. Returns what must be
+    /// recomputed, and the events that caused that.
     fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, BatchEvents) {
         let mut events = self.layers.collect_events();
         let mut touched = self.facts.store(accepted, |observation, touched| match touched {
@@ -119,7 +125,8 @@ impl Engine {
         (touched, events.finish(derived, accepted, &self.facts))
     }
 
-    /// Lets the guard hold or release earlier versions of Domains. Returns whether any version has changed.
+    /// Lets the guard keep or drop the earlier version of a Domain whose edit would remove most of its names. Returns
+    /// whether any Domain or kept version has changed.
     fn review_domains(&mut self, touched: &BTreeSet<Touched>) -> bool {
         let is_touched = touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
         let Some(held) = self.guard.review_edits(&self.facts, self.layers.previous_names(), is_touched) else {
@@ -129,8 +136,8 @@ impl Engine {
         true
     }
 
-    /// Drops the local cordons of the clusters that the host reports now, unless their deletion is held. Returns
-    /// whether there were any.
+    /// Drops the cordons from the admin port for the clusters that were just read from the host, unless their deletion
+    /// is held. Returns whether there were any.
     fn overrule_cordons(&mut self, report: &InventoryReport) -> bool {
         let requested = self.facts.asked_cordons().keys().filter(|cluster| report.reported.contains(*cluster));
         let overruled: BTreeSet<_> =

@@ -1,4 +1,5 @@
-//! Describes the steps that no edit of an object explains, for the log and the history.
+//! Answers can change although nobody has edited an object, for example when a grace period ends or a policy fails
+//! over. This file describes such changes for the log and the history.
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
@@ -9,7 +10,7 @@ use crate::{
     traffic::{Traffic, TrafficEventKind},
 };
 
-/// Names the withdrawn clusters among those that have changed.
+/// Names those of the `changed` clusters that have left the answers because they stayed unready.
 pub(super) fn of_clusters(changed: &[ClusterName], facts: &Facts) -> Option<String> {
     let states = &facts.clusters().states;
     let lost = join(
@@ -20,7 +21,7 @@ pub(super) fn of_clusters(changed: &[ClusterName], facts: &Facts) -> Option<Stri
     (!lost.is_empty()).then(|| format!("{lost} stayed unready for the grace period"))
 }
 
-/// Compares a new status of a policy with the stored one.
+/// Describes the failover, failback or change of health that a policy's new status shows against the stored one.
 pub(super) fn of_status(observation: &Observation, facts: &Facts) -> Option<String> {
     let Resource::PolicyStatus(status) = &observation.object.as_ref()?.resource else { return None };
     let policy = observation.key.namespaced_name();

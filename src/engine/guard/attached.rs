@@ -1,4 +1,6 @@
-//! Deletions of policies, drains and other attached resources.
+//! Decides when the deletion guard lets a deleted policy, drain or similar resource go.
+//!
+//! A deletion *settles* while the guard waits for further deletions, in order to judge them together.
 //!
 //! Each such resource is *attached* to other objects, its *owners*: for example, a TrafficPolicy to its records, and a
 //! Drain to its KubeFedCluster. A deleted resource stays in effect while an owner is settling or held. Otherwise a host
@@ -34,14 +36,16 @@ impl Holds {
         self.transient.deferred.entry(key.clone()).or_insert(wait);
     }
 
-    /// Defers the policies and drains of recovered and adopted holds, whose deletion this process has not seen.
+    /// Defers the policies and drains of recovered and adopted holds, whose deletion this process has not seen. Such
+    /// holds come from the state directory or from another replica.
     pub(super) fn defer_held(&mut self) {
         for key in self.held.iter().filter(|((_, kind), _)| kind.is_traffic()).flat_map(|(_, hold)| &*hold.keys) {
             self.transient.deferred.entry(key.clone()).or_default();
         }
     }
 
-    /// Finds the policies that are held, alone or with an owner. During a restore they keep their rank, as records do.
+    /// Finds the policies that are held, alone or with an owner. These lose conflicts with existing policies, except
+    /// during a restore from a backup, when they may still return.
     pub(super) fn review_held_policies(&mut self) {
         let held = self.transient.deferred.iter().filter(|(key, wait)| {
             key.kind == ResourceKind::TrafficPolicy
@@ -113,7 +117,7 @@ pub(super) fn owners(key: &ObjectKey, model: &Model, system_namespace: &Arc<str>
 }
 
 /// Returns the objects that keep the target of a policy in the answers. A discovered workload has no record object, so
-/// these are the objects that export it, their clusters and its Domains.
+/// these are the objects that supply its addresses, their clusters and its Domains.
 fn record_owners(target: &RecordId, model: &Model, system_namespace: &Arc<str>) -> Vec<ObjectKey> {
     if let Some(object) = target.object_key() {
         return vec![object];

@@ -1,4 +1,5 @@
-//! The rule for objects that are read for discovery.
+//! Decides whether the deletion guard holds a deletion of objects that are read for discovery, such as Services, routes
+//! and Gateways.
 //!
 //! Most Services and EndpointSlices of a cluster produce no DNS name, while all names may depend on one Gateway. So the
 //! rule counts *users*: objects that produce names, and that are deleted or depend on a deleted object.
@@ -36,8 +37,8 @@ impl<'a> DraftModel<'a> {
         guard.is_most(affected, total).then_some(if guard.is_many(own) { HoldReason::Many } else { HoldReason::Needed })
     }
 
-    /// Counts the users that the deletion affects. A Service is affected only if it loses all its EndpointSlices, and a
-    /// user of the Node list only if all Nodes are deleted.
+    /// Counts the users that the deletion affects. A Service is affected only if it loses all its EndpointSlices, and
+    /// an object that uses the addresses of all Nodes only if all Nodes are deleted.
     pub(super) fn affected(&self, group: &ObjectGroup, deleted: &BTreeSet<&ObjectKey>) -> usize {
         let created = self.created().filter(|(key, _)| group_of(key) == *group);
         let renewed: BTreeSet<_> =
@@ -100,7 +101,7 @@ impl<'a> DraftModel<'a> {
         })
     }
 
-    /// True for the first batch with discovered objects, whose users are not known yet.
+    /// True for the first batch of changes with discovered objects, whose users are not known yet.
     pub(super) fn starts_discovery(&self) -> bool {
         self.discovery.max_users() == 0 && self.created().any(|(key, _)| key.kind.is_discovered())
     }

@@ -1,4 +1,6 @@
-//! Holds the previous version of a Domain whose edit would remove most of its names.
+//! One edit of a Domain, such as a typo in its zone or in `allowedNamespaces`, can remove most of its names. The
+//! deletion guard then *holds* the previous version of the Domain: it keeps serving that version's names until an
+//! operator undoes or releases the edit.
 //!
 //! The edit itself applies at once, and the Domain serves the names of its current and all its held versions. A further
 //! edit can add another held version. Returning to a held version undoes the later edits, so the names that they added
@@ -57,8 +59,8 @@ impl HeldVersion {
 }
 
 impl Guard {
-    /// Compares the stored Domains with those of the previous step. `names` must still have the names of that step.
-    /// Returns the held versions, oldest first, if they differ from those in `facts`.
+    /// Compares the stored Domains with those of the engine's previous update. `names` must still have the names of
+    /// that update. Returns the held versions, oldest first, if they differ from those in `facts`.
     pub(crate) fn review_edits(
         &mut self,
         facts: &Facts,

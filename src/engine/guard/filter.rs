@@ -1,4 +1,9 @@
-//! Turns a batch of observations into those that take effect now.
+//! The main pass of the deletion guard. It takes a batch of *observations* (objects that were created, changed or
+//! deleted), and returns those that take effect now.
+//!
+//! A deletion in the host first *settles*: it waits for further deletions, and is judged together with them as one
+//! *series*. Objects are counted and held by *group*, which is one kind in one cluster. *Attached* resources, such as
+//! policies and drains, stay in effect as long as the objects that they refer to.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -82,7 +87,7 @@ fn cause_order(key: &ObjectKey) -> (bool, &Scope, ResourceKind) {
 }
 
 impl Holds {
-    /// Accepts everything except guarded deletions, and returns those.
+    /// Accepts everything except the deletions that the guard must judge, and returns those.
     fn split_off_deletions(
         &mut self,
         batch: &[Observation],
@@ -132,8 +137,8 @@ impl Holds {
         deletions
     }
 
-    /// Takes an object that exists again out of its hold. The other objects of that hold get a deadline, which each
-    /// further return extends.
+    /// Takes an object that exists again out of its hold. The other objects of that hold get a deadline for their
+    /// removal, which each further return extends.
     fn note_arrival(&mut self, observation: &Observation, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         let key = &observation.key;
         let until = Some(now.map_or(Timestamp(i64::MIN), mcdns_model::hold::return_deadline));
@@ -193,8 +198,8 @@ impl Holds {
         }
     }
 
-    /// Takes the deletions that wait for a restore or for another site out of `deletions`, and adds those whose wait is
-    /// over.
+    /// Takes the deletions that wait for a restore from a backup or for another site out of `deletions`, and adds those
+    /// whose wait is over.
     fn postpone(&mut self, deletions: &mut Deletions) {
         let is_postponed = |key: &ObjectKey| {
             self.restores.host.is_none() && self.restores.covers(key) || self.transient.settling_elsewhere.contains(key)
@@ -224,7 +229,7 @@ impl Holds {
                 draft.remove(keys);
                 continue;
             }
-            // A cordoned cluster is in no answer, so it need not wait unless it is the last.
+            // A cordoned cluster is in no answer, so its deletion need not wait unless it is the last cluster.
             if group.1 == ResourceKind::Cluster
                 && !has_lost_crd
                 && !self.is_exhausted(&group, settling + keys.len(), draft)

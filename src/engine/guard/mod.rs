@@ -10,8 +10,9 @@
 //!                                              └─ some return ─ no more for a minute ► removed
 //! ```
 //!
-//! Settling and held objects stay in the model, so no answer changes until a deletion is final. The objects of a member
-//! are held and removed with its KubeFedCluster.
+//! Settling and held objects stay in the engine's store of objects, so no answer changes until a deletion is final. The
+//! objects of a member are held and removed with its KubeFedCluster. The engine works in *steps*, and each step passes
+//! one *batch* of changed objects through the guard.
 //!
 //! | File | Job |
 //! |---|---|
@@ -65,12 +66,12 @@ use crate::{facts::Facts, store::DomainVersion};
 /// Annotation that releases a hold.
 pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
 
-/// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
+/// One kind in one cluster. The DNSEndpoints of all API groups count as one kind, [`ENDPOINTS`].
 type ObjectGroup = (Scope, ResourceKind);
 
 const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
 
-/// The number of guarded objects in each group, including settling and held ones.
+/// The number of objects that the guard counts in each group, including settling and held ones.
 type GroupCounts = BTreeMap<ObjectGroup, usize>;
 
 /// The state of the deletion guard.
@@ -94,7 +95,7 @@ pub struct GuardReader<'a> {
 
 /// Tells the guard which names the previous step had. Objects without names do not count towards a hold.
 pub(crate) trait PreviousNames {
-    /// Whether a record exists and claims no name.
+    /// Whether a record exists and asks for no name.
     fn has_no_claims(&self, record: &RecordId) -> bool;
     /// Whether a DNSEndpoint exists and none of its entries was admitted.
     fn has_no_names(&self, endpoint: &EndpointId) -> bool;
@@ -127,7 +128,7 @@ impl Guard {
         GuardReader { holds: &self.holds, counts: &self.counts, facts }
     }
 
-    /// Copies the held versions of Domains. All other held objects are part of the facts.
+    /// Copies the held versions of Domains. All other held objects are in `Facts`, which is copied separately.
     pub(crate) fn copy_for_simulation(&self) -> Self {
         Self { holds: Holds { versions: self.holds.versions.clone(), ..Holds::default() }, ..Self::default() }
     }
@@ -154,12 +155,12 @@ impl Guard {
         self.holds.next_deadline()
     }
 
-    /// Moves all deadlines along with a step of the clock.
+    /// Moves all deadlines along with a jump of the wall clock.
     pub(crate) fn shift(&mut self, millis: i64) {
         self.holds.deadlines_mut().for_each(|time| time.0 = time.0.saturating_add(millis));
     }
 
-    /// Takes the records that the last batch put on hold. They now rank last among the claimants of a name.
+    /// Takes the records that the last batch put on hold. They now lose every name conflict with an existing record.
     pub(crate) fn take_newly_held(&mut self) -> Vec<RecordId> {
         std::mem::take(&mut self.holds.transient.newly_held)
     }
@@ -236,7 +237,8 @@ pub struct Holds {
 struct TransientState {
     thresholds: DeletionGuard,
     series: BTreeMap<ObjectGroup, DeletionSeries>,
-    /// The end of each hold's window. Until then, deletions in any namespace count together with the hold.
+    /// When `deletionGuard.window` ends for each hold. Until then, deletions in any namespace count together with the
+    /// hold. Later, a hold of one namespace's objects no longer affects other namespaces.
     open_until: BTreeMap<ObjectGroup, Timestamp>,
     restored: RestoredObjects,
     /// Deletions that begin to settle once their namespace is restored, or another site has decided on them.
@@ -247,7 +249,8 @@ struct TransientState {
     confirmed: BTreeSet<ObjectKey>,
     /// For the next batch: the objects that another site holds.
     held_elsewhere: BTreeSet<ObjectKey>,
-    /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
+    /// Deleted policies, drains and statuses that are still in effect, each with the end of its wait for further
+    /// deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// The objects in effect whose copy in this host vanished with its CRD. Another site may still have a copy.
     without_crd: BTreeSet<ObjectKey>,
@@ -289,7 +292,7 @@ enum HoldReason {
     /// record.
     #[serde(rename = "withCluster")]
     Carried,
-    /// KubeFedClusters that were settling when an older version stored them.
+    /// KubeFedClusters that were settling when an older version of mcdns stored them.
     Leaving,
 }
 

@@ -1,9 +1,10 @@
 //! Preserves two values that a restore from a backup resets: the age of an object, which decides name conflicts, and
 //! the locality that an operator has written to the status of a KubeFedCluster.
 //!
-//! The leader writes both values next to the shared holds, where tenants cannot write and a backup includes them. A
-//! restored object gets its values from there or, failing that, from the version that this replica still has. So a
-//! tenant who forges the label of a restore gains at most the age that the same object once had.
+//! The leader writes both values next to the holds that replicas share in a `ConfigMap`, where tenants cannot write and
+//! a backup includes them. A restored object gets its values from there or, failing that, from the version that this
+//! replica still has. So a tenant who forges the label that Velero puts on restored objects gains at most the age that
+//! the same object once had.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,7 +68,7 @@ impl RestoredObjects {
         }
     }
 
-    /// Corrects the restored objects of a batch, and adds the known ones that need a correction.
+    /// Corrects the restored objects in `accepted`, and adds to it the objects restored earlier that need a correction.
     pub(super) fn apply(&mut self, accepted: &mut Vec<Observation>, model: &Model) {
         let has_changed = std::mem::take(&mut self.has_changed);
         if self.restored.is_empty() {
@@ -142,7 +143,7 @@ impl GuardReader<'_> {
     }
 }
 
-/// Writes the ages as a list, in the order that the binary search of earlier releases expects.
+/// Writes the ages as a list, in the order that the binary search of earlier mcdns versions expects.
 fn write_ages<S: Serializer>(ages: &BTreeMap<ObjectKey, Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
     let mut ages: Vec<_> = ages.iter().collect();
     ages.sort_by_cached_key(|(key, _)| stored::order(key));

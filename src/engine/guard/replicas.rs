@@ -1,4 +1,5 @@
-//! Agreement between replicas.
+//! Lets the replicas of a site agree on which deletions are held, and which holds were released. A checksum identifies
+//! each hold.
 //!
 //! A replica that did not see a deletion cannot know the deleted objects. So replicas exchange their holds with the
 //! objects in them, and the checksums that were released. A hold that is missing from the exchange is not released:
@@ -52,7 +53,7 @@ pub struct SharedHolds {
     holders: NameHolders,
     #[serde(default, rename = "formerHolders", skip_serializing_if = "NameHolders::is_empty")]
     former_holders: FormerNameHolders,
-    /// The holds of policies and drains. In `holds`, an older release would take them for a hold of DNSEndpoints.
+    /// The holds of policies and drains. In `holds`, an older mcdns version would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<SharedHold>,
 }
@@ -115,15 +116,18 @@ impl SharedHolds {
         self
     }
 
-    /// Adds a follower's `own` holders for the names that have no holder yet. Entries that the follower has `offered`
-    /// before are skipped, so that it does not keep adding what the leader removes.
+    /// Adds a follower's `own` holders for the names that have no holder yet. A *holder* is the namespace that keeps a
+    /// name that several namespaces ask for.
+    ///
+    /// Entries that the follower has `offered` before are skipped, so that it does not keep adding what the leader
+    /// removes.
     #[doc(hidden)]
     #[must_use]
     pub fn with_new_holders(self, own: &NameHolders, offered: &NameHolders) -> Self {
         Self { holders: NameHolders::new(self.holders.entries().chain(own.difference(offered))), ..self }
     }
 
-    /// The namespaces that keep contested names.
+    /// Which namespace keeps each name that several namespaces ask for.
     #[doc(hidden)]
     pub fn holders(&self) -> &NameHolders {
         &self.holders
@@ -171,7 +175,8 @@ impl Guard {
 
 impl GuardReader<'_> {
     /// The holds and releases of this replica. Objects from files are left out, because each replica has its own files.
-    /// `ranked` are the objects whose age decides a conflict.
+    /// `ranked` are the objects whose age decides a conflict; their ages are shared so that a restore from a backup can
+    /// keep them.
     pub(crate) fn shared_holds(
         &self,
         records: &dyn HeldRecords,
@@ -306,8 +311,8 @@ impl Holds {
         }
     }
 
-    /// Holds the given objects that are missing, settling or deferred here. An object that exists is skipped: either it
-    /// has returned, or this replica has not seen its deletion yet.
+    /// Holds the given objects that are missing here, or whose deletion is still waiting here. An object that exists is
+    /// skipped: either it has returned, or this replica has not seen its deletion yet.
     fn hold_missing(
         &mut self,
         objects: impl Iterator<Item = Observation>,

@@ -1,4 +1,8 @@
-//! Findings, conditions and lists of holds.
+//! Tells operators what the deletion guard holds and how to release it: as findings, as `Held` conditions and as a list
+//! of holds.
+//!
+//! A deletion *settles* while the guard waits for further deletions, in order to judge them together. An edit of a
+//! Domain that would remove most of its names is held too.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -157,7 +161,8 @@ impl<'a> GuardReader<'a> {
         conditions
     }
 
-    /// Returns a finding for each hold and restore. The subject of a hold in a member is its KubeFedCluster.
+    /// Returns a finding for each hold, and for each restore from a backup that is in progress. The subject of a hold
+    /// in a member is its KubeFedCluster.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
         let model = self.facts.model();
         let system_namespace = &self.facts.options().system_namespace;
@@ -239,7 +244,7 @@ fn message(group: &ObjectGroup, hold: &Hold) -> String {
 
 /// How to release a hold: by annotating this object, if there is one, or by command.
 fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> String {
-    // A cluster of another inventory has no KubeFedCluster to annotate.
+    // A cluster that another system lists, such as Argo CD, has no KubeFedCluster to annotate.
     let can_annotate = |key: &&ObjectKey| {
         let fact = model.host_object(key).map(|object| &object.resource);
         !matches!(fact, Some(Resource::Cluster(fact)) if fact.inventory.is_some())

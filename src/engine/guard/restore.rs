@@ -1,10 +1,11 @@
-//! A restore of the host from a backup.
+//! Keeps the deletion guard from removing objects while the host is being restored from a backup.
 //!
 //! Velero creates objects one at a time, so for a while the host is neither empty nor complete. The only sign that it
 //! has finished is that no more objects arrive. Until then, deletions wait and holds do not expire.
 //!
-//! Anyone who may create a record can set Velero's label. So a restore concerns only the namespace of its objects,
-//! unless that is the system namespace, and it ends after [`LIMIT_SECONDS`] at the latest.
+//! A restore is recognized by the label that Velero puts on each object, and anyone who may create a record object can
+//! set that label. So a restore concerns only the namespace of its objects, unless that is the system namespace, and it
+//! ends after [`LIMIT_SECONDS`] at the latest.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +44,7 @@ pub(super) struct Restore {
     name: Arc<str>,
     /// When the restore ends, unless more objects arrive.
     until: Timestamp,
-    /// When the restore ends at the latest; `None` in the state that an earlier release has stored.
+    /// When the restore ends at the latest; `None` in the state that an earlier mcdns version has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     limit: Option<Timestamp>,
     /// Whether this replica knew no names before the restore, and so has only those restored so far.
@@ -75,7 +76,8 @@ impl GuardReader<'_> {
 }
 
 impl Holds {
-    /// Starts or extends the restore that has created an object. Call it before the batch is accepted.
+    /// Starts or extends the restore that has created an object. Call it before the guard accepts the changes that came
+    /// with that object.
     pub(super) fn note_restored(&mut self, restored: &Restored, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         let Some((created, now)) = restored.created.zip(now) else { return };
         let until = created.min(now).plus_seconds(QUIET_SECONDS);
@@ -112,7 +114,7 @@ impl Holds {
         self.rerank_deleted_records();
     }
 
-    /// Ends the restores that are released, or have been quiet for long enough.
+    /// Ends the restores that an operator has released with `mcdns release`, or that have been quiet for long enough.
     pub(super) fn end_restores(&mut self, now: Option<Timestamp>) {
         let is_over = |restore: &mut Restore| {
             now.is_none_or(|now| restore.until <= now) || self.released.contains(&restore_checksum(&restore.name))

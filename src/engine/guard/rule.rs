@@ -1,4 +1,7 @@
-//! Which objects count, and whether a deletion is held.
+//! Decides whether the deletion guard holds a deletion. It does if most objects of a *group* (one kind in one cluster)
+//! are deleted at once, or if many objects depend on the deleted ones, as records depend on their Domain.
+//!
+//! A deletion *settles* while the guard waits for further deletions, in order to judge them together.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -50,7 +53,7 @@ impl DeletionGuard {
     }
 }
 
-/// The model as it will be once the observations accepted so far are applied.
+/// The engine's objects as they will be once the changes that the guard has accepted so far are applied.
 pub(super) struct DraftModel<'a> {
     pub(super) model: &'a Model,
     pub(super) discovery: &'a Discovery,
@@ -73,7 +76,7 @@ pub(super) struct Deletion<'a> {
     pub(super) held: &'a BTreeSet<ObjectKey>,
     /// Held objects of another namespace, which count neither as deleted nor as existing.
     pub(super) apart: &'a BTreeSet<ObjectKey>,
-    /// How many objects were removed earlier in the same series.
+    /// How many objects were removed by earlier deletions that count together with this one.
     pub(super) removed: usize,
 }
 
@@ -134,7 +137,8 @@ impl<'a> DraftModel<'a> {
         self.accepted.push(observation);
     }
 
-    /// Removes objects. Policies and drains may have a held owner, so [`super::Holds::remove_unattached`] removes them.
+    /// Removes objects. A policy or a drain must stay while an object that it refers to is held, so only
+    /// [`super::Holds::remove_unattached`] removes them.
     pub(super) fn remove(&mut self, keys: impl IntoIterator<Item = ObjectKey>) {
         for key in keys {
             if key.kind.is_traffic() {
@@ -151,7 +155,8 @@ impl<'a> DraftModel<'a> {
             ResourceKind::Domain | ResourceKind::Cluster | ResourceKind::Drain => {
                 key.namespace == *self.system_namespace
             }
-            // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
+            // The external-dns webhook has a deletion guard of its own, and acknowledges a deletion only once it is
+            // served.
             ResourceKind::DnsEndpoint(_) => key.endpoint().is_some_and(|id| !id.is_from_webhook(self.system_namespace)),
             kind => !kind.is_companion() && key.scope != Scope::World,
         }

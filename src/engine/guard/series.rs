@@ -1,4 +1,5 @@
-//! Groups deletions in the host.
+//! Groups the deletions in the host that follow each other closely into a *series*, which the deletion guard judges as
+//! one deletion.
 //!
 //! A watch reports each deletion separately, even if one command deletes everything. So a deletion *settles*: it waits
 //! for more to follow, and the guard then compares all of them with its thresholds.

@@ -1,4 +1,7 @@
-//! Exchanges host objects and decisions about deletions with linked sites.
+//! The deletion guard's side of linked sites. The sites share objects of their hosts, such as Domains and policies, so
+//! they must also agree on whether the deletion of such an object is held or final.
+//!
+//! A deletion *settles* while the guard waits for further deletions, in order to judge them together.
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! The form of [`Holds`] in the state directory.
+//! The form in which the deletion guard's [`Holds`] are saved in the state directory, so that they survive a restart.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -16,7 +16,7 @@ pub(super) struct StoredHolds {
     left: BTreeSet<ClusterName>,
     #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
     versions: Vec<HeldVersion>,
-    /// The holds of policies and drains. In `held`, an older release would take them for a hold of DNSEndpoints.
+    /// The holds of policies and drains. In `held`, an older mcdns version would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<StoredHold>,
     #[serde(flatten)]

@@ -1,7 +1,8 @@
-//! Holds on the objects of one application namespace.
+//! Keeps a hold on the objects of one application namespace from holding the deletions of other namespaces.
 //!
-//! Such a hold is probably a team's own clean-up. So it only warns the operators, and once the guard's window has
-//! passed, the deletions of other namespaces are judged as if the held objects did not exist.
+//! Such a hold is probably a team's own clean-up. So its finding is only a warning. Deletions that follow within
+//! `deletionGuard.window` (the hold's *window*) still count together with it. After that, the deletions of other
+//! namespaces are judged as if the held objects did not exist.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,9 +23,9 @@ impl Holds {
         only_namespace(&hold.keys, system_namespace)
     }
 
-    /// If one namespace has the group's hold, takes the objects of other namespaces out of `keys` and returns them,
-    /// unless their deletion would be held on its own. `keys` were deleted at the time `at`, after `removed` other
-    /// objects of the same series.
+    /// If all held objects of `group` (one kind in one cluster) are in one namespace, takes the objects of other
+    /// namespaces out of `keys` and returns them, unless their deletion would be held on its own. `keys` were deleted
+    /// at the time `at`, shortly after `removed` other objects, which count with them.
     pub(super) fn split_off_other_teams(
         &self,
         group: &ObjectGroup,

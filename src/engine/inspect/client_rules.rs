@@ -1,4 +1,5 @@
-//! The findings about `spec.clientRules`, and the rule that a client gets.
+//! A client rule (`spec.clientRules` of a TrafficPolicy) gives certain clients, such as those of one country, a subset
+//! of the pools. This file reports the rules that cannot serve their clients, and explains which rule a client gets.
 
 use std::{collections::BTreeMap, net::IpAddr};
 

@@ -1,4 +1,5 @@
-//! Findings about the `clients` settings.
+//! The `clients` settings say where clients and regions are, so that a policy can answer with the nearest pool. This
+//! file warns of unknown names and missing coordinates in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

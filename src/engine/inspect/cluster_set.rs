@@ -1,4 +1,7 @@
-//! Findings and hints about the zone of `sources.clusterSet`.
+//! Findings and hints about the zone of `sources.clusterSet`, such as `clusterset.local` of Multi-Cluster Services.
+//!
+//! Clients in each cluster get answers from that cluster's ServiceImports. All other clients get those of the *default
+//! cluster*, which the setting names.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{

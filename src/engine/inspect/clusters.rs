@@ -1,4 +1,5 @@
-//! Findings about clusters. Their help refers to the inventory that lists the cluster, such as KubeFed or Argo CD.
+//! Findings about clusters that are unready, cordoned, unread or without a region. Their help refers to the
+//! *inventory*: the system that lists the cluster, such as KubeFed or Argo CD.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +53,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Reports the clusters of ErieCanal or FSM that are known only from imports, or that no cluster is read at all.
+    /// Warns of each cluster of ErieCanal or FSM whose ServiceExports are known only from ServiceImports elsewhere. If
+    /// none of their clusters is read at all, returns one warning about that instead.
     fn unread_exports(&self) -> Vec<Diagnostic> {
         let model = self.facts.model();
         let states = &self.facts.clusters().states;
@@ -104,8 +106,11 @@ impl Inspector<'_> {
             .help(help)
     }
 
-    /// Returns `None` if a member is read, or the host reports on all its records. Otherwise returns how many records
-    /// lack a report, which is 0 if the host reports nothing at all about it.
+    /// Counts the records for which nothing is known about a member. Statuses in the host, such as a
+    /// FederatedServiceStatus, can replace reading the member.
+    ///
+    /// Returns `None` if the member is read, or if such statuses or the site's report cover it. Returns 0 if nothing at
+    /// all is known about the member.
     fn unread_records(&self, name: &ClusterName, state: &ClusterState, is_reported: bool) -> Option<usize> {
         if state.observed {
             return None;

@@ -1,4 +1,5 @@
-//! Findings about names that several objects claim.
+//! Several objects may *claim* (ask for) the same DNS name, and only one gets it. This file tells the others who has
+//! the name, and what to do about it.
 
 use std::collections::BTreeSet;
 
@@ -93,9 +94,9 @@ impl Inspector<'_> {
         })
     }
 
-    /// Whether `claimant` shares a name with `winner` instead of conflicting with it. It does if `winner` leads their
-    /// shared host. It also does if its rules allow sharing, both are in one namespace, and `winner` already has all
-    /// the addresses of `claimant` at that name.
+    /// Whether `claimant` shares a name with `winner` instead of conflicting with it. It does if both serve one host
+    /// name together, and `winner` answers for both. It also does if the source of `claimant` allows sharing, both are
+    /// in one namespace, and `winner` already has all the addresses of `claimant` at that name.
     fn shares(&self, claimant: &Claimant, winner: &Claimant, name: &OwnerName) -> bool {
         let key = claimant.key();
         let winner = winner.key();

@@ -1,4 +1,5 @@
-//! Hints about discovered workloads, which have no object and no status in the host.
+//! A discovered workload has no object and no status in the host that could say why its name is missing. This file
+//! gives `mcdns explain` hints about that.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -14,7 +15,8 @@ use super::Inspector;
 const MAX_HINTS: usize = 10;
 
 impl Inspector<'_> {
-    /// Returns the unread workload whose last written DNSEndpoint supplies a name.
+    /// Returns the workload that a name belongs to, if its members have not been read and the name is served from the
+    /// DNSEndpoint that mcdns last wrote for it.
     pub(super) fn stand_in_at(&self, name: &OwnerName) -> Option<WorkloadRef> {
         let text = name.to_string();
         let mut all = self.layer.model().stand_ins();
@@ -78,7 +80,8 @@ impl Inspector<'_> {
     }
 }
 
-/// Describes the object that a source needs in order to publish a name with levels or, without `has_levels`, a host.
+/// Describes the object that a source needs in order to publish a name with levels or, without `has_levels`, a host
+/// name.
 fn requirement(source: SourceKind, has_levels: bool) -> Option<String> {
     let labelled = |kind| format!("{kind} with the label {PUBLISH_LABEL}=true");
     let what = match (source, has_levels) {

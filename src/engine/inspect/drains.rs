@@ -28,7 +28,7 @@ pub struct DrainReport {
     pub object: Option<Arc<Object>>,
     /// The status that the leader is to write now; `None` while the drain cannot start.
     pub status: Option<DrainStatus>,
-    /// Accepted and Drained.
+    /// The conditions `Accepted` and `Drained`.
     pub conditions: Vec<RecordCondition>,
     /// The records that are in the drained cluster, each with the effect of the drain on it.
     pub records: Vec<(RecordId, DrainEffect)>,
@@ -69,7 +69,8 @@ impl Inspector<'_> {
             return self.traffic.next_status(self.layers.drain_inputs(self.facts), state, Some(now));
         };
         let mut facts = DrainFacts { confirmation: confirmation.map(|one| (one, now)), ..state.facts() };
-        // A partitioned site finds no healthy destination. If it paused, the move would later restart at all sites.
+        // A site that is cut off from the others finds no healthy destination. It must not pause a drain that has
+        // already moved its traffic, or the move would later restart at all sites.
         facts.any_moves |= current.phase.is_withdrawn();
         Some(state.spec.advance(current.observed_generation, Some(current), &facts, now))
     }

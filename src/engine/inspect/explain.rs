@@ -49,6 +49,7 @@ pub struct RecordExplanation {
     pub origin: Option<String>,
     /// Role of the name in the record: `global level`, `region level us-east-2`, …
     pub role: String,
+    // A "climb" is the CNAME from a level without targets to the level above.
     /// What the record holds there: addresses, a climb to another name, or nothing.
     pub holds: String,
     /// Conditions as `Type=Status Reason: message`.
@@ -330,7 +331,8 @@ impl Inspector<'_> {
             .map(|one| self.explain_cluster(one, &coverage, &key, &computed, written.is_some()))
             .collect();
         let state = self.layer.records().get(&key);
-        // This server's answers take precedence over the zone's content.
+        // If a policy or a drain chooses this server's answers for each query, describe those and not the plain
+        // records.
         let is_steered = !traffic.is_plain() && self.steered_answers(name, &coverage, &computed).is_some();
         let holds = match state.and_then(|state| state.wanted(name)) {
             _ if is_steered => {
@@ -403,7 +405,7 @@ impl Inspector<'_> {
         self.layer.records().get(&key)?.global_of(name).cloned()
     }
 
-    /// Returns the template of a record whose names have levels.
+    /// Returns the parts from which a record's level names are built; `None` if the record has only host names.
     pub(super) fn name_template(&self, key: &RecordId) -> Option<NameTemplate<'_>> {
         self.layer.model().workload(key)?.claim()?.names.template()
     }

@@ -1,4 +1,7 @@
 //! Explains what each step of traffic management (health, drain, failover, weights and so on) does at one name.
+//!
+//! A *verdict* says whether an address passes its health check. The *zone's content* is the plain records that
+//! transfers and publishers get.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -85,6 +88,7 @@ pub struct AddressExplanation {
     pub verdict: Option<AddressVerdict>,
     /// What the verdict rests on; empty for a probe that passes.
     pub reason: String,
+    // The results of this server and of its peers, which probe the same address.
     /// The votes of the vantage points.
     pub votes: Vec<Vote>,
 }
@@ -153,7 +157,8 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns this server's answers at a name. The steering table omits a level whose answer is the zone's content.
+    /// Returns this server's answers at a name. The snapshot's table of per-query answers omits a level whose answer
+    /// equals the zone's content, so that answer is computed here.
     pub(super) fn steered_answers(
         &self,
         name: &OwnerName,

@@ -94,8 +94,8 @@ impl Inspector<'_> {
         }
     }
 
-    /// Warns of the linked sites whose release ignores the policy's manual failback or its client rules. A policy
-    /// cannot have both, so one finding is enough.
+    /// Warns of the linked sites whose version of mcdns ignores the policy's manual failback or its client rules. A
+    /// policy cannot have both, so one finding is enough.
     pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
         let sites = &self.traffic.failbacks().sites().outdated;
         if sites.is_empty() || self.facts.policy_object(name)?.origin.is_some() {

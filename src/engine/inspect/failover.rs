@@ -1,4 +1,7 @@
 //! Reports the names that cannot fail over, because a cluster stays in their answers even if no Pod is ready there.
+//!
+//! An *export* is what a workload offers in one cluster: its addresses and its endpoint counts. *Host* means a host
+//! name here. A *shared host* is one that several objects serve together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +63,8 @@ impl Inspector<'_> {
         Some(finding.at_origin(workload.object()?.origin.as_ref()).with_subject(key))
     }
 
-    /// Whether a health check, a hop or the readiness of a target can remove the cluster.
+    /// Whether something else can remove the cluster: a health check, a failed proxy on the way to the Pods, or the
+    /// readiness of the workload that a target refers to.
     fn is_checked_otherwise(&self, key: &RecordId, export: &BorrowedExport<'_>) -> bool {
         let policy = self.traffic.governing_policy(key).and_then(|name| self.facts.policy(name));
         let check = policy.and_then(|policy| policy.health_check.as_ref());

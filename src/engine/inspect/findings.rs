@@ -1,4 +1,6 @@
 //! Collects the findings of all modules, and computes those about single records, name servers and placements.
+//!
+//! A *placement* lists the clusters that a workload is meant to run in, as in a FederatedService.
 
 use std::sync::Arc;
 

@@ -20,8 +20,8 @@ use crate::{
 const MAX_NAMED: usize = 5;
 
 impl Inspector<'_> {
-    /// Returns the findings of a running server, sorted. In contrast, [`Inspector::diagnose`] judges only the input, so
-    /// that an outage does not fail `mcdns check`.
+    /// Returns the findings of a running server, including outages, sorted. In contrast, [`Inspector::diagnose`] judges
+    /// only the input, so that an outage does not fail `mcdns check`.
     pub fn problems(&self) -> Vec<Diagnostic> {
         let mut findings = self.diagnose();
         for finding in &mut findings {
@@ -117,7 +117,8 @@ impl Inspector<'_> {
         let mut pools: Vec<_> = self.pools(key, state).collect();
         pools.extend(policy.into_iter().flat_map(|policy| self.missing_pools(key, state, policy)));
         for pool in &mut pools {
-            // On a shared host, a fault of another namespace's backends is not reported for this record.
+            // If several namespaces serve one host name together, a fault of another namespace's backends is not
+            // reported for this record.
             let is_foreign_fault =
                 pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
             if is_foreign_fault || self.is_cordoned_or_drained(key, &pool.name) {

@@ -1,4 +1,6 @@
-//! Adds the computed state of records to the deletion guard's holds, which replicas exchange.
+//! Replicas exchange the deletions that the guard holds, because a replica that starts later never saw the deleted
+//! objects. This file supplies the computed state that goes with them: the load balancers and pools of held records,
+//! and the objects whose age must survive a restore from a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 

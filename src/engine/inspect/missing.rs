@@ -1,4 +1,4 @@
-//! Hints for a name that does not exist.
+//! The hints that `mcdns explain` gives for a name that does not exist.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, check::FindingCode};

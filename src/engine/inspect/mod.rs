@@ -62,7 +62,7 @@ pub struct Inspector<'a> {
     pub(crate) facts: &'a Facts,
     pub(crate) traffic: &'a Traffic,
     pub(crate) layers: &'a Layers,
-    /// The layer that is described.
+    /// The computed records and names of the described view, or of all views together.
     pub(crate) layer: LayerReader<'a>,
     guard: GuardReader<'a>,
 }

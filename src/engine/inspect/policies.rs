@@ -1,4 +1,7 @@
 //! The statuses and findings of TrafficPolicies.
+//!
+//! If several policies refer to one record, only the oldest applies: it *governs* the record. A *target* of a policy is
+//! an entry of its `targetRefs`.
 
 use std::{
     cell::OnceCell,
@@ -38,7 +41,7 @@ pub struct PolicyReport {
     pub object: Arc<Object>,
     /// The health of the records that it governs, according to this server.
     pub status: PolicyStatus,
-    /// Accepted, Conflict, Degraded and Healthy.
+    /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`.
     pub conditions: Vec<RecordCondition>,
 }
 
@@ -222,8 +225,8 @@ impl Inspector<'_> {
                 }
                 continue;
             }
-            // A record that shares a host with its owner has no conflict, so no other finding would say that the
-            // policy has no effect on it.
+            // A record that shares a host name with the record that owns the name has no conflict, so no other finding
+            // would say that the policy has no effect on it.
             let inspectors: Vec<_> = self.served().filter(|inspector| inspector.layer.is_present(record)).collect();
             let claim = if state.rules.shares_names { state.claims.first() } else { None };
             let mut owners = inspectors.iter().filter_map(|inspector| inspector.owner_of(&claim?.name));

@@ -1,9 +1,10 @@
 //! Decides whether an edit of a policy is refused.
 //!
-//! The aim is that a typo does not move traffic. An edit is refused if it adds a reference that matches nothing, and
-//! also drops a pool or a target. A pool is dropped if no reference selects it any longer, or if it had traffic with
-//! all pools healthy and would get none. An example is changing the first tier from `tokyo-1` to `tokio-1`. An edit is
-//! also refused if it adds a client rule that selects no pool.
+//! The aim is that a typo does not move traffic. An edit is refused if it adds a reference (to a cluster, a region, a
+//! label or a workload) that matches nothing, and also drops a pool or a *target*, which here means an entry of
+//! `targetRefs`. A pool is dropped if no reference selects it any longer, or if it had traffic with all pools healthy
+//! and would get none. An example is changing the first tier from `tokyo-1` to `tokio-1`. An edit is also refused if it
+//! adds a client rule that selects no pool.
 //!
 //! A cluster or workload that has not been read may still exist, so dropping such a possible pool or target counts too.
 
@@ -91,8 +92,8 @@ impl<'a> Edit<'a> {
         Some(Diagnostic::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
     }
 
-    /// Returns the error for a client rule that selects no pool of the policy's records, if the rule is new, has another
-    /// `to`, or has become `Stay`.
+    /// Returns the error for a client rule that selects no pool of the policy's records, if the rule is new, has
+    /// another `to`, or has changed to `whenDown: Stay`.
     fn refusal_of_rule(&self) -> Option<Diagnostic> {
         let is_added = |rule: &ClientRule| {
             let old = self.before.client_rules.iter().find(|old| old.name == rule.name);
@@ -240,7 +241,7 @@ impl<'a> Edit<'a> {
         let known = self.inspector.known_names(self.before);
         let mut referents: BTreeSet<_> = references(self.before).map(|one| one.referent).collect();
         referents.retain(|referent| !known.contains(*referent));
-        // If the only new reference turns out to match, the edit is accepted anyway.
+        // A single new reference needs no possible pool: if it turns out to match, the edit is accepted anyway.
         if unmatched.len() > 1 {
             referents.extend(unmatched.iter().map(|one| one.referent));
         }

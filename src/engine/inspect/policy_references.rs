@@ -1,5 +1,5 @@
-//! Lists the clusters, regions, selectors and targets that a TrafficPolicy refers to, and reports those that match
-//! nothing.
+//! Lists the clusters, regions, selectors and workloads (`targetRefs`) that a TrafficPolicy refers to, and reports
+//! those that match nothing.
 
 use std::collections::BTreeSet;
 

@@ -62,7 +62,7 @@ impl<'a> Inspector<'a> {
         })
     }
 
-    /// Sums the [`PoolUsage::parts`] of each pool over all records that have a name.
+    /// Sums each pool's share of the traffic ([`PoolUsage::parts`]) over all records that have a name.
     #[doc(hidden)]
     pub fn parts_by_pool(&self) -> BTreeMap<&'a ClusterName, u64> {
         let mut sums = BTreeMap::new();

@@ -1,4 +1,7 @@
 //! Read-only lookups of records: their names, their pools, and the host names that they need resolved.
+//!
+//! A record *claims* the names that it asks for, and *holds* those that it gets. The host names to resolve are those of
+//! load balancers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -101,8 +104,8 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. A
-    /// cluster whose backends are down is listed only while it is in use, because older releases assume that the
-    /// backends of a listed cluster are healthy.
+    /// cluster whose backends are down is listed only while it is in use, because older versions of mcdns assume that
+    /// the backends of a listed cluster are healthy.
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
@@ -155,7 +158,8 @@ impl<'a> Inspector<'a> {
         self.layers.host_names()
     }
 
-    /// Returns [`Inspector::host_names`], each with the lane of the namespaces that use it.
+    /// Returns [`Inspector::host_names`], each with its *lane*: the resolver's queue for the namespaces that use it.
+    /// Lanes take turns, so that a busy namespace delays only itself.
     pub fn host_name_lanes(&self) -> impl Iterator<Item = (&'a Arc<str>, Lane)> + use<'a> {
         let layers = self.layers;
         self.host_names().map(move |host| {

@@ -1,5 +1,8 @@
-//! Findings about Ingresses and routes that share a host: objects whose addresses are not published at the host, and
-//! namespaces whose outages do not affect the answer.
+//! Several Ingresses and routes, even of different namespaces, can serve one host name together: a *shared host*. One
+//! namespace owns it and supplies the addresses, and one record, the *lead*, asks for the DNS name on behalf of all.
+//!
+//! This file reports the objects whose addresses are not published at the host name, and the namespaces whose outages
+//! do not affect the answer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

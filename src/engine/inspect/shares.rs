@@ -1,4 +1,4 @@
-//! The levels of a name and the shares of its pools, for the console.
+//! For the console: which pools answer at each level of a name, and what percentage of the traffic each pool gets.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,7 @@
 //! Computes the `status` of a record: its clusters and its conditions.
+//!
+//! A record's *placement* lists the clusters that its workload is meant to run in. The *zone's content* is the plain
+//! records that transfers and publishers get.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -152,7 +155,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Describes the pools that are down or missing, even if that is no problem because they are drained.
+    /// Describes the pools that are down or missing. It includes drained pools, although they cause no finding.
     fn unavailable_pools(&self, workload: Workload<'_>) -> Option<String> {
         let (key, state) = self.layer.records().get_key_value(&workload.record_id()?)?;
         self.redundancy_finding(key, state).map(|one| one.finding.message).or_else(|| {

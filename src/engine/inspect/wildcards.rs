@@ -1,4 +1,4 @@
-//! Finds discovered wildcards that other hosts hide.
+//! Finds discovered wildcard names that other host names hide.
 //!
 //! The wildcard host of a route matches every name below it, but a DNS wildcard stops at any name that exists. For
 //! example, the host `a.b.example.com` makes `b.example.com` an empty non-terminal, so `*.example.com` answers for

@@ -1,4 +1,6 @@
 //! Relates the Services, Ingresses and routes in members to their records and findings.
+//!
+//! A record *claims* the names that it asks for. *Host* means a host name here.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{

@@ -1,4 +1,7 @@
 //! Read-only lookups of zones and the names in them.
+//!
+//! An *entry* is what a zone stores at one name. An *empty level* is a region or availability-zone name without
+//! targets, which answers with a CNAME to the level above.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +37,7 @@ impl<'a> Inspector<'a> {
         self.layer.snapshot().zones().map(Zone::apex)
     }
 
-    /// Apexes of the zones that a parent may delegate, which excludes the zone of the cluster set.
+    /// Apexes of the zones that a parent may delegate, which excludes the zone of `sources.clusterSet`.
     pub fn delegable_apexes(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
         self.layer.zones().list.iter().filter(|zone| !zone.is_cluster_set).map(|zone| &zone.apex)
     }

@@ -1,4 +1,5 @@
-//! The DNSEndpoints written for other publishers, one for each record.
+//! mcdns can write the names of each record to a DNSEndpoint, for external-dns to publish. This file computes the
+//! entries of that DNSEndpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 

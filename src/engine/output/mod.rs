@@ -1,4 +1,5 @@
-//! The outputs of a served view: the snapshot, DNSEndpoints and the names for publishers.
+//! What the engine provides for one view: the *snapshot* of zones that queries are answered from, the contents of
+//! DNSEndpoints, and the names for publishers.
 
 mod endpoints;
 mod names;
@@ -18,8 +19,9 @@ pub use self::{
 };
 use crate::{inspect::Inspector, names::NameSet};
 
-/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine never returns
-/// this type for the union of several views, so code cannot serve or publish the union by mistake.
+/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine never returns this
+/// type for the *union*, which combines the addresses of all views, so code cannot serve or publish the union by
+/// mistake.
 ///
 /// ```
 /// # let engine = mcdns_engine::Engine::new(Default::default());
@@ -59,18 +61,19 @@ impl<'a> ServedView<'a> {
         self.layer.snapshot()
     }
 
-    /// Returns the names that may get addresses once a resolver answers.
+    /// Returns the names that may get addresses once the host name of a load balancer is resolved.
     pub fn unresolved_names(&self) -> Arc<NameSet> {
         self.layer.unresolved_names()
     }
 
-    /// Returns the entries of DNSEndpoints at a name that plain RRsets cannot express, oldest first. Plain entries of
-    /// the same types are included, with empty routing.
+    /// Returns the entries of DNSEndpoints at a name that plain RRsets cannot express, such as weighted ones, oldest
+    /// first. Plain entries of the same types are included, with empty routing.
     pub fn routed_sets(&self, owner: &OwnerName) -> Vec<RoutedSet> {
         self.layer.routed_sets(owner)
     }
 
-    /// Returns the per-cluster answers for the zone of the cluster set while its default cluster is unread.
+    /// Returns the per-cluster answers for the zone of `sources.clusterSet` (Multi-Cluster Services), while the
+    /// ServiceImports of its default cluster are unread.
     pub fn unread_cluster_set(&self) -> Option<Arc<Views>> {
         let zone = &self.facts.cluster_set()?.zone;
         // A server without zones is not ready, and this zone alone must not make it ready.

@@ -1,7 +1,11 @@
 //! The input of publishers: the names of a zone, their RRsets, and the clusters that supply the addresses.
 //!
-//! Names and RRsets come from the snapshot, so published records match the server's answers. The snapshot does not
-//! store their origin, so that is recomputed here for each record.
+//! Names and RRsets come from the snapshot that queries are answered from, so published records match the server's
+//! answers. The snapshot does not store which cluster an address comes from, so that is recomputed here for each
+//! record.
+//!
+//! A name is *unresolved* while the host name of its load balancer has not been looked up. An *empty level* is a region
+//! or availability-zone name without targets.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -114,7 +118,7 @@ impl ServedView<'_> {
             .is_some_and(Workload::allows_no_endpoints)
     }
 
-    /// The names that an update may have changed for publishers, by zone: entries that changed, the levels that
+    /// The names that an update may have changed for publishers, by zone: names whose RRsets changed, the levels that
     /// fall back to them, and names whose addresses are the same but come from other targets.
     pub fn names_changed_by(&self, update: &Update) -> BTreeMap<OwnerName, ChangedNames> {
         let mut changed: BTreeMap<OwnerName, ChangedNames> = BTreeMap::new();

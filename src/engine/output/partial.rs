@@ -1,5 +1,8 @@
-//! Updates published names while a member is unread. The known targets, which the engine has seen for a record, are
-//! replaced with the wanted ones. All other published targets stay, because they may belong to the unread member.
+//! While a member cannot be read, mcdns does not know which published targets belong to it, so it must not remove them.
+//! It must still remove a target that it has seen disappear from another member.
+//!
+//! So this file *amends* the published names. The *known* targets, which the engine has seen for a record, are replaced
+//! with the record's current (*wanted*) ones. All other published targets stay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +24,8 @@ impl ServedView<'_> {
         self.facts.unknown_lists().next().is_some() && self.known_in(endpoint).values().any(|record| record.has_lost)
     }
 
-    /// Returns the known targets of a DNSEndpoint's records, and of the records that now own their hosts. The
-    /// DNSEndpoint keeps such a host because unknown members may serve it, so it must follow the new owner.
+    /// Returns the known targets of a DNSEndpoint's records, and of the records that now own their host names. The
+    /// DNSEndpoint keeps such a host name because unknown members may serve it, so it must follow the new owner.
     fn known_in(&self, endpoint: &str) -> BTreeMap<RecordId, &RecordTargets> {
         let own = || self.layer.known_targets().records_in(endpoint);
         let owners = own().filter_map(|key| self.owner_of(&OwnerName::parse_host(key.host()?, true).ok()?));
@@ -79,8 +82,8 @@ impl ServedView<'_> {
         result
     }
 
-    /// Collects by name the known targets of those `records` that have lost a target. The result is empty if all object
-    /// lists have been read.
+    /// Collects by name the known targets of those `records` that have lost a target. The result is empty if the
+    /// objects of all members are known.
     fn targets_after_loss<'r>(
         &self,
         records: impl Iterator<Item = (&'r RecordId, &'r RecordTargets)>,

@@ -1,6 +1,7 @@
 //! Policies and drains in the form that publishers need.
 //!
-//! Everything here is derived from the published health state, so all replicas describe a name identically.
+//! Everything here is derived from the health that the leader has written to the policy's status, so all replicas
+//! describe a name identically. The *zone's content* is the plain records that transfers and publishers get.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,11 +32,12 @@ pub struct NamePolicy {
     pub source: NamespacedName,
     /// Its spec.
     pub spec: Arc<TrafficPolicy>,
-    /// Its check, with the record's default host.
+    /// Its check, with the record's host name as the default for its HTTP host.
     pub check: Option<Arc<HealthCheck>>,
     /// True at a region or availability-zone name, where tiers and proximity do not apply.
     pub is_level: bool,
-    /// The pools of the static result, which [`WantedName`] holds. All have rank 0.
+    /// The pools whose addresses are in the plain records of [`WantedName`], for a provider that cannot route. All have
+    /// rank 0.
     pub active: Vec<RoutedPool>,
     /// The pools that pass mcdns's check, standbys included.
     pub healthy: Vec<RoutedPool>,
@@ -49,7 +51,8 @@ pub struct NamePolicy {
 pub struct RoutedRule {
     /// The rule.
     pub rule: ClientRule,
-    /// Like [`NamePolicy::active`], among the rule's pools. Each list is empty if the clients leave the rule.
+    /// Like [`NamePolicy::active`], among the rule's pools. Each list is empty if the rule's clients fall back to a
+    /// less specific rule.
     pub active: Vec<RoutedPool>,
     /// Like [`NamePolicy::healthy`].
     pub healthy: Vec<RoutedPool>,
@@ -147,7 +150,7 @@ impl ServedView<'_> {
             let published = &evaluation.published;
             let unchecked_decision = self.unchecked_decision(record, &evaluation);
             let convert = || Arc::new(TrafficPolicy::from(&*evaluation.policy));
-            // The records of a policy share one spec, unless their exports add weights to it.
+            // The records of a policy share one spec, unless their sources add weights to it.
             let is_as_written = self.facts.policy(source).is_some_and(|one| Arc::ptr_eq(one, &evaluation.policy));
             let spec =
                 if is_as_written { specs.entry(source.clone()).or_insert_with(convert).clone() } else { convert() };
@@ -221,7 +224,7 @@ impl ServedView<'_> {
     }
 
     /// Returns the failed targets of the record that owns a name: those that fail their health check, those that the
-    /// record no longer has, and those whose cluster is withdrawn or has no ready backend.
+    /// record no longer has, and those whose cluster has stayed unready for the grace period or has no ready backend.
     #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
@@ -319,7 +322,7 @@ impl ServedView<'_> {
 }
 
 impl PublishedDecisions {
-    /// Decides among the pools of a client rule. `health` is the leader's view of the whole record.
+    /// Decides among the pools of a client rule. `health` is the health of the whole record according to the leader.
     fn within(rule: &ClientRule, evaluation: &RuleEvaluation, health: &HealthView, withdrawn: &[&Drain]) -> Self {
         let decider = evaluation.decider();
         let mut health = health.within(&rule.name);
@@ -347,7 +350,7 @@ fn decide_unchecked(decider: Decider<'_>, health: &HealthView, published: &Decis
     }
     let unblocked = withdrawn.iter().zip(&published.drains).filter(|(_, effect)| !effect.is_blocked());
     let drains: Vec<_> = unblocked.map(|(drain, _)| *drain).collect();
-    // No address fails in this view, so it does not matter whether pools are unknown.
+    // No address fails in `view`, so it does not matter whether pools are unknown.
     let mut decision = Decider { has_all_pools: true, ..decider }.decide(&view, &drains);
     // Callers compare the effects of two decisions, so each drain keeps its position.
     decision.drains.clone_from(&published.drains);

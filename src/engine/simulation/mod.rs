@@ -68,7 +68,7 @@ type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 #[derive(Debug, Default)]
 struct RecordAnswers {
     names: SmallMap<Audience, AnsweringPools>,
-    /// The records on a shared host, if this record is the lead of that host.
+    /// The records that serve one host name together, if this record answers for all of them.
     members: Vec<RecordId>,
     ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
@@ -82,7 +82,8 @@ struct RecordAnswers {
 }
 
 impl Simulator {
-    /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
+    /// Copies the objects, options, cordons, drains and results of health checks. Nothing is computed until the copy is
+    /// used.
     pub fn new(engine: &Engine) -> Self {
         Self(engine.copy_for_simulation(None))
     }
@@ -190,7 +191,8 @@ impl Simulator {
         self.0.set_local_drain(name, None, None);
     }
 
-    /// Applies observations as if no host had reported them, so that local cordons stay.
+    /// Applies changes of objects without counting any cluster as freshly read from the host, which would end its
+    /// cordon from the admin port.
     fn observe(&mut self, observations: &[Observation]) {
         self.0.apply(observations, &InventoryReport::default(), None);
     }
@@ -252,7 +254,7 @@ impl Simulator {
         Ok(selected)
     }
 
-    /// Returns this server's answers at every name that a record holds and has a pool for.
+    /// Returns this server's answers at every name that a record owns and has a pool for.
     fn answers(&self) -> AnswersByRecord {
         self.answers_after(&BTreeSet::new())
     }

@@ -1,4 +1,4 @@
-//! The result of a simulation.
+//! The result of simulating a failure, a drain or a cordon: which names would move, where to, and how soon.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -29,6 +29,8 @@ pub struct Simulation {
     /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread_workloads: Vec<String>,
+    // A list is all objects of one kind in one cluster. A report is what a site's leader shares of the lists it has
+    // read.
     /// Lists of objects that have not been read and are in no report. Their names are missing from `names`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown_lists: Vec<String>,
@@ -52,6 +54,7 @@ pub struct PublishingEstimate {
     pub publishers: BTreeSet<String>,
     /// The names that change.
     pub names: usize,
+    // A provider limits the rate of changes with a token bucket. These are the tokens that the changes would use.
     /// What they cost of the limit on changes.
     pub tokens: u64,
     /// The health checks to create.
@@ -111,6 +114,7 @@ pub struct SimulatedName {
     pub move_seconds: Option<u64>,
 }
 
+// If the failed pools of a name are noticed in different ways, the variant that is declared last is reported.
 /// What notices that the pools of a name have failed. The last one that applies to any of them counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub enum Detection {

@@ -1,5 +1,5 @@
-//! The scenarios that can be simulated. A running engine is blocked while it is copied, so only the records that a
-//! scenario can affect are copied.
+//! The failures, drains and cordons that can be simulated. A simulation runs on a copy of the engine. The running
+//! engine is blocked while it is copied, so only the records that a scenario can affect are copied.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -81,7 +81,7 @@ fn records_for(inspector: Inspector<'_>, scenario: &Scenario) -> BTreeSet<Record
         .collect();
 
     let mut records = BTreeSet::new();
-    // A record can supply a shared host in a view without doing so in the union.
+    // A record can supply the addresses of a shared host name in one view, and not in all views taken together.
     let layers: Vec<_> = inspector.each_view().chain([inspector]).map(|one| one.layer).collect();
     for (key, state) in layers.iter().flat_map(|layer| layer.records().iter()) {
         // Only the simulation knows the region of an external target.

@@ -1,4 +1,7 @@
 //! Which name servers and publishers of the linked sites survive a simulated failure.
+//!
+//! A *server site* is a linked site that answers queries, unlike an agent. It is *silent* if the others no longer hear
+//! from it.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

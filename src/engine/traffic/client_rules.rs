@@ -1,4 +1,8 @@
-//! Repeats the decision about a record for the clients of each rule, on the pools that the rule selects.
+//! A client rule (`spec.clientRules` of a TrafficPolicy) gives certain clients, such as those of one country, a subset
+//! of the pools. This file repeats the decision about which pools answer for each rule, among the rule's pools.
+//!
+//! While a drain is under way, the answers are divided into *stages*: at 30 %, one stage has the 30 % of answers
+//! without the drained cluster, and another has the rest.
 
 use std::{iter::repeat, sync::Arc};
 
@@ -22,7 +26,7 @@ use super::{
 /// What the clients of one rule get.
 #[derive(Debug, Clone)]
 pub(crate) struct RuleEvaluation {
-    /// The rule's pools and this server's decisions among them. It has no published decision and no clusters.
+    /// The rule's pools and this server's decisions among them. Its fields `published` and `clusters` are empty.
     pub(crate) narrowed: Evaluation,
     /// The percentage of answers in which the clients *leave* the rule: they fall back to the next less specific rule
     /// that matches them. It is 0 or 100, except while a drain empties the rule.
@@ -131,7 +135,7 @@ pub(super) fn add_drain_effects(results: &mut [DrainResult], rules: &[ClientRule
 }
 
 impl RuleEvaluation {
-    /// Returns the rule's tiers and active pools, which the record's health view stores for each rule.
+    /// Returns the rule's tiers and active pools, which the record's `HealthView` stores for each rule.
     pub(super) fn tiers(&self) -> HealthView {
         let HealthView { tiers, ipv6, active_pools, .. } = &self.narrowed.health;
         HealthView {

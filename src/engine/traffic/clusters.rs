@@ -1,4 +1,7 @@
-//! What statuses and explanations say about each cluster of a record. All of it is derived from the decision.
+//! What statuses and explanations say about each cluster of a record. All of it is derived from the decision about
+//! which pools answer.
+//!
+//! The *zone's content* is the plain records that transfers and publishers get.
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
@@ -57,8 +60,9 @@ impl ClusterResult {
         &self.pool.name
     }
 
-    /// Returns the limit that the host names of the load balancer put on the TTL. They count whenever the state of the
-    /// cluster allows its addresses, even if a better pool, a policy or a drain keeps them out of the answers.
+    /// Returns the lowest TTL of the load balancer's host names, which limits the record's TTL. The host names count
+    /// whenever the state of the cluster allows its addresses, even if a better pool, a policy or a drain keeps them
+    /// out of the answers.
     pub(super) fn ttl_limit(&self, best: BestCluster) -> Option<Ttl> {
         let is_allowed = best.choice(&self.pool, None).is_used() || self.is_last_resort;
         if is_allowed { self.load_balancer.ttl } else { None }

@@ -1,4 +1,8 @@
-//! Evaluates one record, from its exports to the pools that answer. Start reading at [`Evaluator::evaluate`].
+//! Decides which pools of one record answer, given its addresses in each cluster, its policy, its health checks and its
+//! drains. Start reading at [`Evaluator::evaluate`].
+//!
+//! There are two results. This server's own answers follow its own *verdicts*, which say whether each address passes
+//! its health check. The *zone's content*, which transfers and publishers get, normally follows the leader's verdicts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,9 +41,10 @@ pub(super) struct Rules<'a> {
     pub(super) governing: Option<GoverningPolicy<'a>>,
     /// The spec of the governing policy; the default without one.
     pub(super) policy: Arc<Policy>,
-    /// The policy's health check, with the record's default host.
+    /// The policy's health check, with the record's host name as the default for its HTTP host.
     pub(super) check: Option<Arc<CheckPolicy>>,
-    /// Whether the record's sources imply pools, weights or policies for clients.
+    /// Whether the record's sources supply pools outside clusters, weights, or policies for the clients of single
+    /// clusters, without a TrafficPolicy.
     pub(super) is_implied: bool,
     drains: Vec<&'a DrainState>,
     is_steered: bool,
@@ -183,7 +188,8 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-/// Returns this server's decision for each stage of the drains, with its percentage of the answers.
+/// Returns this server's decision for each share of the answers, with its percentage. For example, a drain at 30 %
+/// gives one decision without its cluster for 30 %, and one with it for 70 %.
 pub(super) fn own_decisions(
     decider: Decider<'_>,
     health: &HealthView,

@@ -1,4 +1,7 @@
-//! The result of evaluating one record, and what follows from it.
+//! The result of deciding which pools of one record answer, and what follows from it.
+//!
+//! This server's own answers follow its own *verdicts*, which say whether each address passes its health check. The
+//! *zone's content* is the plain records that transfers and publishers get, and normally follows the leader's verdicts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,7 +40,7 @@ pub(crate) struct DrainResult {
 /// The pools of a record, and which of them answer.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Evaluation {
-    /// The vocabulary for messages about the record.
+    /// The words that messages use for the record's objects, which depend on their kind.
     pub(crate) terms: Terms,
     /// Whether a policy or a drain applies. Otherwise the zone's content answers all queries.
     pub(crate) is_steered: bool,
@@ -45,7 +48,7 @@ pub(crate) struct Evaluation {
     pub(crate) source: Option<NamespacedName>,
     /// The spec of that policy; the default spec if the record has none.
     pub(crate) policy: Arc<Policy>,
-    /// The policy's health check, with the record's default host.
+    /// The policy's health check, with the record's host name as the default for its HTTP host.
     pub(crate) check: Option<Arc<CheckPolicy>>,
     /// The pools of clusters, sorted by name, followed by the external targets.
     pub(crate) pools: Vec<Pool>,
@@ -63,9 +66,11 @@ pub(crate) struct Evaluation {
     pub(crate) best_cluster: BestCluster,
     /// This server's health verdicts and active tiers, without `active_pools`; see [`Evaluation::answering`].
     pub(crate) health: HealthView,
-    /// The addresses that are held down after an edit of `retryInterval`, each with the end of its hold-down.
+    /// The addresses that were failing when `retryInterval` was edited. Each still counts as failing until the given
+    /// time, by which its new probe would have failed too.
     pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
-    /// This server's decisions with their shares of the answers, the most drained first. Never empty.
+    /// This server's decisions with their percentages of the answers, the most drained first. There are several only
+    /// while a drain moves traffic. Never empty.
     pub(crate) stages: Vec<(u8, Decision)>,
     /// The leader's verdicts and active tiers. For a policy from a file, they are this server's.
     pub(crate) published_health: HealthView,
@@ -79,7 +84,8 @@ pub(crate) struct Evaluation {
     pub(crate) clusters: Vec<ClusterResult>,
     /// One entry for each client rule of the policy.
     pub(crate) by_rule: Vec<RuleEvaluation>,
-    /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
+    /// What the clients in a cluster get at the global name, if another system has a routing policy for that cluster.
+    /// Empty with a TrafficPolicy.
     pub(crate) clients: BTreeMap<ClusterName, Self>,
     /// Set in the values of `clients`, which have no verdicts and no published decision.
     pub(crate) client_policy: Option<Arc<ClientPolicy>>,
@@ -100,7 +106,8 @@ impl Evaluation {
         Some(Probe { address, check: self.check.clone()? })
     }
 
-    /// Returns the weight of a pool at a host, or at any other name, given the ready endpoints.
+    /// Returns the weight of a pool at a host name of an ingress record, or at any other name, given the ready
+    /// endpoints.
     pub(crate) fn weight(&self, pool: &Pool, host: Option<&str>, ready: &BTreeMap<ClusterName, ReadyEndpoints>) -> u32 {
         match &self.policy.weights {
             Some(weights @ Weights::ReadyEndpoints) if !pool.is_external => {

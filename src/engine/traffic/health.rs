@@ -1,4 +1,7 @@
 //! Determines the health of a record's addresses and tiers at this server.
+//!
+//! A *verdict* says whether an address passes its health check. An address that has flapped between passing and failing
+//! is *held down*: it counts as failing for a while, even if it passes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +27,7 @@ pub(super) struct OwnHealth {
     pub(super) unprobed: BTreeSet<IpAddr>,
     /// The addresses that fail only because they have flapped.
     held_down: Vec<IpAddr>,
-    /// The leader's view.
+    /// The record's health as the leader has written it to the policy's status.
     published: Option<HealthView>,
     /// When the next failback delay ends.
     next_failback: Option<Timestamp>,

@@ -1,4 +1,8 @@
-//! The pools, weights and policies that sources of discovered names imply without a TrafficPolicy.
+//! Some sources steer traffic without a TrafficPolicy. Nacos has weighted instances outside the clusters, and ErieCanal
+//! and FSM have policies for the clients of one cluster. This file applies these *implied* pools, weights and policies.
+//!
+//! An *export* is what a workload offers in one cluster, or in one place outside the clusters: its addresses and its
+//! endpoint counts.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -16,7 +20,7 @@ use crate::{adapters::Workload, store::Lookup};
 const ENDPOINT_WEIGHT: u32 = 100;
 
 impl<'a> Evaluator<'a> {
-    /// Whether a record is steered even without a TrafficPolicy or a drain.
+    /// Whether a record's answers are chosen for each query even without a TrafficPolicy or a drain.
     pub(super) fn implies_traffic(&self, key: &RecordId, workload: Workload<'_>) -> bool {
         self.client_policies(key).next().is_some()
             || workload.stored_exports().any(|one| one.export.outside.is_some() || one.export.weight.is_some())

@@ -1,4 +1,6 @@
 //! Finds the records that must be evaluated again after an object has changed or time has passed.
+//!
+//! `touched` is the set of things that the engine will recompute in the current update.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +52,8 @@ impl Traffic {
             }
         }
         records.extend(self.index_policies(facts, policies));
-        // A policy ranks each unknown member, and its status names the first unknown list.
+        // A policy's decision and status depend on which objects have not been read, because they may have a better
+        // pool. So a change of that set affects every record with a policy.
         if !facts.model().reported.all_unknown().eq(&self.unknown_lists) {
             self.unknown_lists = facts.model().reported.all_unknown().cloned().collect();
             touched.extend(self.layers().flat_map(|layer| layer.tracked.keys()).cloned().map(Touched::Record));
@@ -90,7 +93,7 @@ impl Traffic {
         of_records.chain(self.failbacks.next_deadline()).chain(self.drains.next_deadline()).min()
     }
 
-    /// Moves the schedules of drains and the ends of failback delays along with a step of the clock. Returns the
+    /// Moves the schedules of drains and the ends of failback delays along with a jump of the wall clock. Returns the
     /// records to evaluate again.
     pub(crate) fn shift(&mut self, millis: i64) -> Vec<Touched> {
         self.drains.shift(millis);

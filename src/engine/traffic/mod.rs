@@ -1,6 +1,9 @@
 //! Policies, health checks and drains. [`Evaluator`] decides which pools answer for one record, by the rules in
 //! [`mcdns_model::traffic`].
 //!
+//! An *export* is what a workload offers in one cluster: its addresses and its endpoint counts. A *verdict* says
+//! whether an address passes its health check.
+//!
 //! | File | Job |
 //! |---|---|
 //! | `policies.rs` | which policy governs a record |
@@ -87,6 +90,8 @@ pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
     pub probes: BTreeMap<Probe, bool>,
     /// The lane of each probe that starts, or whose lane has changed because different namespaces use the probe now.
+    ///
+    /// A *lane* is the queue of a namespace; the lanes take turns, so that a busy namespace delays only itself.
     pub probe_lanes: BTreeMap<Probe, mcdns_model::turns::Lane>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
@@ -102,7 +107,7 @@ pub struct TrafficChanges {
     pub memory: bool,
 }
 
-/// The health verdicts, pins and local drains that are saved across a restart.
+/// What is saved across a restart: health verdicts, pins, and the drains from files or the admin port.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TrafficMemory {
@@ -134,9 +139,9 @@ pub struct Traffic {
     union: TrafficLayer,
     /// The name and the state of each of `serve.views`.
     views: Vec<(Arc<str>, TrafficLayer)>,
-    /// Resources that the current batch has changed.
+    /// Resources that the current update has changed.
     changed: Vec<ObjectKey>,
-    /// The unknown lists in the last batch.
+    /// The kinds and clusters whose objects were still unknown in the last update.
     unknown_lists: Vec<UnknownList>,
     changes: TrafficChanges,
 }
@@ -163,7 +168,7 @@ struct TrafficLayer {
     backend_users: BTreeMap<NamespacedName, BTreeSet<RecordId>>,
     /// When records must be computed again.
     deadlines: BTreeSet<(Timestamp, RecordId)>,
-    /// Names whose steered answers may differ from those in the snapshot.
+    /// Names whose per-query answers may differ from those in the snapshot.
     stale_names: BTreeSet<OwnerName>,
 }
 

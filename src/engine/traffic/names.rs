@@ -1,4 +1,8 @@
-//! Turns the decisions about a record into the answers at each of its names.
+//! Turns the decisions about which pools of a record answer into the answers at each of its names: the global name, the
+//! region and availability-zone names, or its host names.
+//!
+//! The *zone's content* is the plain records that transfers and publishers get. A *steered* answer is one that the
+//! server chooses for each query, by a policy or a drain. A *family* is IPv4 or IPv6.
 
 use std::{
     borrow::Cow,
@@ -22,7 +26,7 @@ use crate::wire::{address_rrsets, alias_rrset};
 pub(crate) enum Coverage {
     /// All pools, at a global name.
     Global,
-    /// All pools, at this host of an ingress record.
+    /// All pools, at this host name of an ingress record.
     Host(String),
     /// The pools in a region, or in one of its availability zones.
     Level {
@@ -44,7 +48,7 @@ pub(crate) struct PoolAtName<'a> {
 }
 
 impl Coverage {
-    /// The host, for weights that differ by host.
+    /// The host name, for weights that differ between the host names of a record.
     pub(crate) fn host(&self) -> Option<&str> {
         if let Self::Host(host) = self { Some(host) } else { None }
     }

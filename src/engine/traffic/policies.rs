@@ -1,4 +1,8 @@
-//! Decides which TrafficPolicy governs a record.
+//! Several TrafficPolicies may refer to one record. This file decides which of them applies (*governs* the record), and
+//! finds the health that the leader has published in that policy's status.
+//!
+//! A policy is *held* if it is deleted, and only the deletion guard keeps it in effect. Another site's policy has no
+//! status in this host, so its status comes from the *report* that a site's leader writes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +38,7 @@ pub(super) struct GoverningPolicy<'a> {
     pub(super) policy: &'a Arc<Policy>,
     pub(super) is_file: bool,
     /// Whether a leader publishes the record's health. False for a policy from a file, for a held policy, and for a
-    /// policy at another site until that site's report has its status.
+    /// policy at another site until the report has its status.
     pub(super) has_status: bool,
     /// The record's health, as the leader has published it.
     published: Option<&'a HealthView>,
@@ -164,7 +168,8 @@ impl<'a> Evaluator<'a> {
             let index = sorted.or_else(|| records.iter().position(|one| one.record == *record));
             index.map(|index| &records[index].view)
         });
-        // An older CRD drops `status.views`. This server then decides itself, starting from the tiers of the union.
+        // An older CRD drops `status.views`. This server then decides itself, starting from the tiers in
+        // `status.records`, which cover all views together.
         let lacks_view =
             status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
         // This server also decides for a held policy, whose status can no longer be written.

@@ -1,4 +1,8 @@
-//! Turns the exports of a workload into pools, and gives each its tier and weight.
+//! Builds the pools of a workload, and gives each its tier and weight. The decision about which pools answer then
+//! chooses from these *candidates*.
+//!
+//! Each pool comes from an *export*, which is what the workload offers in one cluster: its addresses and its endpoint
+//! counts. A *placement* lists the clusters that the workload is meant to run in.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -146,7 +150,9 @@ impl<'a> Evaluator<'a> {
         if !export.is_placed || self.model.excludes(cluster, items) {
             return Err(Exclusion::NotPlaced);
         }
-        // The proxy of another cluster may lack a route, but the target of a Service works anywhere.
+        // The proxy of another cluster may lack a route, but the target of a Service works anywhere. So if a target is
+        // a name of mcdns that is down in this cluster, a route keeps this cluster's addresses of that name, and a
+        // Service gets those of the other clusters.
         let if_down = if export.forwarding.is_some() { IfDown::Local } else { IfDown::Global };
         let mut resolved = self.model.resolve(cluster, items, if_down);
         let counted = if export.allows_unready { None } else { export.endpoints };
@@ -187,7 +193,7 @@ impl<'a> Evaluator<'a> {
         for cluster in clusters.iter().filter(|one| one.is_candidate) {
             self.add_cluster(&mut candidates, workload, rules, cluster);
         }
-        // Only the namespace that holds a shared host may add addresses to it.
+        // If several namespaces serve one host name together, only the namespace that owns it may add addresses.
         if workload.shared_host().is_none_or(|host| host.namespace == rules.key.name.namespace) {
             let external = rules.policy.external_targets.iter();
             let external = external.filter(|target| !self.facts.clusters().states.contains_key(&target.name));
@@ -337,7 +343,7 @@ impl<'a> Evaluator<'a> {
         if self.traffic.options.limits.allow_loopback { Loopback::Allowed } else { Loopback::Refused }
     }
 
-    /// Returns the `status.pools` that stand in for clusters that are not read directly.
+    /// Returns `status.pools` of a record object, which is used for the clusters that this server does not read.
     pub(crate) fn reported_pools(&self, key: &RecordId) -> &'a [ReportedPool] {
         if self.traffic.governing_policy(key).is_none() {
             return &[];

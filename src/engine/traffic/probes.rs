@@ -1,4 +1,7 @@
 //! Tracks which probes the records need, and their results.
+//!
+//! Records with the same check of the same address share one probe, and are its *users*. Probes wait in *lanes*:
+//! queues, one for each namespace, that take turns.
 
 use std::collections::{BTreeMap, BTreeSet};
 

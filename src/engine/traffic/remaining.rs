@@ -1,7 +1,8 @@
-//! Addresses that stay in the answers when their pool leaves, because another pool has them too.
+//! A drain or a cordon removes a pool from the answers, but its addresses stay there if another pool has them too. This
+//! file finds such addresses, so that operators are warned.
 //!
-//! A copy of a workload keeps the `externalIPs` and `target` annotations of the original. Anycast looks the same, so
-//! these addresses are reported and block nothing.
+//! The usual cause is a workload that was copied to another cluster with the `externalIPs` or the `target` annotation
+//! of the original. Intended anycast addresses look the same, so these addresses are reported and block nothing.
 
 use std::{borrow::Borrow, collections::BTreeSet};
 

@@ -1,4 +1,7 @@
 //! The traffic state that is kept between evaluations of a record, and the events and findings that follow from it.
+//!
+//! A *verdict* says whether an address passes its health check. A record has *failed open* if no address passes, so
+//! that the check is ignored. A *steered* answer is one that the server chooses for each query, by a policy or a drain.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +24,8 @@ use super::{
 };
 use crate::small::SmallMap;
 
-/// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
+/// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself, for
+/// example from 50 % to 55 %.
 const DAMPING_PERCENT: u128 = 10;
 
 /// The part of a record's state that traffic management adds.
@@ -235,7 +239,8 @@ impl Traffic {
         }
     }
 
-    /// Takes the names whose steered answers may differ from those in a layer's snapshot.
+    /// Takes the names whose steered answers may differ from those in the snapshot of the view `id`, or of all views
+    /// together.
     pub(crate) fn take_stale_names(&mut self, id: LayerId) -> BTreeSet<OwnerName> {
         std::mem::take(&mut self.layer_mut(id).stale_names)
     }

@@ -22,7 +22,8 @@ pub struct Causes {
 #[derive(Debug)]
 pub(crate) struct Event {
     pub(crate) key: ObjectKey,
-    /// The inventory object that lists the cluster, if `key` identifies a cluster without a KubeFedCluster.
+    /// The object that lists the cluster, such as an Argo CD Secret, if `key` identifies a cluster without a
+    /// KubeFedCluster.
     entry: Option<ObjectKey>,
     pub(crate) is_gone: bool,
     /// Whether the object is in the namespace of the record that it has changed. A shared Gateway is not.
@@ -60,7 +61,8 @@ impl Causes {
     }
 
     /// Returns the cause under which publishers count a deletion of this name; see
-    /// [`ChangedNames::names`](crate::ChangedNames::names). Empty levels have the cause of the name above.
+    /// [`ChangedNames::names`](crate::ChangedNames::names). A level without targets has the cause of the level that it
+    /// falls back to.
     pub(crate) fn of(&self, name: &OwnerName) -> Arc<str> {
         match self.names.get(name) {
             Some(event) => event.cause.clone(),

@@ -1,8 +1,8 @@
 //! Digests of zone content, which show whether a zone has changed across a restart.
 //!
-//! Each entry is hashed by itself and the hashes are added up, so that a change costs one subtraction and one
-//! addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same in every
-//! build, and need not be cryptographic, because nobody gains anything by making two zones collide.
+//! Each *entry* (the RRsets of one name) is hashed by itself and the hashes are added up, so that a change costs one
+//! subtraction and one addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same
+//! in every build, and need not be cryptographic, because nobody gains anything by making two zones collide.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
-//! The result of one step of the engine: what changed in the answers, and why.
+//! What the engine returns after it has applied its inputs: what changed in the answers, and why.
+//!
+//! The main inputs are *observations*, each of which says that one object was created, changed or deleted.
 
 mod causes;
 mod digest;
@@ -23,7 +25,7 @@ pub struct Update {
     pub patch: Patch,
     /// The observations that were applied: the input, minus held deletions, plus released ones.
     pub accepted: Vec<Observation>,
-    /// Each name that changed, with what it held before; in canonical order.
+    /// Each name that changed, with its previous and its new RRsets; in canonical order.
     pub changes: Vec<NameChange>,
     /// Parts of the patch that the snapshot refused, which would be a bug in the engine; the names concerned stay as
     /// they were.
@@ -32,12 +34,12 @@ pub struct Update {
     pub host_names_changed: bool,
     /// Describes the request to this replica that caused the update; `None` if no request caused it.
     pub asked: Option<String>,
-    /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
+    /// Records that were recomputed or compete for a name with one that was: their status and RRsets may differ now.
     pub records: BTreeSet<RecordId>,
     /// Names that publishers must check even if their RRsets are unchanged, because they were unresolved or have
     /// routing properties.
     pub resettled: NameSet,
-    /// Objects whose entries in the report may have changed.
+    /// Objects about which this site's report to other servers may now say something else.
     pub exporters: BTreeSet<ObjectKey>,
     /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
     pub all_records: bool,
@@ -58,14 +60,14 @@ pub struct NameChange {
     pub apex: OwnerName,
     /// The owner name.
     pub owner: OwnerName,
-    /// The previous entry, if there was one.
+    /// The previous content of the name, if it had any.
     pub before: Option<Entry>,
-    /// The new entry, if there is one.
+    /// The new content of the name, if it has any.
     pub after: Option<Entry>,
 }
 
 impl Update {
-    /// Returns the changes of the union, and then those of each view.
+    /// Returns the changes of all views together, and then those of each view.
     pub fn all_changes(&self) -> impl Iterator<Item = &NameChange> {
         self.changes.iter().chain(self.views.iter().flat_map(|part| &part.changes))
     }

@@ -1,4 +1,9 @@
-//! Starts drains, and advances them through their phases.
+//! Starts drains, and advances them through their phases: lowering the TTL, moving the traffic, and waiting for cached
+//! answers to expire.
+//!
+//! A drain is *reviewed*, which means that its state is computed again, when its object, its records or the time have
+//! changed. A *local* drain comes from a file or the admin port, and this server advances it by itself. All others
+//! follow the status that a leader writes.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -27,7 +32,7 @@ pub(crate) struct DrainInputs<'a> {
 }
 
 impl Traffic {
-    /// Advances the drains by one step. Returns the records to compute again, or `None` if no drain needed a review.
+    /// Reviews the queued drains once. Returns the records to compute again, or `None` if no drain needed a review.
     pub(crate) fn review_drains(&mut self, inputs: DrainInputs<'_>) -> Option<BTreeSet<Touched>> {
         let names = self.drains.take_unreviewed();
         if names.is_empty() {
@@ -98,7 +103,8 @@ impl Traffic {
         if shared.as_ref().is_some_and(|shared| shared.is_removed) {
             return None;
         }
-        // A new spec has no effects until its records have been computed, so it is advanced in the next round.
+        // A new spec has no effects until its records have been computed, so it is advanced in the next call of
+        // `review_drains`.
         let scope = before.as_ref().filter(|before| before.spec == spec).map(|before| before.scope.clone());
         let is_new = scope.is_none();
         let scope = scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec)));

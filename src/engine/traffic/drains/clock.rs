@@ -1,4 +1,5 @@
-//! Keeps the schedule of a drain in step with elapsed time, although it is stored in wall-clock time.
+//! The status of a drain has its *schedule*: the wall-clock times at which traffic starts and stops moving, and at
+//! which cached answers expire. This file keeps a jump of the clock (a *step*) from making the drain faster or slower.
 //!
 //! When the clock of a server steps, the server shifts its copy of the schedule by the same amount. If that server is
 //! the leader, it writes the shifted copy; the other servers recognise the shift and keep their own times. `start`

@@ -2,6 +2,9 @@
 //!
 //! A Drain in the host follows the status that the leader has written. A *local* drain, from a file or the admin port,
 //! has nowhere to write one, so this server advances it and keeps its status in the state directory.
+//!
+//! A drain is queued for a *review*, which computes its state again, when its object, its records or the time have
+//! changed. Its *schedule* is the times in its status, such as when traffic starts to move.
 
 mod advance;
 mod clock;
@@ -31,11 +34,11 @@ use crate::store::ViewedModel;
 #[derive(Debug, Default)]
 pub(crate) struct Drains {
     states: BTreeMap<Arc<str>, DrainState>,
-    /// The drains that have each selector in their scope.
+    /// For each selector of records, the drains whose `spec.namespaces` or `spec.records` contain it.
     by_selector: BTreeMap<RecordSelector, BTreeSet<Arc<str>>>,
-    /// The previous value of each effect that was set since the last review.
+    /// For each drain and record that was recomputed since the last review, what the drain did to the record before.
     previous_effects: BTreeMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
-    /// The milliseconds by which the clock has stepped while a drain had no status.
+    /// The milliseconds by which the clock has jumped while a drain had no status.
     clock_steps_before_start: BTreeMap<Arc<str>, i64>,
     /// When the last drain started.
     latest_start: Option<Timestamp>,
@@ -71,7 +74,7 @@ pub(crate) struct DrainState {
     written: Option<DrainStatus>,
     /// What the linked sites know about the drain; `None` for a local drain, or if this site is not linked.
     pub(crate) shared: Option<SharedDrain>,
-    /// The status in force, in this server's time; `None` until the drain has started.
+    /// The status in force, with its times converted to this server's clock; `None` until the drain has started.
     pub(crate) status: Option<DrainStatus>,
     confirmation: Option<(Confirmation, Timestamp)>,
     effects: BTreeMap<LayeredRecord, RecordEffect>,
@@ -84,7 +87,7 @@ pub(crate) struct RecordEffect {
     effect: DrainEffect,
     /// The TTL without any drain.
     ttl: Ttl,
-    /// The global name or the hosts, if the drain cannot move them off the cluster.
+    /// The record's global name or host names, if the drain cannot move them off the cluster.
     blocked: Vec<String>,
     remaining: BTreeSet<RemainingAddress>,
 }
@@ -166,7 +169,8 @@ impl DrainState {
         Some(DrainCheckpoint { name: self.name.clone(), status, shared_spec })
     }
 
-    /// Sets the status. A confirmation is valid for one phase of one generation, so it is dropped if either changes.
+    /// Sets the status. The publishers' confirmation is valid for one phase of one generation, so it is dropped if
+    /// either changes.
     fn set_status(&mut self, status: Option<DrainStatus>) {
         let identity = |status: &DrainStatus| (status.start, status.observed_generation, status.phase);
         if self.status.as_ref().map(identity) != status.as_ref().map(identity) {
@@ -204,8 +208,8 @@ impl Drains {
         drains
     }
 
-    /// Like [`Drains::covering`], but the lead record of a shared host also gets the drains of the records that share
-    /// it.
+    /// Like [`Drains::covering`], but if several records serve one host name together, the record that answers for all
+    /// of them (the *lead*) also gets the drains of the others.
     pub(crate) fn applying(&self, record: &RecordId, model: ViewedModel<'_>) -> Vec<&DrainState> {
         let Some(shared) = model.shared_host_of(record).filter(|shared| shared.lead == *record) else {
             return self.covering(record);
@@ -246,7 +250,7 @@ impl Drains {
         }
     }
 
-    /// Moves all schedules along with a step of the clock.
+    /// Moves all schedules along with a jump of the wall clock.
     pub(super) fn shift(&mut self, millis: i64) {
         self.memory.statuses.values_mut().for_each(|(_, status)| clock::shift(status, millis));
         for state in self.states.values_mut() {
@@ -263,7 +267,8 @@ impl Drains {
         self.unreviewed.extend(self.states.keys().cloned());
     }
 
-    /// Queues the drains that cover a created or deleted record for review: an entry may have gained or lost its match.
+    /// Queues the drains that cover a created or deleted record for review: an entry of their `spec.records` or
+    /// `spec.namespaces` may have gained or lost its match.
     pub(super) fn review_covering(&mut self, record: &RecordId) {
         let names: Vec<_> = self.covering(record).into_iter().map(|state| state.name.clone()).collect();
         self.unreviewed.extend(names);

@@ -1,4 +1,7 @@
-//! The drains of one record's pools, grouped for its decisions.
+//! Several drains can apply to one record at once, each with its own progress. This file selects the drains that each
+//! decision about the record's pools must take into account.
+//!
+//! The *zone's content* is the plain records that transfers and publishers get.
 
 use std::collections::BTreeSet;
 

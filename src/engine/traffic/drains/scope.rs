@@ -1,4 +1,5 @@
-//! Which records a drain covers. These indexes agree with [`Drain::applies_to`], which visits every entry.
+//! A drain can be limited to some records by the entries of `spec.namespaces` and `spec.records`. This file finds those
+//! records through indexes. The result agrees with [`Drain::applies_to`], which tests one record against every entry.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -94,7 +95,8 @@ impl Traffic {
     pub(crate) fn records_in<'a>(&'a self, all: &'a dyn RecordIds, scope: &DrainScope) -> Vec<&'a RecordId> {
         let mut records = Vec::new();
         for RecordSelector { name, namespace, kind } in &scope.selectors {
-            // Records sort by whether they have hosts, and then by namespace.
+            // Records sort by whether they have host names (like Ingresses) or levels (like Services), and then by
+            // namespace.
             let first = |shape, namespace| RecordId::object(shape, NamespacedName::new(namespace, ""));
             let second_half = first(RecordKind::Service, "");
             for shape in [RecordKind::Ingress, RecordKind::Service] {

@@ -1,4 +1,9 @@
-//! Drains of linked sites. Their schedule comes from the sites' reports, and the status of a Drain only mirrors it.
+//! Linked sites must all drain a cluster at the same pace, so they follow one *schedule*: a status with the times of
+//! the drain's phases, which they exchange in their reports to each other. The status of the Drain in each host only
+//! mirrors that schedule.
+//!
+//! A *checkpoint* is a point in the schedule at which the drain waits until sites and publishers confirm that they
+//! serve its current phase.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,7 +17,8 @@ use crate::traffic::Traffic;
 pub struct SharedDrain {
     /// Whether an operator has removed all copies of the Drain.
     pub is_removed: bool,
-    /// The copy in this host is removed or superseded, so its status may be that of an earlier drain.
+    /// Whether the Drain in this host is out of date, because the drain was removed or another site's copy has replaced
+    /// it. Its status may then be that of an earlier drain.
     pub has_stale_copy: bool,
     /// The status for all sites, with the spec that the status was computed from.
     pub schedule: Option<(Arc<Drain>, DrainStatus)>,
@@ -29,7 +35,7 @@ pub struct AppliedDrain<'a> {
     pub name: &'a Arc<str>,
     /// The spec in force.
     pub spec: &'a Arc<Drain>,
-    /// The status in force, in this server's time.
+    /// The status in force, with its times converted to this server's clock.
     pub status: Option<&'a DrainStatus>,
     /// Set while the drain waits for a confirmation.
     pub checkpoint: Option<DrainCheckpoint>,

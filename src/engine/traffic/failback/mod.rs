@@ -1,7 +1,10 @@
-//! Applies the rules of [`mcdns_model::traffic::failback`], taking the reports of the other servers into account.
+//! After a failover, a policy can keep traffic from returning to the preferred tier: for `failbackDelay`, or with a
+//! pin. This file keeps that state for all workloads. It applies the rules of [`mcdns_model::traffic::failback`], and
+//! takes into account the *reports* in which linked sites tell each other their pins and the tiers that they serve.
 //!
-//! Delays advance when their record is evaluated (`record.rs`). Pins belong to a whole workload, so they are reviewed
-//! after its records (`review.rs`), which are evaluated again if that changes the pin in force.
+//! Delays advance when their record is evaluated (`record.rs`). Pins belong to a whole workload, so they are *reviewed*
+//! (created, kept or ended) after its records (`review.rs`), which are evaluated again if that changes the pin in
+//! force.
 
 mod record;
 mod review;
@@ -44,7 +47,7 @@ pub struct SiteContacts {
     pub is_running: bool,
     /// The other servers whose leaders have recently confirmed their reports.
     pub in_contact: BTreeSet<SiteName>,
-    /// The other servers whose release ignores `failback` and `clientRules`.
+    /// The other servers whose version of mcdns ignores `failback` and `clientRules`.
     pub outdated: BTreeSet<SiteName>,
 }
 
@@ -120,7 +123,7 @@ impl Failbacks {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// Moves the measured times along with a step of the clock.
+    /// Moves the measured times along with a jump of the wall clock.
     pub(super) fn shift(&mut self, millis: i64) {
         for workload in self.workloads.values_mut() {
             workload.pins.shift(millis);

@@ -1,5 +1,8 @@
-//! The failback state of one record: how pins and the reports of other servers affect its evaluation, and what this
-//! server reports about it.
+//! After a failover, `failbackDelay` or a pin can keep a record from returning to its preferred tier. Servers should
+//! return together, so linked sites exchange *reports* of the pools that they serve and the delays that are running.
+//!
+//! This file applies pins and reports to one record, and builds this server's report about it. A *family* is IPv4 or
+//! IPv6; each has its own active tier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +28,7 @@ pub(crate) struct RecordFailback {
     pub(super) tiers: BTreeMap<ClusterName, usize>,
     /// The first tier that serves in any family.
     pub(super) serving_tier: Option<usize>,
-    /// The latest tier that serves in place of the first, in any family.
+    /// The least preferred tier that serves in place of the first, in any family.
     pub(super) failover: Option<Failover>,
     /// The pools that would serve without the pin.
     pub(super) next_pools: BTreeSet<ClusterName>,
@@ -109,7 +112,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns the tiers that this server and the others have served for a record, or for one of its client rules.
-    /// `published` is the leader's view of that record or rule.
+    /// `published` is the health of that record or rule, as the leader has written it to the policy's status.
     pub(in crate::traffic) fn shared_tiers(
         &self,
         rules: &Rules<'_>,

@@ -1,4 +1,6 @@
-//! Advances the pins of the workloads whose records, policies or reports have changed.
+//! Creates, keeps or ends the pin of each workload whose inputs have changed; that is called a *review*. The inputs are
+//! the workload's records, its policy, and the *reports* in which linked sites tell each other their pins and the tiers
+//! that they serve.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +18,8 @@ use mcdns_model::{
 use super::{FailbackRole, RecordFailback, WorkloadFailback, record::tier_of_pin};
 use crate::{facts::Facts, store::Touched, traffic::Traffic};
 
-/// The records of one workload in all layers, each with the name of its view and its host.
+/// The records of one workload in each view and in all views together, each with the name of its view and its host
+/// name.
 struct Records<'a>(Vec<(&'a str, Arc<str>, &'a RecordFailback)>);
 
 impl Traffic {
@@ -132,8 +135,8 @@ impl Records<'_> {
         self.iter().filter_map(|record| record.serving_tier).min()
     }
 
-    /// Returns the latest tier that any record has failed over to. A host that exists only in a standby, as during a
-    /// rollout, does not count while another host is served by an earlier tier.
+    /// Returns the least preferred tier that any record has failed over to. A host name that exists only in a standby,
+    /// as during a rollout, does not count while another host name is served by an earlier tier.
     fn failover(&self) -> Option<Failover> {
         let first = self.first_serving_tier();
         let failovers = self.iter().filter_map(|record| {
