@@ -1,4 +1,5 @@
-//! The released methods that have successors.
+//! Methods that earlier versions of this crate have published. They are kept for compatibility, and only call their
+//! successors, which new code should use.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -12,7 +13,7 @@ use mcdns_state::{Recovered, StateDirectory, internal};
 use crate::Catalog;
 
 impl Catalog {
-    /// Like [`Catalog::recover_from`].
+    /// Like [`Catalog::recover_from`], with the earlier form of `Recovered`.
     pub fn recover(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
         let notes = take(&mut recovered.notes);
         let differences = take(&mut recovered.differences);
@@ -24,7 +25,7 @@ impl Catalog {
         recovered.differences = successor.differences;
     }
 
-    /// Like [`Catalog::commit_update`].
+    /// Like [`Catalog::commit_update`], with the earlier form of `Update`.
     pub fn commit(
         &mut self,
         engine: &mut Engine,

@@ -1,4 +1,9 @@
-//! Serials that several replicas agree on.
+//! A secondary may transfer a zone from any replica, so a serial must stand for the same content at all of them. This
+//! file lets the replicas agree on serials.
+//!
+//! A *generation* is one content of a zone with its serial. The leader *publishes* it by writing the serial and a
+//! digest of the content in an annotation of the Domain; no provider is involved. A replica that has that content then
+//! *adopts* the generation, and offers it to secondaries.
 //!
 //! ```text
 //!   every replica   change ──► answers at once, with the old serial; the zone is kept with its digest for a while

@@ -1,4 +1,5 @@
-//! The history of zones for incremental transfers, in memory and in the state directory.
+//! Keeps the differences between the serials of each zone, in memory and in the state directory, so that secondaries
+//! can use incremental transfers (IXFR).
 //!
 //! The difference is computed once for each serial, because a patch does not list the implied CNAMEs that secondaries
 //! must store. Keeping old snapshots would use too much memory, and comparing them would repeat work for every request.

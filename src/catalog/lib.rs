@@ -1,10 +1,14 @@
 //! The zones that are served, with their serials and their history for incremental transfers.
 //!
 //! A [`Catalog`] takes zones from the engine ([`Catalog::commit_update`]) or whole from master files
-//! ([`Catalog::insert_zone`]), and stores the snapshot that queries are answered from. It reads no clock. It waits for
-//! the disk before serving a change only to reserve serials, once in a thousand changes.
+//! ([`Catalog::insert_zone`]), and stores the snapshot that queries are answered from. It is unrelated to catalog zones
+//! (RFC 9432).
 //!
-//! With views, the engine's own snapshot only carries the serials. Answers and transfers come from [`Engine::served`].
+//! The catalog reads no clock. It waits for the disk before serving a change only to reserve serials, once in a
+//! thousand changes.
+//!
+//! With views, the engine's snapshot of all views together only carries the serials. Answers and transfers come from
+//! [`Engine::served`].
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
@@ -42,7 +46,7 @@ pub use generations::Published;
 pub use master_zones::{Note, read_copy};
 pub use serials::unix_seconds;
 
-/// Key of the note that the initial sync has completed once.
+/// The key under which the state directory notes that all sources have been read once.
 const COMPLETE_NOTE: &str = "complete";
 
 type Apexes = BTreeSet<OwnerName>;
@@ -51,12 +55,12 @@ type Apexes = BTreeSet<OwnerName>;
 #[derive(Debug)]
 pub struct Catalog {
     store: Arc<SnapshotStore>,
-    /// The engine's generation when it was last served.
+    /// The engine's count of changes when its zones were last served.
     generation: Generation,
     /// The snapshot of each view at that time. All have the same zones and SOAs.
     computed: Vec<Snapshot>,
     master: master_zones::MasterZones,
-    /// Zones that compute their own answers.
+    /// Zones that compute their own answers, such as those of SkyDNS.
     external: Vec<Arc<dyn OtherZone>>,
     signers: Arc<Signers>,
     serials: Arc<Serials>,
@@ -66,8 +70,8 @@ pub struct Catalog {
     started: Apexes,
     /// Zones that had a serial and were removed.
     gone: Apexes,
-    /// Zones that have had a computed serial, also before a restart, which the serial of their master file has not
-    /// exceeded.
+    /// Zones whose serials mcdns assigns, or did before a restart. A zone leaves the set once it has only a master
+    /// file, and that file has a higher serial.
     numbered: Apexes,
     /// IXFR history from before a restart, of zones that are not served yet.
     recovered: BTreeMap<OwnerName, Chain>,
@@ -169,7 +173,8 @@ impl Catalog {
             );
         }
         if !removed.is_empty() {
-            // When a held edit is released, the Domain's serial passes from the removed zone to its new one.
+            // When an operator releases a held change of a Domain's apex, the Domain's serial passes from the removed
+            // zone to its new one.
             zones.extend(next.zones().map(Zone::apex).filter(|apex| self.lacks_generation(engine, apex)).cloned());
         }
         if lag {
@@ -207,7 +212,7 @@ impl Catalog {
         &self.clients
     }
 
-    /// Answers with this client map from now on, and with rotation on or off.
+    /// Answers with this client map from now on, and rotates the order of addresses if `rotates_addresses` is set.
     pub fn set_clients(&mut self, clients: ClientMap, rotates_addresses: bool) {
         if *self.clients != clients || self.rotates_addresses != rotates_addresses {
             self.clients = Arc::new(clients);
@@ -277,7 +282,8 @@ impl Catalog {
         self.publish(Snapshot::of_views(engine.views().iter().cloned().zip(snapshots)));
     }
 
-    /// Adds all other zones, the signers and the guards to the zones of one view, or of an engine without views.
+    /// Completes the snapshot of one view, or of an engine without views. Adds the zones that the engine does not
+    /// compute and the signers, and makes queries fail for names that may exist but have not been read.
     fn assemble(&self, view: &ServedView<'_>) -> Snapshot {
         let unread = view.unread_cluster_set().map(|views| views as Arc<dyn OtherZone>);
         let snapshot = unread
@@ -300,7 +306,7 @@ fn differs(served: &Snapshot, next: &Snapshot, apex: &OwnerName) -> bool {
     !Arc::ptr_eq(old, new) && (old.soa() != new.soa() || !ZoneDifference::between(old, new).is_empty())
 }
 
-/// Parses a note of the state directory. An invalid one is logged and ignored.
+/// Parses a *note*, a JSON value that the state directory stores under a key. An invalid one is logged and ignored.
 pub fn read_note<T: DeserializeOwned>(notes: &BTreeMap<String, Value>, key: &str) -> Option<T> {
     T::deserialize(notes.get(key)?)
         .inspect_err(|error| tracing::warn!(%error, "an entry in the state directory cannot be parsed and is ignored"))

@@ -1,7 +1,7 @@
 //! Zones from master files, and their copies in the state directory.
 //!
 //! A copy is served if the file has a new error after a restart. It also shows what changed while the server was down,
-//! so that incremental transfers continue. If it is missing or damaged, they start afresh.
+//! so that incremental transfers continue. If the copy is missing or damaged, secondaries need a full transfer.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,7 +13,7 @@ use mcdns_state::StateDirectory;
 
 use crate::{Catalog, log_ignored};
 
-/// Key and value of the note that is stored with a copy, for its source to read after a restart.
+/// A key and a value that are stored with a copy, for the code that loads the master file to read after a restart.
 pub type Note = (String, serde_json::Value);
 
 #[derive(Debug, Default)]

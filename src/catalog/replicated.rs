@@ -1,4 +1,8 @@
-//! Zones of Domains whose serials the replicas agree on; see [`crate::generations`].
+//! Connects the catalog of served zones to the agreement between replicas on serials; see [`crate::generations`].
+//!
+//! A *generation* is one content of a zone with its serial. The leader *publishes* it in an annotation of the Domain. A
+//! Domain that exists only at another linked site cannot be annotated here, so its generation goes into the *report*
+//! that this site's leader writes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +20,7 @@ use crate::{
     read_note, unix_seconds,
 };
 
-/// Key of the note with the generations whose serials this replica serves.
+/// The key under which the state directory stores the generations whose serials this replica serves.
 const PUBLISHED_NOTE: &str = "published";
 
 /// The state that this replica keeps to agree on serials with the others.
@@ -152,7 +156,7 @@ impl Catalog {
         }
     }
 
-    /// Stops new generations of incomplete zones.
+    /// Stops new generations of the zones whose names have not all been read.
     pub(crate) fn pause_generations(&mut self) {
         self.replication.generations.paused.clone_from(&self.incomplete_zones);
     }

@@ -1,4 +1,5 @@
-//! SOA serials of computed zones.
+//! Assigns the SOA serials of the zones that the engine computes. These *computed serials* start at the Unix time, and
+//! rise with each change.
 //!
 //! A zone that has only a master file uses the file's serial. If it had computed serials before, it keeps them until the
 //! file has a higher one, because secondaries ignore a serial that falls.
@@ -16,8 +17,8 @@ use serde_json::Value;
 
 use crate::{Apexes, Catalog};
 
-/// The key prefix of the note that a zone has had computed serials. The stored serials do not show this, because after
-/// a loss of state they include the serials of master files.
+/// The prefix of the key under which the state directory notes that a zone has had computed serials. The stored serials
+/// do not show this, because after a loss of state they include the serials of master files.
 const NUMBERED_NOTES: &str = "computed-serial ";
 
 impl Catalog {
@@ -55,7 +56,7 @@ impl Catalog {
             let last = self.last_computed(&apex, (!new).then_some(soa.serial));
             let is_behind = file.zip(last).is_some_and(|(file, last)| file <= last);
             self.set_numbered(&apex, file.is_none() || is_behind);
-            // A signature covers the serial of a signed file.
+            // A signed master file always keeps its own serial, because a signature covers it.
             let is_presigned =
                 || engine.default_view().snapshot().authoritative(&apex).is_some_and(|zone| zone.is_presigned());
             // The file or another replica may have given the zone a higher serial than the stored one.
@@ -65,7 +66,7 @@ impl Catalog {
             let file_serial = if !is_behind || is_presigned() { file } else { None };
             let serial = match file_serial {
                 Some(serial) => Some(serial),
-                // The serial of a replicated zone advances only when a generation is published.
+                // If replicas agree on the zone's serial, it advances only when the leader writes it on the Domain.
                 None if self.is_replicated(engine, &apex) => new.then(|| follow(soa.serial, unix_seconds(now))),
                 // The zone was removed and has returned, so its content is not the one of its last serial.
                 None if self.gone.remove(&apex) => Some(raise(self.serials.advance(&apex).unwrap_or_else(start))),

@@ -20,7 +20,7 @@ struct UnreadNames {
     /// Whether any name may exist, and not only those in `waiting`.
     any: bool,
     waiting: Arc<NameSet>,
-    /// The external zone with the same apex.
+    /// A zone with the same apex that computes its own answers, such as one of SkyDNS. It is asked first.
     other: Option<Arc<dyn OtherZone>>,
 }
 
