@@ -1,7 +1,9 @@
-//! The result of [`Sites::resolve`](crate::Sites::resolve).
+//! The changes that the reports of linked sites cause in the engine, as [`Sites::resolve`](crate::Sites::resolve)
+//! returns them.
 //!
-//! This crate only reads the engine. It returns what the engine must learn as one value, and the runtime applies that
-//! value before the engine's next step.
+//! This crate never changes the engine. It returns what the engine must learn as one value, and the runtime applies
+//! that value before the engine's next *step*, in which it processes one batch of changes. An *observation* is a
+//! changed or deleted object, and an *entry* is what another site reports about one object in its clusters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,13 +23,13 @@ use mcdns_model::{
 pub struct EngineChanges {
     /// The observations for the step. Each configuration object is the copy that applies, which may be another site's.
     pub observations: Vec<Observation>,
-    /// The checksums of holds that an operator has released at any server.
+    /// The checksums that identify the holds that an operator has released at any server.
     pub releases: BTreeSet<String>,
     /// The changed statuses of TrafficPolicies that have no object in this host. `None` removes a status.
     pub policy_statuses: BTreeMap<NamespacedName, Option<PolicyStatus>>,
-    /// Which reports are current.
+    /// Which other servers have a current report here.
     pub contacts: Option<SiteContacts>,
-    /// The changed statements about delays and pins, each with its site and workload. `None` removes a statement.
+    /// The changed failback delays and pins that a site reports for a workload. `None` means that it reports none.
     pub failbacks: Vec<(SiteName, RecordId, Option<Arc<FailbackReport>>)>,
     /// How the other servers treat the deletions that are pending here.
     pub deletions: Option<PeerDeletions>,
@@ -35,7 +37,8 @@ pub struct EngineChanges {
     pub remote: Option<RemoteChanges>,
     /// Where the schedules of drains come from.
     pub drains: Option<DrainSchedules>,
-    /// Whether each cluster is cordoned, for the clusters whose annotation is overridden.
+    /// Whether each cluster is cordoned, for the clusters whose cordon annotation must be ignored: a command has not
+    /// reached it yet, or a restore has brought back an old value.
     pub cordons: Option<BTreeMap<ClusterName, bool>>,
     /// The engine must run even if there are no observations, and drains and cordons are unchanged.
     pub forces_step: bool,
@@ -61,7 +64,7 @@ pub struct RemoteChanges {
     pub entries: Vec<(ObjectKey, Vec<RemoteEntry>)>,
 }
 
-/// The source of the schedules of drains.
+/// Where the engine finds the schedule of each drain: its current phase and timing.
 #[derive(Debug)]
 pub enum DrainSchedules {
     /// The site is not linked, so each Drain's own status has its schedule.

@@ -1,7 +1,9 @@
 //! Computes a digest of each server's configuration.
 //!
-//! A site that takes over a publishing lease may lack the last report of another site. The lease records these digests,
-//! so the new holder can tell whether it has missed a change of configuration.
+//! The publishing lease lets one linked site at a time write to a provider. A site that takes it over may lack the last
+//! report of another site. The lease records these digests, so the new holder can tell whether it has missed a change
+//! of configuration. A digest is the sum of the hashes of a report's *statements*, the keyed items that each carry one
+//! object, cordon or dynamic record.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Adds hints about linked sites to `mcdns explain`.
 //!
-//! A name can be missing because a copy of an object is superseded, or because an agent may not report a workload. The
-//! engine sees neither. This module decides which of these causes may concern a name.
+//! A name can be missing because one site's copy of an object has lost to another site's, or because an agent may not
+//! report a workload. The engine sees neither. This module decides which of these causes may concern a name.
 
 use std::iter::successors;
 
@@ -55,7 +55,7 @@ impl Sites {
                 .as_ref()
                 .is_none_or(|all| all.iter().any(|namespace| matches_namespace(namespace)));
             let is_matched = peer.unmatched_limits().is_empty();
-            // A name without a record may also be in a cluster that the Site does not list.
+            // A name that no record owns may also be in a cluster that the Site does not list.
             if !is_permitted || !is_matched || record.is_none() {
                 agents.push((is_matched, is_permitted, agent_limits::describe(site, &peer.link)));
             }

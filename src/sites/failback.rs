@@ -1,5 +1,8 @@
-//! Passes statements about failback delays and pins between the engine and the site reports. The rules for failback are
-//! in the engine.
+//! Shares failback delays and pins between linked sites, so that they agree on when a workload returns to its tier.
+//!
+//! For each workload, a server puts its running delays and its pins into one *statement*, a keyed item of the report
+//! that it sends to the other sites. This module passes these statements between the engine and the reports. The rules
+//! for failback are in the engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,8 +46,9 @@ impl SharedFailbacks {
             SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };
         for (site, peer) in roster.servers() {
             let Some(header) = peer.header() else { continue };
-            // A site that was rolled back to an older release may still have failback statements in the shards that it
-            // has not rewritten. It therefore counts as outdated, not as in contact.
+            // A header without `policy_schema` comes from an mcdns release that makes no failback statements. After a
+            // rollback to it, old statements may remain, because a report is stored in pieces and only changed pieces
+            // are rewritten. Such a site therefore counts as outdated, not as in contact.
             if header.policy_schema.is_none() {
                 contacts.outdated.insert(site.clone());
             } else if peer.is_in_contact() && header.is_complete {

@@ -1,4 +1,7 @@
 //! Turns problems with links, reports and heartbeats into findings, each with a remedy for the operator.
+//!
+//! A Site object describes the *link* with each site. A linked site sends the servers a *report* of its clusters and
+//! configuration, and renews a Lease there as its *heartbeat*.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +12,8 @@ use mcdns_model::{
 
 use crate::{Roster, agent_limits, facts::near_limit};
 
-/// Returns the finding for a site whose merge did not converge within the maximum number of rounds.
+/// Returns the finding for a site that has merged the reports and run the engine the maximum number of times for one
+/// input, and still has work left.
 pub(crate) fn not_converged(site: &str) -> Diagnostic {
     let message = "merging the reports of linked sites did not settle, so answers may lag behind those reports";
     Diagnostic::new(Reason::SitesUnsettled, message)
@@ -18,7 +22,7 @@ pub(crate) fn not_converged(site: &str) -> Diagnostic {
         .help("mcdns continues with the next change; if this finding stays, restart the Pod and report a bug")
 }
 
-/// Warns the owners of the objects that do not fit into the report of any site.
+/// Warns the owner of each object that a site has left out of its report because of a size limit.
 pub(crate) fn about_withheld(roster: &Roster) -> Vec<Diagnostic> {
     let peers = roster.peers().iter().filter_map(|(site, peer)| Some((&**site, peer.report.as_ref()?)));
     let own = roster.own_report.iter().map(|report| (&**roster.name(), report));

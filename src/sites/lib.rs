@@ -20,6 +20,7 @@
 //! | entry | An observation in a report: a cluster, or the names and addresses of a workload |
 //! | list | All objects of one kind in one cluster. It is current, stale or unread |
 //! | statement | Any other keyed value in a report, such as a configuration object, a cordon or a dynamic record |
+//! | export | The addresses and endpoint counts of one workload in one cluster |
 //! | hold | A mass deletion that does not take effect until it is released or the objects begin to return |
 //!
 //! This crate is internal to mcdns, and its API is not stable.

@@ -1,9 +1,11 @@
 //! Keeps the link of a deleted Site in force, because only `mcdns unlink` ends a link.
 //!
-//! A site repeats its links in the header of its report, so a Pod without state knows them too. `mcdns unlink` records
+//! A *link* is the contents of a Site object. Its *epoch* is a number that increases when that site is linked anew. A
+//! site repeats its links in the header of its report, so a Pod without state knows them too. `mcdns unlink` records
 //! the end of a link on each host's own Site before it deletes anything.
 //!
-//! The header omits a connection whose proxy URL has a password. A new Pod needs the Site object to reach that server.
+//! The header omits how to connect to a server if its proxy URL has a password. A new Pod then needs the Site object to
+//! reach that server.
 
 use std::collections::BTreeMap;
 

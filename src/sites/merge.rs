@@ -1,8 +1,11 @@
 //! The entry point of the crate: passes each event to the module that handles it, and runs the modules in order.
 //!
+//! Linked sites exchange *reports*. A report has a header, *entries* about the objects in its site's clusters, and
+//! *statements*: keyed values that servers share, such as a configuration object or a cordon.
+//!
 //! The runtime gives events to [`Sites::handle`]. It calls [`Sites::resolve`] before a step of the engine and
-//! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. The leader then writes the
-//! statements that [`Sites::take_changed`] names to this site's report.
+//! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. Each repetition is a *round*. The
+//! leader then writes the statements that [`Sites::take_changed`] names to this site's report.
 
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
@@ -47,9 +50,9 @@ pub enum SiteEvent {
     Running(bool),
     /// Whether the API server of another site rejects this site's token.
     TokenRejected(SiteName, bool),
-    /// The self-check's value for [`SiteHeader::is_name_server_broken`].
+    /// The value for [`SiteHeader::is_name_server_broken`], from the leader's periodic check of its own site.
     NameServerBroken(bool),
-    /// The self-check's value for [`SiteHeader::tiers`].
+    /// The value for [`SiteHeader::tiers`], from the leader's periodic check of its own site.
     Tiers(Option<ServedTiers>),
     /// An input about cordons, drains or publishers.
     Operations(operations::Event),
@@ -71,7 +74,7 @@ pub struct Sites {
     pub config: SharedConfig,
     /// The SOA serials and health verdicts of objects that have no copy in this host.
     pub status: ReportedStatus,
-    /// Delays and pins.
+    /// Failback delays and pins.
     pub failbacks: SharedFailbacks,
     /// Cordons and drains.
     pub operations: Operations,
@@ -81,7 +84,7 @@ pub struct Sites {
     pub digests: Digests,
     /// The statements last read from each server, including this one.
     received: BTreeMap<SiteName, ReceivedStatements>,
-    /// The roster or the state of this site's lists has changed since the last [`Sites::resolve`].
+    /// The links, a report, or which objects this site can read have changed since the last [`Sites::resolve`].
     is_dirty: bool,
     /// This site was linked at the last [`Sites::resolve`].
     was_linked: bool,
@@ -193,7 +196,8 @@ impl Sites {
         self.invalidate();
     }
 
-    /// Requests a new merge, because a resource list of this site may have become current, stale or unread.
+    /// Requests a new merge, because this site's data about some kind of object in some cluster may have become
+    /// current, stale or unread.
     pub fn invalidate(&mut self) {
         self.is_dirty |= self.roster.is_linked();
     }
@@ -324,8 +328,8 @@ impl Sites {
         })
     }
 
-    /// Whether all readers of this site's report support the compact form; `None` while a server's release is unknown.
-    /// An agent reads no reports, so it never knows.
+    /// Whether all readers of this site's report support the compact encoding of large objects; `None` while some
+    /// server's mcdns release is unknown. An agent reads no reports, so it never knows.
     pub fn readers_support_compact_form(&self) -> Option<bool> {
         if self.roster.is_linked() && !self.roster.is_server() {
             return Some(false);

@@ -1,11 +1,14 @@
 //! The list of linked sites, with the newest accepted report of each.
 //!
+//! Each linked site sends the servers a *report* of its clusters and configuration. A *link* is the contents of a Site
+//! object, and a *peer* here is any other linked site.
+//!
 //! The Site objects in the host define the links, but a restored host may have missed a link or an unlink. This module
 //! compares them with the reports of the other servers. It decides which sites are peers, which reports are missing,
 //! and which site is the coordinator.
 //!
-//! A report counts only if it has the epoch of the current link, so a site that is linked anew may restart its sequence
-//! numbers.
+//! A link has an *epoch*, a number that increases when its site is linked anew. A report counts only if it has the
+//! current epoch, so a site that is linked anew may restart its sequence numbers.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -41,7 +44,8 @@ pub struct Peer {
     /// Whether its heartbeats arrive.
     pub contact: Contact,
     /// This replica need not wait for a newer report of the site. Either the site's report has been current at some
-    /// time since this process started, or the state directory shows that the site was already silent or leaderless.
+    /// time since this process started, or the state directory shows that the site had already stopped sending
+    /// heartbeats or had no leader.
     is_accounted_for: bool,
     /// The reason why a newer report was refused, if one was.
     pub refusal: Option<String>,
@@ -217,7 +221,8 @@ impl Roster {
         Some(SavedRoster { name: self.name().clone(), links, contacts })
     }
 
-    /// The highest coordinator term in any server's Site object or report, and the site that holds it.
+    /// The highest coordinator term in any server's Site object or report, and the site that has it. Each newly chosen
+    /// coordinator gets a higher term.
     pub fn highest_term(&self) -> Option<(u64, &SiteName)> {
         let own = self
             .own_link()

@@ -1,5 +1,8 @@
 //! Finds the statements that have changed between two versions of a server's report.
 //!
+//! A *statement* is a keyed value that a server shares with the linked sites, such as a configuration object or a
+//! cordon. A report is stored in pieces, called *shards*.
+//!
 //! A server that has not listed all its objects marks its report as incomplete. A statement that is missing from such a
 //! report is unknown, so it stays in effect until a complete report lacks it too.
 

@@ -1,7 +1,8 @@
 //! Finds the records for which linked sites serve different failover tiers.
 //!
 //! Each site decides from its own health checks, so a firewall that blocks the probes of one site splits the traffic.
-//! Each leader reports the records that have left their first tier, and compares them with those of the other servers.
+//! Each leader reports the records that have failed over from their first tier, and compares them with those of the
+//! other servers.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,7 +1,8 @@
-//! Keeps `failback: Manual` and `clientRules` when the winning copy of a policy comes from a release that does not know
-//! these fields.
+//! Keeps `failback: Manual` and `clientRules` when the winning copy of a policy comes from an mcdns release that does
+//! not know these fields.
 //!
-//! Teams apply the same manifest at every site. An older site drops the fields, and its copy may be the newest.
+//! Teams apply the same manifest at every linked site, and the newest of these copies wins. A site that runs an older
+//! release drops the fields, and its copy may be the newest.
 
 use std::{sync::Arc, time::Duration};
 
@@ -37,7 +38,7 @@ impl AddedFields {
         Self { is_manual, client_rules: policy.client_rules.clone() }.if_set()
     }
 
-    /// Returns the fields that a site keeps although no copy has them.
+    /// Returns the last known values of the fields, which a site repeats in its report when no copy has them any more.
     pub(super) fn kept_in(statement: &ObjectStatement) -> Option<Self> {
         Self { is_manual: statement.keeps_manual_failback, client_rules: statement.kept_client_rules.clone() }.if_set()
     }

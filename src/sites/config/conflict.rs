@@ -1,4 +1,7 @@
-//! Describes copies that differ, and fallbacks to a remaining copy, each with a remedy for the operator.
+//! Words the findings about a configuration object whose copies differ between linked sites.
+//!
+//! Users may create the same object at several sites, and the newest copy wins. Each copy that differs from it is a
+//! *conflict*. If the winning copy is deleted and a different one takes effect, that is a *fallback*.
 
 use std::fmt;
 

@@ -1,11 +1,13 @@
-//! Refuses an edit of a TrafficPolicy that adds a reference that matches nothing, if the policy also loses a pool or a
-//! target through that edit.
+//! Refuses edits of a TrafficPolicy that look like a typo and would move traffic.
 //!
-//! Such an edit is usually a typo, and would move traffic. The previous version replaces it before copies are merged, so
-//! the engine, the state directory and other sites see only accepted versions. That also applies at a site without links.
+//! Such an edit adds a reference that matches nothing, and also makes the policy lose a pool or a target. An example is
+//! changing the cluster `ohio-1` to `ohoi-1`. The previous version replaces the edited one before it is merged with
+//! other sites' copies of the policy, so the engine, the state directory and other sites see only accepted versions.
+//! That also applies at a site without links.
 //!
 //! The previous version is `status.lastValid`, so that all replicas agree. For a file or an object without that status,
-//! it is the one that this server has. Nothing else is stored, because sources repeat their objects after a restart.
+//! it is the one that this server has. The refused edits are not stored, because the objects are read and checked again
+//! after a restart.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -81,8 +83,8 @@ impl PolicyEdits {
 impl Edit {
     fn refusal(&self, engine: &Engine, key: &ObjectKey, has_all_clusters: bool) -> Option<Diagnostic> {
         let origin = self.object.origin.as_ref();
-        // An edit from a file need not wait for the clusters: a directory has no initial sync, and the objects that the
-        // policy refers to were saved together with the file's previous version.
+        // An edit from a file can be checked before all clusters are read: a directory has no initial sync, and the
+        // objects that the policy refers to were saved together with the file's previous version.
         let are_read = has_all_clusters || origin.is_some();
         let mut refusal = engine.inspect().refusal_of_edit(&self.before, &self.after, are_read)?;
         refusal.note_retained(Retained::LastValidVersion);

@@ -1,7 +1,10 @@
 //! Shares configuration between servers: Domains, policies, Drains, record objects and DNSEndpoints.
 //!
 //! Users may create the same object at several sites, and these *copies* may differ. This module decides which copy
-//! applies, and gives it to the engine as an ordinary observation.
+//! applies, and gives it to the engine as an ordinary *observation*, that is, a changed or deleted object.
+//!
+//! Each server lists its copy of an object in a *statement*, one keyed item of the report that it sends to the other
+//! sites. The copy has a *stamp*: a version that is comparable across sites, and the hash of the spec.
 //!
 //! ```text
 //!   the host's copy ──┐                 ┌─► the winning copy ─► deletion guard ─► engine
@@ -61,13 +64,13 @@ pub struct SharedConfig {
     changed: BTreeSet<Key>,
     conflicts: BTreeMap<ObjectKey, Vec<Conflict>>,
     fallbacks: BTreeMap<ObjectKey, Fallback>,
-    /// No fallback ends before this time.
+    /// No finding in `fallbacks` ends before this time.
     next_expiry: Option<Timestamp>,
     /// The stamp annotations that the leader must write.
     due: BTreeMap<ObjectKey, Stamp>,
     /// The checksums of released holds, for this site's report.
     releases: BTreeSet<String>,
-    /// Releases from reports that the engine has not received yet.
+    /// Released holds from reports that the engine has not received yet.
     new_releases: BTreeSet<String>,
     /// See [`SharedConfig::await_host`].
     awaits_host: bool,
@@ -84,7 +87,8 @@ struct SiteContext {
     has_reported: bool,
 }
 
-/// The part of the [`Roster`] that affects configuration. When it changes, all objects are merged again.
+/// The part of the [`Roster`], the list of linked sites, that affects configuration. When it changes, all objects are
+/// merged again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct LinkState {
     name: SiteName,
@@ -99,7 +103,7 @@ struct LinkState {
 impl LinkState {
     fn of(roster: &Roster) -> Self {
         let mut precedence = Precedence::of(roster.servers().filter_map(|(name, peer)| Some((name, peer.header()?))));
-        // Commands and host-only servers learn the setting from the site's report.
+        // Commands and host-only servers learn the setting `site.copies` from the site's report.
         if roster.options().copies == CopyMode::Own || roster.own_header().is_some_and(|own| own.prefers_own_copies) {
             precedence.prefer_own.insert(roster.name().clone());
         }
@@ -140,12 +144,12 @@ impl SharedConfig {
         self.awaits_host &= !is_synced;
     }
 
-    /// The next time at which the finding of a fallback may end.
+    /// The next time at which a finding about a deleted winning copy may end.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         self.next_expiry
     }
 
-    /// Ends the findings of old fallbacks.
+    /// Ends old findings about fallbacks, in which a different copy took effect because the winner was deleted.
     pub(crate) fn expire_fallbacks(&mut self, now: Timestamp) {
         if self.next_expiry.is_some_and(|expiry| expiry <= now) {
             let expired = self.fallbacks.extract_if(.., |_, fallback| fallback.until <= now);
@@ -188,12 +192,13 @@ impl SharedConfig {
         }
     }
 
-    /// Adds the objects whose winning copy has changed with the links or reports, and new releases, to `changes`.
+    /// Adds the objects whose winning copy has changed with the links or reports, and newly released holds, to
+    /// `changes`.
     pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
         self.resolve_with(LinkState::of(roster), engine, now, changes);
     }
 
-    /// Records the results of the deletion guard: releases, and the original creation times of restored objects.
+    /// Records the results of the deletion guard: released holds, and the original creation times of restored objects.
     pub fn review(&mut self, engine: &Engine, update: &Update) {
         if self.context.links.is_server && self.releases.len() != engine.guard().released_checksums().len() {
             self.releases.clone_from(engine.guard().released_checksums());
@@ -287,7 +292,7 @@ impl SharedConfig {
         changes.observations.extend(observations);
     }
 
-    /// Merges the observed and the dirty objects, and puts their winning copies into `observations`.
+    /// Merges the objects in `observations` and in `dirty`, and puts their winning copies into `observations`.
     fn merge(&mut self, links: LinkState, engine: &Engine, observations: &mut Vec<Observation>, now: Timestamp) {
         self.set_links(links, engine);
         let is_of_host =
@@ -306,7 +311,7 @@ impl SharedConfig {
                 let rules = Object::new(Resource::DomainRules(rules.clone()?));
                 Some(Arc::new(Object { uid: object.uid.clone(), origin: object.origin.clone(), ..rules }))
             });
-            // The engine receives the rules of a Domain as a separate object.
+            // The engine receives the rules of a Domain, such as `namespaceRules`, as a separate object.
             let rules = rules_key(&key).map(|key| Observation { key, object: rules });
             let both = [Observation { key, object: effective.map(|content| content.object) }].into_iter().chain(rules);
             observations.extend(both.filter(|observation| {

@@ -3,6 +3,10 @@
 //! Kubernetes has no version that is comparable across clusters, so each copy has a *stamp*: a version tied to the hash
 //! of its spec. This module decides the stamp of the local copy. An edit gets a new version, whereas a restored copy
 //! keeps its old one. It then selects the winner with [`precedence`], and builds the object for the engine.
+//!
+//! The *local* copy is the one at this site. A server's *statement* is what its report to the other sites says about
+//! the object: its copy, and its tombstones. A *tombstone* records that a copy of a Drain has lost, so that it does not
+//! take effect when the winner is deleted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,7 +37,7 @@ use super::{
 pub(super) struct SharedObject {
     /// The copy in this host, or in a file.
     pub(super) local: Option<Arc<Object>>,
-    /// The rules of a local Domain.
+    /// The rules of a local Domain, such as `namespaceRules`, which the engine keeps as a separate object.
     pub(super) rules: Option<Arc<DomainRules>>,
     /// The statement in each server's report, including this site's.
     pub(super) reported: BTreeMap<SiteName, Arc<ObjectStatement>>,
@@ -95,7 +99,7 @@ impl SharedObject {
         let Some(after) = &mut self.local else { return LocalChange::Unobserved };
         match before {
             Some(before) if before.origin.is_some() || after.origin.is_some() => LocalChange::Unobserved,
-            // The webhook reports what it has written, without metadata.
+            // The external-dns webhook passes on the DNSEndpoint that it has written, without metadata.
             Some(before) if after.uid.is_none() => {
                 *after = before.with_resource(after.resource.clone()).into();
                 LocalChange::EditedInPlace
@@ -327,7 +331,7 @@ impl SharedObject {
 /// names the winner.
 fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>, tombstone: Option<&Stamp>) -> Stamp {
     match winner {
-        // Equal copies get one version, so that any of them can be deleted.
+        // Equal copies get one version, so that the same spec still wins if any one of them is deleted.
         Some(winner) if winner.hash == own.hash && (winner.version > own.version || superseded.is_some()) => {
             // A restore can make a spec win that was superseded here. This copy's version must then exceed its
             // tombstone, but only just, so that it loses again if the former winner returns.
@@ -353,7 +357,7 @@ fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, no
     let edited = local.sharing.as_ref().and_then(|sharing| sharing.edited);
     match earlier.map(|copy| &copy.stamp).into_iter().chain(local.stamp()).map(Stamp::next_version).max() {
         Some(next) => edited.map_or(next, |edited| edited.0.max(next)),
-        // The negative time also makes the copy of a site that joins later lose to this one.
+        // The time is negated, so that of two such copies the one whose site was linked first wins.
         None if yields => -now.0,
         None => local.created.map_or(0, |created| created.0),
     }

@@ -1,8 +1,9 @@
-//! The rule for copies of an object that differ: the most recently changed valid copy wins, except at a site
-//! that prefers its own.
+//! Decides which copy applies when linked sites have different copies of a configuration object.
+//!
+//! The most recently changed valid copy wins, except at a site that prefers its own.
 //!
 //! The rule depends only on the copies that exist, so the newest remaining one applies when the winner is deleted.
-//! Drains are the exception; see [`tombstones`].
+//! Drains are the exception: a copy that has lost gets a *tombstone*, and stays out of force; see [`tombstones`].
 //!
 //! `mcdns unlink` uses the same rule to find the copies and tombstones that only the leaving site has.
 
@@ -29,7 +30,7 @@ use super::{
 /// The copies of one object.
 pub(super) type Copies = BTreeMap<SiteName, SiteCopy>;
 
-/// Each server's statement about one object.
+/// What each server reports about one object: its copy and its tombstones.
 pub(super) type Statements = BTreeMap<SiteName, Arc<ObjectStatement>>;
 
 /// The properties of the servers that affect which copy applies.
@@ -39,7 +40,7 @@ pub(super) struct Precedence {
     pub(super) read: BTreeSet<SiteName>,
     /// The servers with `site.copies: own`.
     pub(super) prefer_own: BTreeSet<SiteName>,
-    /// The other servers whose release lacks fields of a policy.
+    /// The other servers whose mcdns release is too old to know all fields of a TrafficPolicy.
     pub(super) outdated: BTreeSet<SiteName>,
 }
 
@@ -93,7 +94,7 @@ impl Precedence {
         tombstones::apply(key, &mut copies, &mut tombstones);
         let mut before = newest(&copies, &self.read)?.1.clone();
         copies.remove(leaving);
-        // Copying must not overwrite a copy that its site prefers.
+        // `mcdns unlink` must not overwrite a copy that its site prefers.
         let stays = copies.iter().any(|(site, copy)| self.is_preferred(site, copy))
             || newest(&copies, &BTreeSet::new()).is_some_and(|(_, after)| after.stamp.hash == before.stamp.hash);
         // The version must exceed all tombstones, so that the copy also wins at its new site.

@@ -1,8 +1,8 @@
-//! Stores SOA serials and health verdicts for Domains and policies that exist only at other sites.
+//! Stores SOA serials and health check results (*verdicts*) for Domains and policies that exist only at other sites.
 //!
 //! The leader normally writes these values to the object, where the other replicas read them. If the host has no such
 //! object, it writes them to the site's report instead. Every replica, including the leader, applies a value only after
-//! its watch has returned that report.
+//! its watch has returned that report. Each value is one *statement*, a keyed item of the report.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,12 +28,13 @@ pub struct ReportedStatus {
     changed: BTreeSet<Key>,
     /// Changes that the engine has not received yet.
     new_verdicts: BTreeMap<NamespacedName, Option<PolicyStatus>>,
-    /// Changes that the catalog has not received yet.
+    /// Changes that the catalog, which assigns serials to the served zones, has not received yet.
     new_serials: BTreeMap<Arc<str>, Option<(Serial, u128)>>,
 }
 
 impl ReportedStatus {
-    /// Returns the serials and digests that have changed in the report since the last call, by Domain name.
+    /// Returns the serials, each with the digest of its zone's content, that have changed in the report since the last
+    /// call, by Domain name.
     pub fn take_serials(&mut self) -> BTreeMap<Arc<str>, Option<(Serial, u128)>> {
         take(&mut self.new_serials)
     }

@@ -1,7 +1,8 @@
 //! Keeps a superseded Drain from returning when the winning copy is deleted, which would move traffic again.
 //!
-//! A copy of a Drain that loses gets a *tombstone* in every server's report, until someone edits it. Older releases
-//! write tombstones for all kinds; those of other kinds are ignored.
+//! Linked sites may have different copies of a Drain, and the newest wins. Each copy has a *stamp* with its version and
+//! the hash of its spec. A copy that loses gets a *tombstone* in every server's report, until someone edits it. Older
+//! releases write tombstones for all kinds; those of other kinds are ignored.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,8 +32,8 @@ pub(super) fn read_stamp(key: &ObjectKey, stamp: &Stamp) -> Stamp {
     Stamp { lost_to, ..stamp.clone() }
 }
 
-/// Merges the tombstones of several statements. All servers must get the same result, or they would keep rewriting
-/// their reports.
+/// Merges the tombstones that several servers report for one object. All servers must get the same result, or they
+/// would keep rewriting their reports.
 pub(super) fn merge<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
     let mut all: Vec<_> = statements.flat_map(|statement| &statement.defeats).collect();
     all.sort_by_key(|&(_, stamp)| (stamp_order(stamp), &stamp.lost_to));

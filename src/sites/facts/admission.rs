@@ -2,6 +2,9 @@
 //!
 //! Servers trust each other, but an agent may report only the clusters and namespaces that its Site object lists, and
 //! no configuration. A report that exceeds these limits, or the size limits below, is refused as a whole.
+//!
+//! An *entry* of a report describes one object in the site's clusters, and a *shard* is one of the pieces in which the
+//! report is stored.
 
 use std::sync::Arc;
 
@@ -13,10 +16,10 @@ use mcdns_model::{
 };
 use mcdns_report::{ENTRIES_PER_SHARD, MAX_AGENT_EXPORTS, MAX_HISTORY, export_count, shard_limit};
 
-/// The limit of entries that an agent's report may list as lost.
+/// The limit of entries that an agent's report may list as removed in a mass deletion.
 const MAX_LOST: usize = 4 * MAX_AGENT_EXPORTS;
 
-/// Checks a report against its site's link. The error is the reason for the refusal.
+/// Checks a report against `link`, the contents of its author's Site object. The error is the reason for the refusal.
 pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     if link.role == SiteRole::Server {
         return Ok(());
@@ -30,7 +33,8 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     if !report.statements.iter().all(|statements| statements.iter().all(is_loss)) {
         return Err("it has configuration, operations or records, which only a server may state".to_owned());
     }
-    // Servers copy both lists into their own reports when the agent is rebuilt, so both need a limit.
+    // When the agent is rebuilt, servers copy its history of versions and the keys of its lost entries into their own
+    // reports, so both need a limit.
     let lost: usize = report.statements.iter().map(|statements| statements.len()).sum();
     if report.losses.history.len() > MAX_HISTORY || lost > MAX_LOST {
         return Err("its history of losses is too long; delete the SiteReport objects at that site".to_owned());

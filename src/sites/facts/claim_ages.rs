@@ -1,7 +1,7 @@
 //! Decides how old an agent's claim to a name is.
 //!
-//! The oldest claim wins a contested name, and an agent could backdate its objects. Its claims therefore count from
-//! when any server first saw them.
+//! A *claim* is a workload's request for a name. If several workloads ask for one name, the oldest claim wins, and an
+//! agent could backdate its objects. Its claims therefore count from when any server first saw them.
 //!
 //! Each server reports the earliest time that it knows. That time can only decrease, so the reports converge. Replicas
 //! prefer reported times to their own observations, so they agree with each other and with a new Pod.
@@ -30,7 +30,7 @@ struct Claim {
     earliest: Option<Timestamp>,
     /// The time in each server's report.
     reported: Vec<(SiteName, Timestamp)>,
-    /// The entries that make the claim.
+    /// The objects in the agent's report that make the claim.
     entries: Vec<ObjectKey>,
 }
 
@@ -42,7 +42,7 @@ impl ClaimAges {
         claim.reported.extend(seen.map(|seen| (server.clone(), seen)));
     }
 
-    /// Updates the claims of a report entry that has changed from `before` to `after`.
+    /// Updates the claims of an object whose entry in a site's report has changed from `before` to `after`.
     pub(super) fn replace(
         &mut self,
         site: &SiteName,
@@ -68,7 +68,8 @@ impl ClaimAges {
         self.changed.extend(records.map(|record| (site.clone(), record.clone())));
     }
 
-    /// Adds the keys that may have changed to `entries` and `statements`, and drops the claims that have ended.
+    /// Drops the claims that have ended, and collects what may have changed: in `entries` the keys of the agents'
+    /// objects, and in `statements` the keys of the times in this site's report.
     pub(super) fn take_changes(&mut self, entries: &mut BTreeSet<ObjectKey>, statements: &mut BTreeSet<Key>) {
         for (agent, record) in std::mem::take(&mut self.changed) {
             let Some(claims) = self.by_agent.get_mut(&agent) else { continue };
@@ -92,7 +93,7 @@ impl ClaimAges {
         if is_unread || !claim.entries.is_empty() { claim.earliest } else { None }
     }
 
-    /// Returns the effective creation time of each export in an entry.
+    /// Returns the effective creation time of each claim that one object of an agent makes.
     pub(super) fn ages(&self, agent: &SiteName, entry: &Entry) -> Vec<Timestamp> {
         let age = |record: &RecordId| {
             let claim = self.by_agent.get(agent)?.get(record)?;

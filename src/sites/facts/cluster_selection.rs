@@ -1,8 +1,8 @@
 //! Selects the site whose data is used for each cluster.
 //!
 //! Several sites may read one cluster, under the same name or under different names, and different clusters may share a
-//! name. The UID of `kube-system` identifies a cluster, and the reading with the best [`Rank`] wins. Servers that have
-//! the same reports select the same clusters.
+//! name. The UID of `kube-system` identifies a cluster, and one site's data about it is a *reading*. The reading with
+//! the best [`Rank`] wins. Servers that have the same reports select the same clusters.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
@@ -26,11 +26,11 @@ struct Reading<'a> {
     /// Replaces the cluster's Ready condition while the site does not report on it.
     outage: Option<Condition>,
     is_agent: bool,
-    /// The site has data from the cluster itself, and not only its inventory entry.
+    /// The site has data from the cluster itself, and not only the object that describes it, such as a KubeFedCluster.
     is_observed: bool,
     /// Some kind or namespace is missing.
     is_partial: bool,
-    /// The worst state of any of the cluster's lists.
+    /// Whether the cluster's objects are current, stale or unread. The kind with the worst state decides.
     state: ListState,
 }
 
@@ -126,7 +126,8 @@ pub(super) fn select_clusters(
             if other.fact.cordoned {
                 remote.cordoned.insert(other.name.clone());
             }
-            // Unlike a cordon, a Karmada Remedy ends by itself. A silent site could not report that end.
+            // A Karmada Remedy takes a cluster out of traffic like a cordon, but ends by itself. A site whose
+            // heartbeats have stopped could not report that end, so its Remedy is ignored.
             let has_remedy =
                 other.fact.is_under_traffic_control && roster.peers().get(other.site).is_none_or(is_reporting);
             if has_remedy {

@@ -1,7 +1,8 @@
 //! Makes the deletion guards of all servers agree about configuration objects.
 //!
-//! After an outage, a server finds many objects missing, and cannot tell ordinary deletions from an accident. Each
-//! server therefore reports three lists of deleted copies:
+//! A deletion guard holds mass deletions. Each linked site may have its own *copy* of a configuration object, and lists
+//! it in the report that it sends to the others. After an outage, a server finds many objects missing, and cannot tell
+//! ordinary deletions from an accident. Each server therefore reports three lists of deleted copies:
 //!
 //! | List | Meaning | Other servers |
 //! |---|---|---|
@@ -29,8 +30,8 @@ use mcdns_model::{
 use super::hash;
 use crate::{EngineChanges, PeerDeletions, Roster};
 
-/// The limit of copies in one list, so that it fits into a shard. Each server's own guard decides about unlisted
-/// copies.
+/// The limit of copies in one list, so that the list fits into one SiteReport object. Each server's own guard decides
+/// about unlisted copies.
 const MAX_LISTED: usize = 10_000;
 
 /// The checksum and the copies of each hold.
@@ -54,11 +55,12 @@ pub(crate) struct ConfigDeletions {
     /// loss that another server holds.
     unconfirmed: Vec<CopyId>,
     holds: Holds,
-    /// The engine's revision of holds that `holds` was computed from; `None` if it must be computed again.
+    /// The value of the engine's change counter for holds when `holds` was computed; `None` if it must be computed
+    /// again.
     holds_revision: Option<u64>,
     /// The deletions of this site's copies about which its guard has not decided yet.
     settling: BTreeSet<CopyId>,
-    /// The same list for each other server that has such deletions.
+    /// The undecided deletions of each other server that has any.
     peers_settling: BTreeMap<SiteName, BTreeSet<CopyId>>,
     /// The final deletions and the holds of each other server.
     peers: BTreeMap<SiteName, (BTreeSet<CopyId>, Holds)>,
@@ -80,7 +82,7 @@ struct KnownCopy {
 }
 
 impl ConfigDeletions {
-    /// Records the statements that have changed in a server's report.
+    /// Records the copies and the lists of deleted copies that have changed in a server's report.
     pub(crate) fn receive(
         &mut self,
         site: &SiteName,
@@ -294,7 +296,7 @@ impl ConfigDeletions {
         }
     }
 
-    /// Returns the final deletions for a change, and starts a new revision.
+    /// Returns the final deletions for the caller to modify, and starts a new revision.
     fn final_mut(&mut self) -> &mut Vec<CopyId> {
         self.revision = self.revision.saturating_add(1);
         self.changed.insert(Key::Removals);

@@ -1,11 +1,14 @@
 //! The deletion guard for the report of one other site.
 //!
+//! Each *version* of a report has one *entry* for each cluster of its site, and for each object there that affects
+//! names. A *list* is all objects of one kind in one cluster.
+//!
 //! A rebuilt site does not know which objects it had, so its own guard holds nothing and its report suddenly lacks many
 //! entries. This module decides which missing entries are removed, and which are held and stay in effect. If no report
 //! shows whether an entry was deleted or lost, the guard's usual threshold decides.
 //!
-//! A server that has missed versions may hold other entries than its peers. The checksum therefore depends on the
-//! version that lost the entries, so that one `mcdns release` works at all servers.
+//! A server that has missed versions may hold other entries than its peers. The checksum that identifies a hold
+//! therefore depends on the version that lost the entries, so that one `mcdns release` works at all servers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +34,7 @@ const MAX_HELD_ENTRY_BYTES: usize = 64 << 10;
 #[derive(Debug, Default)]
 pub(super) struct SiteEntries {
     link: Link,
-    /// The other site had not reported yet when this process first saw its link.
+    /// The other site had not reported yet when this process first saw its Site object.
     is_new: bool,
     report: Option<Arc<SiteReport>>,
     /// The entries of the report, the held entries, and the last known entries of unread lists.
@@ -39,13 +42,15 @@ pub(super) struct SiteEntries {
     /// The lists that may have published names, and that were unread in every version received so far.
     unknown: BTreeSet<ListId>,
     hold: Hold,
-    /// Held entries from this site's report that have not been compared with the other site's report yet.
+    /// Entries that this site's report lists as held by the leader, and that have not been compared with the other
+    /// site's report yet.
     held_by_leader: BTreeMap<ObjectKey, Statement>,
     /// For each entry in effect that the site no longer writes, the last version that had it.
     last_seen_in: BTreeMap<ObjectKey, u64>,
     /// Held entries that this site's leader no longer holds, with the time at which this replica removes each.
     pending_removals: BTreeMap<ObjectKey, Timestamp>,
-    /// A summary of the last version before the site was rebuilt or restored, by part number.
+    /// A summary of the last version before the site was rebuilt or restored, split into numbered parts. That site has
+    /// forgotten the version, but it shows which entries had been deleted before.
     pub(super) forgotten: BTreeMap<u32, Statement>,
     /// Some server's summary of such a version has changed since the hold was last checked.
     pub(super) has_new_evidence: bool,
@@ -155,7 +160,8 @@ impl SiteEntries {
         }
     }
 
-    /// Applies the site's newest report, or removes all entries if it was unlinked. Ends a released or expired hold.
+    /// Applies the other site's newest report, or removes all entries if it was unlinked. Ends a released or expired
+    /// hold.
     pub(super) fn update(
         &mut self,
         site: &SiteName,
@@ -283,7 +289,8 @@ impl SiteEntries {
                 (None, Some(_)) => lost.extend([key]),
                 (entry, _) => {
                     self.set(&key, entry.filter(is_permitted), changes);
-                    // A rebuilt cluster returns long before its objects do, so only an object starts the timer.
+                    // A rebuilt cluster returns long before its objects do, so only a returning object starts the timer
+                    // that removes the remaining entries.
                     if self.hold.keys.contains(&key)
                         && Arc::make_mut(&mut self.hold.keys).remove(&key)
                         && is_object(&key)
@@ -364,7 +371,8 @@ fn is_object(key: &ObjectKey) -> bool {
     !matches!(key.kind, ResourceKind::Cluster | ResourceKind::Member)
 }
 
-/// Whether the site wrote an entry in this version. Entries kept from earlier versions are in additional shards.
+/// Whether the site wrote an entry in this version. A report is split into shards, and entries that a reader has kept
+/// from earlier versions are in an additional shard at the end.
 fn has_written(report: &SiteReport, key: &ObjectKey) -> bool {
     report.shards.iter().take(report.statements.len()).any(|shard| shard.contains_key(key))
 }

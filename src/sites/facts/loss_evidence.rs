@@ -1,9 +1,11 @@
-//! Decides whether an entry that is missing from a report was deleted or lost.
+//! Decides whether an object that is missing from another site's report was deleted normally, or lost in a mass
+//! deletion.
 //!
-//! A server that has missed versions cannot see this from the difference alone. Normally the report answers the
-//! question, because it lists the entries that it lost in a mass deletion. A rebuilt or restored site has forgotten
-//! that history. Each server that observes this reports the keys in the last forgotten version. An entry that was
-//! already missing from that version was deleted.
+//! Each version of a report has one *entry* per object. A server that has missed versions sees many entries vanish at
+//! once, and cannot tell why from the difference alone. Normally the report answers the question, because it lists the
+//! entries that it lost in a mass deletion. A rebuilt or restored site has forgotten that history. Each server that
+//! observes this reports the keys in the last forgotten version. An entry that was already missing from that version
+//! was deleted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +24,7 @@ use mcdns_model::{
 use super::hash;
 use crate::Roster;
 
-/// The summary of a forgotten version is split into this many statements, so that each fits into a shard.
+/// The summary of a forgotten version is split into this many parts, so that each fits into one SiteReport object.
 const PARTS: u32 = 8;
 
 /// Why an entry is missing from a report.
@@ -60,7 +62,8 @@ impl<'a> LossEvidence<'a> {
         if was_gone { RemovalCause::Deleted } else { RemovalCause::Unknown }
     }
 
-    /// Returns the checksums of the servers that hold an entry, if they last saw it in the version `known` or later.
+    /// Returns the checksum of each server's hold that contains an entry, if that server last saw the entry in the
+    /// version `known` or later.
     pub(super) fn holds(&self, key: &ObjectKey, known: Option<u64>) -> impl Iterator<Item = &'a str> {
         self.statements(Key::Held(self.site.clone(), key.clone())).filter_map(move |statement| match statement {
             Statement::Held { checksum, seen, .. } if *seen >= known => Some(checksum.as_str()),
@@ -68,7 +71,7 @@ impl<'a> LossEvidence<'a> {
         })
     }
 
-    /// Returns the statements of all servers with this key, including this site's.
+    /// Returns the value of this key in each server's report, including this site's.
     fn statements(&self, key: Key) -> impl Iterator<Item = &'a Statement> {
         let reports = self.roster.servers().filter_map(|(_, peer)| peer.report.as_ref());
         let key = StatementKey::Fact(key);

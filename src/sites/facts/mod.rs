@@ -1,4 +1,8 @@
-//! Decides which clusters and entries of other sites the engine uses.
+//! Selects the clusters and objects that the engine takes from the reports of other sites.
+//!
+//! A site's report has one *entry* for each of its clusters, and for each object there that affects names. It says for
+//! each *list*, all objects of one kind in one cluster, whether it is current, stale or unread. Servers also add
+//! *statements*, keyed values with their own decisions, such as the entries whose deletion they hold.
 //!
 //! Several sites may read the same cluster, and a report may be stale or may have lost entries. This module selects one
 //! site for each cluster, guards against mass deletions, and tells the engine which lists are unknown.
@@ -54,7 +58,8 @@ pub struct Facts {
     pub(crate) config_deletions: ConfigDeletions,
     /// The checksums of the holds that were released or have ended at any server.
     released: BTreeSet<String>,
-    /// Changed statements about held and forgotten entries, with their authors, for the next [`Facts::resolve`].
+    /// Changed statements about held entries, and about the entries that a site had before it was rebuilt, with their
+    /// authors, for the next [`Facts::resolve`].
     incoming: Vec<(SiteName, Key, Option<Statement>)>,
     /// The selected site for each cluster whose data comes from another site.
     selected_sites: BTreeMap<ClusterName, SiteName>,
@@ -75,7 +80,8 @@ pub struct Facts {
 struct HostLists {
     /// Each kind, with each site whose list of it is current.
     sites: BTreeSet<(ResourceKind, SiteName)>,
-    /// The clusters of the servers among those sites. Exports from a stale list are ignored in these clusters.
+    /// The clusters of the servers among those sites. The addresses that another site's stale list gives for these
+    /// clusters are ignored.
     clusters: BTreeSet<(ResourceKind, ClusterName)>,
     /// The stale Nacos groups of each site that are ignored because a server has current data for them.
     displaced: BTreeMap<SiteName, Vec<Registry>>,
@@ -155,7 +161,7 @@ impl Facts {
         }
     }
 
-    /// Whether [`Facts::resolve`] must run even if the roster is unchanged.
+    /// Whether [`Facts::resolve`] must run even if the links and reports are unchanged.
     pub(crate) fn is_due(&self, now: Timestamp) -> bool {
         self.is_dirty || self.config_deletions.is_due || self.next_deadline().is_some_and(|at| at <= now)
     }
@@ -218,7 +224,7 @@ impl Facts {
         }
     }
 
-    /// Applies the reports in the roster, and returns the keys of the entries that have changed.
+    /// Applies the newest report of each linked site, and returns the keys of the entries that have changed.
     fn apply_reports(
         &mut self,
         roster: &Roster,
@@ -276,7 +282,8 @@ impl Facts {
         keys
     }
 
-    /// Adds the unknown lists, holds, ignored Nacos groups, holders and name servers to `remote`.
+    /// Adds to `remote` the unknown lists, the holds, the ignored Nacos groups, the namespaces that own contested
+    /// names, and the name servers.
     fn add_site_state(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
         remote.unknown.extend(roster.missing_links().next().map(|_| UnknownList::OtherSites));
         remote.unknown.extend(roster.unreported().next().map(|_| UnknownList::OtherSites));

@@ -12,14 +12,16 @@ use crate::Roster;
 
 /// Returns this site's name server addresses for the header of its report.
 pub fn own_name_servers(roster: &Roster, engine: &Engine) -> NameServers {
-    // Links that older releases created do not set `is_first`. The first server is then the one without `site.join`.
+    // Site objects that older releases created do not set `is_first`. The first server is then the one without
+    // `site.join`.
     let has_joined = !roster.own_link().is_some_and(|link| link.is_first)
         && (roster.options().join || roster.servers().any(|(_, peer)| peer.link.is_first));
     NameServers { addresses: engine.facts().options().advertise.clone(), has_joined }
 }
 
 pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
-    // Prefer the report: a command or a host-only server does not run with the settings of its site.
+    // Prefer this site's report to the settings: a command or a host-only server does not run with the settings of its
+    // site.
     let own =
         roster.own_header().map_or_else(|| own_name_servers(roster, engine), |header| header.name_servers.clone());
     let keeps_setting = !own.has_joined && !engine.facts().options().advertise.is_empty();

@@ -1,8 +1,8 @@
 //! Decides when one site's current data of a Nacos group replaces another site's stale data.
 //!
 //! That is safe only if both read the same Nacos cluster. Nacos has no cluster ID, and an address such as `nacos:8848`
-//! may mean a different server at each site. Two registries are therefore the same only if their settings have the same
-//! `id`.
+//! may mean a different server at each site. A *registry* here is one Nacos group that a site reads. Two registries are
+//! the same only if their settings have the same `id`.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +51,8 @@ pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
 }
 
 fn all_registries(roster: &Roster) -> impl Iterator<Item = (&SiteName, &Registry)> {
-    // Prefer the report: a command or a host-only server does not run with the settings of its site.
+    // Prefer this site's report to the settings: a command or a host-only server does not run with the settings of its
+    // site.
     let own = roster.own_header().map_or(&roster.options().registries, |header| &header.registries);
     let peers = roster.peers().iter().filter_map(|(site, peer)| Some((site, &peer.header()?.registries)));
     peers.chain([(roster.name(), own)]).flat_map(|(site, all)| all.iter().map(move |registry| (site, registry)))

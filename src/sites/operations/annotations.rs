@@ -1,11 +1,13 @@
 //! Keeps a restore from undoing a cordon or an uncordon.
 //!
-//! A cordon is an annotation on a cluster's inventory entry, so a restore can bring back an old value. This module
-//! decides whether a changed annotation was edited or restored. It stores no version on the entry, because mcdns cannot
-//! write to every inventory.
+//! A cordon is an annotation on a cluster's *inventory entry*: the object that describes it, such as a KubeFedCluster
+//! or a Karmada Cluster. Restoring that object from a backup can bring back an old value. This module decides whether a
+//! changed annotation was edited or restored. It stores no version on the entry, because mcdns cannot write to every
+//! kind of entry.
 //!
-//! Instead, each site versions the edits in the header of its report. A restored annotation gets no new version. Every
-//! server repeats the newest edit that it has seen, and that edit overrides a restored annotation.
+//! Each site instead gives every edit a version, and lists it in the header of the report that it sends to the other
+//! sites. A restored annotation gets no new version. Every server repeats the newest edit that it has seen, and that
+//! edit overrides a restored annotation.
 //!
 //! A change counts as a restore if the entry has a new value of `velero.io/restore-name`, unless `managedFields` show a
 //! cordon that was added afterwards. Any other change that a watch delivers is an edit. A change that no watch saw is a
@@ -195,7 +197,7 @@ impl Operations {
             for (name, edit) in report.clusters().filter_map(|(name, _)| Some((name, edit_in(report, name)?))) {
                 let key = (site.clone(), name.clone());
                 let edit = newer_edit(merged.get(&key), edit);
-                // Most clusters have never been cordoned, and need no statement.
+                // Most clusters have never been cordoned, and need no item in the report.
                 if edit.cordoned || (edit.version, edit.amendments) != (0, 0) {
                     merged.insert(key, edit);
                 }
@@ -226,7 +228,8 @@ impl Operations {
             reverted.extend(edit.map(|edit| (key, edit)));
         }
         overrides.clear();
-        // The usual rule applies: the selected site, or any server that reads the same cluster, can cordon it.
+        // As with ordinary annotations, a cluster can be cordoned by the site whose data is used for it, or by any
+        // server that reads the same cluster.
         for (_, name) in reverted.keys() {
             let selected_site = facts.selected_site(name).unwrap_or(roster.name());
             let mut copies = copies.iter().filter(|(_, cluster, ..)| *cluster == name);
@@ -243,8 +246,8 @@ impl Operations {
         }
     }
 
-    /// Accepts a cluster's restored annotations as edits if an order asks for the same state. Returns whether there
-    /// were any.
+    /// Accepts a cluster's restored annotations as edits if `mcdns cordon` or `uncordon` has asked for the same state.
+    /// Returns whether there were any.
     pub(super) fn accept_restored(&mut self, cluster: &ClusterName, cordoned: bool) -> bool {
         let CordonAnnotations { newest, reverted, is_dirty, .. } = &mut self.annotations;
         let before = reverted.len();

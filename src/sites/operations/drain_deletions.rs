@@ -1,8 +1,9 @@
 //! Keeps a restore from bringing back a deleted Drain, which would move traffic again.
 //!
-//! When a Drain is deleted, the leader writes a tombstone. One tombstone covers all earlier Drains of that name in that
-//! host, so servers can afford to keep it until the site is unlinked. If a site finds a local Drain that a tombstone
-//! covers, it issues an order to remove it.
+//! When a Drain is deleted, the leader writes a *tombstone*, a record of the deletion, to the report that it sends to
+//! the linked sites. One tombstone covers all earlier Drains of that name in that host, so servers can afford to keep
+//! it until the site is unlinked. If a site finds a local Drain that a tombstone covers, it issues an *order*, which
+//! makes all servers ignore that Drain until the leader has deleted it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -57,7 +58,7 @@ impl DrainDeletions {
 }
 
 impl Operations {
-    /// Records this host's Drains. Call it before the winning copies replace them in `observations`.
+    /// Records this host's Drains. Call it before newer copies from other sites replace them in `observations`.
     pub(crate) fn observe_drains(&mut self, namespace: &str, observations: &[Observation]) {
         let is_drain = |key: &ObjectKey| key.kind == ResourceKind::Drain && key.is_shared(namespace);
         for Observation { key, object } in observations.iter().filter(|observation| is_drain(&observation.key)) {
@@ -103,8 +104,8 @@ impl Operations {
             if *is_restored || *created <= tombstone.created {
                 covered.push((uid.clone(), tombstone.version));
             } else {
-                // The Drain was recreated with an old stamp, as `mcdns unlink` does. Lower the tombstone, so that it
-                // does not cover a later restore of this Drain.
+                // The Drain was recreated with an old version in its annotation, as `mcdns unlink` does. Lower the
+                // tombstone, so that it does not cover a later restore of this Drain.
                 *tombstone =
                     Deletion { created: created.map(|at| Timestamp(at.0 - 1)), version: version.saturating_sub(1) };
             }

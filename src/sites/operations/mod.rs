@@ -12,6 +12,10 @@
 //! ```
 //!
 //! Every server repeats orders and schedules in its own report, so they survive the loss of the site that issued them.
+//!
+//! A *report* is what a site sends to the linked sites, and each order or schedule is one keyed item in it, a
+//! *statement*. A *schedule* has a drain's current phase and timing. Each site may have its own *copy* of a Drain, and
+//! the newest supersedes the others.
 
 mod annotations;
 mod drain_deletions;
@@ -41,9 +45,11 @@ use crate::{DrainSchedules, EngineChanges, Roster, config::SharedConfig};
 pub enum Event {
     /// The orders in the annotations of this site's Site object.
     Orders(Orders),
-    /// Inventory entries that were listed, created, restored or deleted, or whose annotation has changed.
+    /// Objects that describe clusters, such as KubeFedClusters, that were listed, created, restored or deleted, or
+    /// whose cordon annotation has changed.
     Sightings(Sightings),
-    /// A restore has replaced the report in the host with an older one, which has these edits.
+    /// The host was restored from a backup, and has an older report of this site again. The field has the last edit of
+    /// each cluster's cordon annotation according to that older report.
     RolledBack(CordonEdits),
     /// Which site writes each zone of this site's publishers.
     Publications(Vec<Publication>),
@@ -75,7 +81,8 @@ pub struct Operations {
     context: SiteContext,
     /// The newest order on each subject from any server.
     orders: BTreeMap<Subject, Order>,
-    /// The pending orders that the cordon annotations already match, as far as this site knows.
+    /// The cordon and uncordon orders that the cordon annotations already match as far as this site knows, and that
+    /// wait for the other servers to confirm that.
     fulfilled: BTreeMap<Subject, Order>,
     annotations: CordonAnnotations,
     deletions: DrainDeletions,
@@ -88,11 +95,12 @@ pub struct Operations {
     is_synced: bool,
     /// This replica writes the report.
     leads: bool,
-    /// The engine's revision of drains and the leadership at the last review. `None` forces the next review.
+    /// The engine's change counter for drains, and whether this replica led, when `review_drains` last ran. `None`
+    /// forces it to run again.
     reviewed: Option<(u64, bool)>,
 }
 
-/// The relevant state of the roster and the configuration. It is empty if this site is not linked.
+/// What this module needs to know about the linked sites and their Drains. It is empty if this site is not linked.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct SiteContext {
     own: SiteName,
@@ -105,7 +113,7 @@ struct SiteContext {
     scheduling_site: Option<SiteName>,
     /// The UID of each Drain at each site.
     copies: BTreeMap<Arc<str>, BTreeMap<SiteName, Arc<str>>>,
-    /// The stamp version of each copy, by UID.
+    /// The version of each copy of a Drain, by UID. Versions are comparable across sites, and survive a restore.
     revisions: BTreeMap<Arc<str>, i64>,
     /// The Drains whose copy at this site is superseded.
     superseded: BTreeSet<Arc<str>>,
@@ -212,7 +220,7 @@ impl Operations {
     }
 
     /// Updates this site's statements and tasks once the engine has applied the result of [`Self::resolve`]. Returns
-    /// whether another round is needed.
+    /// whether the caller must resolve and run the engine again.
     pub(crate) fn review(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) -> bool {
         if !self.is_dirty {
             self.review_deletions(engine, leads, now);
@@ -225,7 +233,7 @@ impl Operations {
         self.is_dirty
     }
 
-    /// The writes that the leader must make, as of the last round.
+    /// The writes that the leader must make, as of the last call of `review`.
     pub fn tasks(&self) -> &[Task] {
         &self.tasks
     }

@@ -1,11 +1,13 @@
 //! Applies the orders that `mcdns cordon`, `uncordon` and `undrain` write.
 //!
-//! The object that a command concerns may be at another site. A cordon or uncordon order therefore overrides the
-//! cluster's annotations until the servers report that the annotations match it. The order then counts as applied
-//! ([`Order::is_applied`]): the annotations decide again, and the order remains only to override older orders.
+//! The object that a command concerns may be at another site. The command therefore writes an *order*, which every
+//! server repeats in its report to the linked sites. A cordon or uncordon order overrides the cluster's annotations
+//! until the servers report that the annotations match it. The order then counts as applied ([`Order::is_applied`]):
+//! the annotations decide again, and the order remains only to override older orders.
 //!
-//! An order to remove a Drain names UIDs and stamp versions. It thus applies to a restored Drain, but not to a new one
-//! with the same name.
+//! An order to remove a Drain names the UIDs of its copies at all sites, and their versions. A restored copy has a new
+//! UID, but keeps its version in an annotation. The order thus applies to a restored Drain, but not to a new one with
+//! the same name.
 
 use std::{
     cmp::Reverse,
@@ -87,7 +89,7 @@ impl Operations {
         let uids = self.context.copies.values().flat_map(BTreeMap::values);
         let uids: BTreeSet<_> = uids.collect();
         let mut merged: BTreeMap<_, _> = all.into_iter().map(|order| (order.subject.clone(), order.clone())).collect();
-        // A restored copy has a new UID. Add an order for that UID, so that it stays removed if its stamp changes.
+        // A restored copy has a new UID. Add an order for that UID, so that it stays removed if its version changes.
         for (name, copies) in &self.context.copies {
             for uid in copies.values() {
                 if let Some(order) = merged.get(&Subject::Revision(name.clone(), self.context.revisions[uid])).cloned()
@@ -112,7 +114,8 @@ impl Operations {
         self.changed.extend(replace(&mut self.orders, merged).into_iter().map(Key::Order));
     }
 
-    /// Returns whether each cluster is cordoned, where an order or a reverted edit overrides its annotation.
+    /// Returns whether each cluster is cordoned, where its annotation is overridden: by an order, or by an edit that a
+    /// restore has undone.
     pub(super) fn ordered_cordons(&self) -> BTreeMap<ClusterName, bool> {
         let ordered =
             self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())));

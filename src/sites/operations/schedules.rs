@@ -1,12 +1,12 @@
 //! Gives each drain one schedule at all servers.
 //!
 //! A drain moves traffic in steps, and some steps must wait until all servers and publishers have applied the previous
-//! one. One site advances the schedule, and every server reports its progress. This module decides which schedule
-//! applies, and when a step is confirmed.
+//! one. The *schedule* has the current step and its timing. One site advances it, and every server reports its progress
+//! to the others. This module decides which schedule applies, and when a step is confirmed.
 //!
 //! The coordinator advances the schedule. While it does not report, the first other server by name does. A step does
-//! not wait for silent servers. It does wait for a server without a leader, which still answers queries but cannot
-//! confirm.
+//! not wait for *silent* servers, whose heartbeats have stopped. It does wait for a server without a leader, which
+//! still answers queries but cannot confirm.
 
 use std::{
     cmp::Reverse,
@@ -26,7 +26,7 @@ use mcdns_model::{
 
 use super::{Operations, replace};
 
-/// The number of stamp versions that a schedule remembers.
+/// How many versions of its Drain a schedule remembers. They identify a restored Drain, which has a new UID.
 const MAX_REVISIONS: usize = 20;
 
 impl Operations {
@@ -73,7 +73,7 @@ impl Operations {
         self.changed.extend(replace(&mut self.progress, progress).into_iter().map(Key::Drain));
     }
 
-    /// The newest stamp versions that the copies of a drain have had.
+    /// The newest versions that the copies of a Drain at any site have had.
     pub(super) fn revisions(&self, name: &Arc<str>) -> BTreeSet<i64> {
         let earlier = self.schedule(name).into_iter().flat_map(|schedule| &schedule.revisions);
         let mut all: BTreeSet<_> = self.live_copies(name).values().map(|uid| self.context.revisions[uid]).collect();
@@ -184,7 +184,8 @@ impl Operations {
                         .find(|publication| publication.publisher == *publisher && publication.zone == *zone)?
                         .holder
                         .as_ref()?;
-                    // If the lease holder has another name for the publisher, wait for all its publishers of the zone.
+                    // Only the site with the publishing lease writes the zone. If it has another name for the
+                    // publisher, wait for all its publishers of the zone.
                     let of_zone = confirmed.get(holder)?.iter().filter(|delivery| delivery.zone == *zone);
                     of_zone.min_by_key(|delivery| (delivery.publisher != *publisher, delivery.fixed_ttl))?.fixed_ttl
                 };

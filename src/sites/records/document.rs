@@ -2,6 +2,9 @@
 //!
 //! A site stores the records as a master file, which operators may edit, and their versions in a separate text. This
 //! module defines that text.
+//!
+//! Linked sites need the versions to merge their dynamic updates. An *entry* is what has one version: one TXT record,
+//! or a whole RRset of another type. Its *origin* is a number that identifies the process that assigned the version.
 
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 

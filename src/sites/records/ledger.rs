@@ -7,11 +7,13 @@
 //! from one that a site has never seen. Records from before the first link have no version, and are *imported* with
 //! version 0.
 //!
-//! TXT values merge one by one, so that ACME clients at two sites can use one name. For other types, the newer `RRset`
-//! wins. Deleting a name removes only the records that its site knew. If a merge puts a CNAME beside other data, or
-//! exceeds `MAX_RRSET`, the older records are deleted.
+//! A ledger has one *entry* for each TXT record, and one for each RRset of another type. TXT values thus merge one by
+//! one, so that ACME clients at two sites can use one name. For other types, the newer `RRset` wins. Deleting a name
+//! removes only the records that its site knew. If a merge puts a CNAME beside other data, or exceeds `MAX_RRSET`, the
+//! older records are deleted.
 //!
-//! Each process has its own entry in the version vector, so a restored site never claims updates that it has lost.
+//! Each process has its own *origin*, a random number under which the version vector counts its changes, so a restored
+//! site never claims updates that it has lost.
 
 use std::{
     cmp::Reverse,
@@ -50,7 +52,8 @@ pub struct Ledger {
 pub struct OwnLink {
     /// The origin of the records that are imported under this link.
     pub(super) id: Origin,
-    /// The epoch of the link, which is at least the Unix time of its creation.
+    /// The epoch of the link: a number that increases when the site is linked anew, and is at least the Unix time of
+    /// linking.
     pub(super) epoch: u64,
 }
 
@@ -131,8 +134,8 @@ impl Ledger {
     /// Replaces the contents with `records`, and gives all changes and manual edits a new version. `random` becomes the
     /// origin if a new one is needed.
     ///
-    /// `named` lists the TXT records that the updates mention. They get a new version even if they are unchanged here,
-    /// because an older change from another site may still arrive.
+    /// `named` lists the TXT records that the dynamic updates add or delete by value. They get a new version even if
+    /// they are unchanged here, because an older change from another site may still arrive.
     pub fn update(
         &mut self,
         records: &DynamicRecords,

@@ -1,8 +1,12 @@
 //! Shares dynamic records (RFC 2136) and the state of DNSSEC keys between server sites.
 //!
 //! Any server may accept an update, and all must serve it. Every replica therefore serves its site's [`Document`]
-//! merged with the other servers' reports. The leader also stores the result, and reports only what is stored. A report
-//! thus acknowledges each change, and a record survives the loss of the site that accepted it.
+//! merged with the records in the reports that the other servers send. The leader also stores the result, and reports
+//! only what is stored. A report thus acknowledges each change, and a record survives the loss of the site that
+//! accepted it.
+//!
+//! A *ledger* is one site's records of a zone, with a version for each addition and deletion. An *entry* is one of
+//! these changes, and a *statement* is one keyed item of a report, such as an entry.
 
 mod document;
 mod ledger;
@@ -143,7 +147,7 @@ impl SharedRecords {
         }
     }
 
-    /// Returns another server's ledger for a change, and marks the zone for a new merge.
+    /// Returns another server's ledger for the caller to modify, and marks the zone for a new merge.
     fn peer_ledger_mut(&mut self, site: &SiteName, apex: &OwnerName) -> &mut Ledger {
         self.outdated.insert(apex.clone());
         Arc::make_mut(self.peer_ledgers.entry(apex.clone()).or_default().entry(Arc::clone(site)).or_default())
@@ -191,7 +195,9 @@ impl SharedRecords {
         results
     }
 
-    /// Returns the other servers' ledgers of a zone. If a server has an invalid record, its version vector is omitted,
+    /// Returns the other servers' ledgers of a zone.
+    ///
+    /// If a server has an invalid record, its version vector (the summary of which changes it has seen) is omitted,
     /// because merging it would mark the ignored record as seen.
     pub fn peer_ledgers(&self, apex: &OwnerName) -> Vec<Arc<Ledger>> {
         let usable = |(site, ledger): (&SiteName, &Arc<Ledger>)| {

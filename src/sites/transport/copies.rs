@@ -1,7 +1,10 @@
 //! Selects the version of one site's report that this replica uses.
 //!
 //! Every server stores a copy of the report, and a copy can be outdated or damaged. The newest valid copy wins. If its
-//! author was restored from a backup, entries that the author has lost are added from older copies.
+//! author was restored from a backup, the objects that it has lost are added from older copies.
+//!
+//! The *author* is the site that wrote the report, and an *entry* is what it says about one object. The author's *link*
+//! is its Site object, whose *epoch* increases when the site is linked anew.
 
 use std::{cmp::Reverse, collections::BTreeMap, mem::take, sync::Arc};
 
@@ -90,7 +93,7 @@ impl ReportCopies {
         }
     }
 
-    /// Accepts the newest valid copy. If a newer copy is invalid, it also emits a refusal.
+    /// Accepts the newest valid copy. If a newer copy is invalid, this also emits `SiteEvent::Refused`.
     pub(super) fn select_newest(&mut self, events: &mut Vec<SiteEvent>) {
         if !take(&mut self.is_changed) {
             return;

@@ -1,7 +1,8 @@
 //! Decides from a site's heartbeats whether it is running, has no leader, or is silent.
 //!
-//! Every replica renews its site's heartbeat Lease, and the leader also confirms there that the report is current. A
-//! site is *silent* without renewals, and *leaderless* without confirmations.
+//! Every replica renews its site's heartbeat Lease at each linked server. The leader also confirms there that the
+//! site's *report*, the data that it shares with those servers, is current. A site is *silent* without renewals, and
+//! *leaderless* without confirmations.
 //!
 //! Timeouts use the monotonic clock. After a start or a reconnect, a renewal may already be old when it arrives, so its
 //! age comes from the API server's timestamp. However, it never counts as older than the arrival of the previous

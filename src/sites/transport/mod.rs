@@ -1,7 +1,7 @@
 //! Combines what a replica reads from the API servers of all server sites.
 //!
-//! Each site writes its report and its heartbeat Lease to every server, so a replica sees several copies of both. For
-//! each author, [`Collector`] decides which report to use and whether the site is running.
+//! Each site writes its *report*, the data that it shares, and its heartbeat Lease to every server, so a replica sees
+//! several copies of both. For each author, [`Collector`] decides which report to use and whether the site is running.
 //!
 //! ```text
 //!   server A: copies and Leases ─┐                 ┌─ the newest acceptable report (copies.rs)
@@ -39,7 +39,7 @@ pub const ISOLATION: Duration = Duration::from_secs(15);
 /// The contents of a site's heartbeat Lease at one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Heartbeat {
-    /// The epoch of the link.
+    /// The site's epoch, a number that increases when it is linked anew.
     pub epoch: u64,
     /// When a replica last renewed it, by that replica's clock.
     pub renewed: Timestamp,
@@ -91,7 +91,8 @@ impl Collector {
         self.heartbeats.retain(|(server, author), _| links.contains_key(server) && links.contains_key(author));
     }
 
-    /// Records the copy of an author's report at `server`. `name` is the name of its index object there.
+    /// Records the copy of an author's report at `server`. `name` is the name of the SiteReport object there that lists
+    /// the other objects of the copy.
     pub fn set_copy(&mut self, server: &SiteName, author: &SiteName, objects: &Objects, name: &str) {
         if let Some((copies, _)) = self.authors.get_mut(author) {
             copies.set(server, objects, name);
@@ -113,8 +114,8 @@ impl Collector {
         Some(SiteEvent::Report(own, Version { report, objects: Vec::new() }))
     }
 
-    /// Returns a running server that may have newer entries of this site's report than this replica has read. Call it
-    /// after [`Collector::poll`], once the host and all servers have been tried.
+    /// Returns a running server that may have newer data in its copy of this site's report than this replica has read.
+    /// Call it after [`Collector::poll`], once the host and all servers have been tried.
     pub fn server_ahead(&mut self) -> Option<SiteName> {
         let own = if self.own_report.is_confirmed { None } else { self.own.as_ref().map(|(name, _)| name) };
         let ahead = self.authors.iter().find(|(name, (copies, liveness))| {

@@ -1,5 +1,6 @@
 //! Detects that a starting replica has read an outdated version of its own site's report.
 //!
+//! A site stores the *report* of its clusters, with one *entry* per object, in its host and at every linked server.
 //! After a restore, the host has an old report while other servers have a newer one. The replica reads the copy at each
 //! server that it can reach. The remaining servers tell it in their heartbeats which version they have received. A
 //! host-only server reaches no other server, and relies on those heartbeats alone.
@@ -23,8 +24,8 @@ pub struct ReceivedVersion {
 pub(super) struct OwnReport {
     /// The highest sequence number that was read.
     pub(super) sequence: u64,
-    /// A report may repeat the entries of a stale list from an earlier version. This is the sequence number of the last
-    /// version that changed a scope with such entries.
+    /// If a site cannot read some objects, its report repeats their entries from an earlier version. This is the
+    /// sequence number of the last version that changed the data of a cluster with such entries.
     repeats_since: u64,
     /// The servers whose copy has been read.
     pub(super) servers_read: BTreeSet<SiteName>,
