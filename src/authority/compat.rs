@@ -1,4 +1,4 @@
-//! Keeps released functions working that the program itself no longer uses.
+//! Public functions of earlier mcdns versions, kept for compatibility. The program itself does not use them.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,4 @@
-//! Splits the key document in two, so that older releases can still read it.
+//! Splits the JSON document with a zone's DNSSEC keys in two, so that older mcdns releases can still read it.
 //!
 //! Releases that predate linked sites refuse a key document with unknown fields. The fields that only linked sites use
 //! are therefore stored separately.

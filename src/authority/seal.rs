@@ -1,5 +1,7 @@
 //! Adds and verifies the checksum line of a file with dynamic records. The line is a master file comment, so every
-//! release can read the file.
+//! mcdns release can read the file.
+//!
+//! The checksum reveals a truncated file, which would otherwise look like a zone with fewer records.
 
 use crate::store::StoreError;
 
@@ -26,7 +28,8 @@ pub(crate) fn verify(file: &str) -> Result<&str, StoreError> {
     }
 }
 
-/// Returns the versions in a file, if it is intact and begins with the checksum of these `records`.
+/// Reads the separate `file` in which a linked site keeps a version for each dynamic record. Returns those versions if
+/// the file is intact and belongs to these `records`, whose checksum it begins with.
 pub(crate) fn versions_of<'a>(records: &str, file: &'a str) -> Option<&'a str> {
     let (line, versions) = verify(file.trim_start_matches('\u{feff}')).ok()?.split_once('\n')?;
     (line.trim() == checksum(records)).then_some(versions)

@@ -1,4 +1,7 @@
-//! Tells the task of each document what the runtime knows about the other server sites.
+//! Tells the tasks that store dynamic records and DNSSEC keys what the runtime knows about the other server sites.
+//!
+//! A zone's records and its keys are each one *document*, with a task of its own. A *view* here is not a split-horizon
+//! view, but the information that one such task gets.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,7 +31,8 @@ pub(crate) enum Membership {
     Unknown,
     /// The site has `site.join`, and is not linked.
     Joining,
-    /// The site is not linked, but has found the publishing lease of linked sites. Only keys are affected.
+    /// The site is not linked, but a provider has the lease record with which linked sites take turns to publish. The
+    /// site was probably rebuilt, so it must not create keys. Dynamic records are not affected.
     Excluded,
     Coordinator,
     /// The site is linked, and is not the coordinator. The field names the coordinator, if there is one.
@@ -47,10 +51,11 @@ pub(crate) struct SiteView {
     pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
     /// For keys: the keys that each other server has replaced.
     pub(crate) histories: BTreeMap<SiteName, Arc<KeyHistory>>,
-    /// For records: this site's link.
+    /// For records: the identity of this site's link, which changes when it is linked anew.
     pub(crate) link: Option<OwnLink>,
-    /// For records: the ledgers that the other servers have stored. An empty ledger stands for servers without a
-    /// report, so that no deletion is dropped before they have seen it.
+    /// For records: the ledger of each other server, that is, its records with a version for each addition and
+    /// deletion. An empty ledger stands for servers without a report, so that no deletion is dropped before they have
+    /// seen it.
     pub(crate) ledgers: Vec<Arc<Ledger>>,
 }
 

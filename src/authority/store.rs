@@ -1,13 +1,18 @@
 //! Reads and writes one document of a zone: its dynamic records or its DNSSEC keys.
 //!
-//! With a host cluster, the document is a Kubernetes object. Without one, it is a file. In both cases the state
-//! directory has a *main file* and a *second file* for it, with these roles:
+//! With a host cluster, the document is a Kubernetes object. Without one, it is a file. A local *copy* lets the server
+//! keep answering if the document cannot be read. A *marker* is stored apart from the document and proves that it has
+//! existed, so that a lost document is not mistaken for a new zone. The state directory has a *main file* and a *second
+//! file* for each document, with these roles:
 //!
 //! | | With a host | Without |
 //! |---|---|---|
 //! | Document | A `ConfigMap` or a Secret | The main file |
-//! | Copy | The main file; the second file records that it exists | The second file for records; keys have none |
+//! | Copy | The main file; the second file proves that it exists | The second file (dynamic records only) |
 //! | Marker | An entry in the `ConfigMap` of all zones | The second file |
+//!
+//! At a linked site, each addition and deletion of a dynamic record has a version, so that sites can merge their
+//! updates. These *record versions* are stored beside the records.
 
 use std::{
     collections::BTreeSet,
@@ -53,17 +58,22 @@ pub(crate) const RETRY: Duration = Duration::from_secs(1);
 const FILE_PERIOD: Duration = Duration::from_mins(1);
 /// How often a copy that cannot be written is tried again.
 const COPY_RETRY: Duration = Duration::from_secs(5);
-/// How long a failed update is reported unless another one succeeds. Nothing else repeats its write.
+/// How long the finding about a failed dynamic update lasts, unless a later update succeeds. The failed write is not
+/// retried, so without a limit the finding could stay forever.
 const FAILURE_PERIOD: Duration = Duration::from_mins(10);
 /// How often the write of a marker is tried while other zones change the same object.
 const MARKER_ATTEMPTS: usize = 10;
-/// The entry of the `ConfigMap` with the versions of a linked site's records.
+/// The entry of the `ConfigMap` with the record versions of a linked site.
 pub(crate) const VERSIONS_KEY: &str = "versions.v1";
 /// Part of the name of the file with the local copy of those versions.
 const VERSIONS_FILE: &str = "versions";
-/// The entry with the records that may be new, or may have been deleted before the first link.
+/// The entry of the `ConfigMap` with records that are kept for an operator to check, but not served.
+///
+/// They were found without record versions, and no other server has them. They may be new, but they may also come from
+/// a backup and have been deleted before the sites were linked.
 pub(crate) const SET_ASIDE_KEY: &str = "set-aside.v1.zone";
-/// The annotation of a `ConfigMap` without versions that has the Unix time of its last update.
+/// The annotation with the Unix time of the last update, on a `ConfigMap` without record versions. It shows whether the
+/// contents predate the site's link, and so may come from a backup.
 const UPDATED: &str = "mcdns.io/updated";
 /// How many bytes of data a `ConfigMap` holds.
 const MAX_DATA: usize = 1 << 20;
@@ -94,7 +104,7 @@ pub(crate) enum StoreError {
     /// Another site has replaced the keys, and the new one has not arrived.
     #[error("{0}")]
     Outdated(String),
-    /// The records are missing. The checksum releases the hold.
+    /// The records are missing, and their deletion is held. The field is the checksum to pass to `mcdns release`.
     #[error("it was deleted or emptied")]
     Held(String),
     /// The document is in use, but its marker cannot be read or written.
@@ -105,12 +115,12 @@ pub(crate) enum StoreError {
 /// Access to one document, its marker and its local copy. The simulation of several replicas has its own
 /// implementation.
 pub(crate) trait Storage: fmt::Display {
-    /// False for a host-only replica.
+    /// False for a host-only server.
     fn may_write(&self) -> bool;
 
     async fn read(&self) -> Result<Stored, StoreError>;
 
-    /// Replaces exactly the version that was read.
+    /// Replaces the document, provided that it is still as it was read in `before`.
     async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError>;
 
     /// `None` only if there is no marker.
@@ -141,7 +151,7 @@ pub(crate) struct Store {
     first_state: Option<Arc<StateDirectory>>,
     /// What the copy in the state directory is known to contain.
     copied: Mutex<Option<String>>,
-    /// What the copy of the versions is known to contain.
+    /// What the copy of the record versions is known to contain.
     copied_versions: Mutex<String>,
     problem: Mutex<Option<StoreError>>,
     failed_writes: Mutex<FailedWrites>,
@@ -179,12 +189,12 @@ impl Stored {
         self.text.as_ref().map(Option::as_deref).map_err(Clone::clone)
     }
 
-    /// The versions of the records; empty at a site that was never linked.
+    /// The record versions; empty at a site that was never linked.
     pub(crate) fn versions(&self) -> &str {
         self.object.as_ref().and_then(|object| object.data["data"][VERSIONS_KEY].as_str()).unwrap_or_default()
     }
 
-    /// The Unix time of the last update that got no version, if that is known.
+    /// The Unix time of the last update that was stored without record versions, if that is known.
     pub(crate) fn updated(&self) -> Option<u64> {
         self.object.as_ref().and_then(|object| object.annotations().get(UPDATED)?.parse().ok())
     }
@@ -195,7 +205,7 @@ impl Stored {
         text.unwrap_or_default().lines().filter(|line| !line.trim().is_empty())
     }
 
-    /// Returns this version with the lines of `text` added to [`SET_ASIDE_KEY`]. The next write stores them.
+    /// Returns this document with the lines of `text` added to [`SET_ASIDE_KEY`]. The next write stores them.
     pub(crate) fn with_set_aside(&self, text: &str) -> Self {
         let lines: BTreeSet<_> = self.set_aside().chain(text.lines()).collect();
         let mut this = self.clone();
@@ -419,7 +429,7 @@ impl Store {
         Ok(())
     }
 
-    /// The versions that were copied together with the records in `text`.
+    /// The record versions that were copied together with the records in `text`.
     pub(crate) fn read_copied_versions(&self, text: &str) -> Option<String> {
         let file = self.read_file(VERSIONS_FILE).ok()??;
         seal::versions_of(text, &file).map(str::to_owned)
@@ -536,7 +546,7 @@ impl Store {
         lock(&self.failed_writes).update = error.map(|error| (error, Instant::now()));
     }
 
-    /// Renews the finding about failed writes; true if it has changed.
+    /// Recomputes the finding about failed writes; true if it has changed.
     fn review_writes(&self) -> bool {
         let mut failed = lock(&self.failed_writes);
         let finding = match (&failed.update, &failed.copy) {
@@ -572,7 +582,7 @@ impl Store {
         let is_in_use = matches!(error, StoreError::Unmarked(_));
         let meanwhile = if is_in_use { "it is in use, but a new replica might not notice its loss" } else { meanwhile };
         let mut finding = error.diagnose(&format!("{self}: {error}; {meanwhile}"));
-        // A hold has its own line in the readiness report.
+        // A hold has its own line in the output of `/readyz`.
         finding.is_stale = !matches!(error, StoreError::Held(_));
         SourceStatus::with_findings([finding])
     }
@@ -596,7 +606,7 @@ impl Storage for Store {
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
         let kind = self.document.second_name();
         let Some(host) = &self.host else {
-            // A file that cannot be read still marks the zone.
+            // A file that cannot be read still proves that the document has existed.
             return Ok(self.read_file(kind).unwrap_or(Some(String::new())));
         };
         Ok(host.read_markers().await?.data.and_then(|mut markers| markers.remove(&self.name)))

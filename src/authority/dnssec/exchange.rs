@@ -1,4 +1,8 @@
-//! Writes a zone's keys to this site's namespace at each other server, and reads theirs from the host.
+//! Exchanges a zone's DNSSEC keys between linked sites, which must all sign with the same keys.
+//!
+//! Each site has its own namespace in the host of every other server, and writes its *offer* to a Secret there: its
+//! keys, and the *marker* that lists which keys are current and which are retired. This module writes this site's
+//! offer, and reads those of the other sites from this site's host.
 //!
 //! Every replica also reads back what its site has written to the other servers, because those copies survive a restore
 //! of this site's host.
@@ -115,7 +119,8 @@ impl Exchange {
     }
 
     /// Writes the offer to all other servers. At startup, their API clients exist before their tokens are read. A
-    /// server whose request fails therefore counts as asked only after the links have been read.
+    /// server whose request fails therefore counts as asked only after the Site objects and their tokens have been
+    /// read.
     async fn send_all(&self, mut servers: Servers, mut views: watch::Receiver<SiteView>) {
         loop {
             let has_tokens = views.borrow().has_read_links;
@@ -183,7 +188,8 @@ impl Exchange {
         }
     }
 
-    /// Reads the entry, and replaces it if the offer is newer. Returns the version to watch from.
+    /// Reads the zone's entry in the Secret, and replaces it if the offer is newer. Returns the resource version to
+    /// watch from.
     async fn write(
         &self,
         site: &SiteName,
@@ -234,7 +240,7 @@ fn secret_in(client: &Client, namespace: &str) -> NamedObject<Secret> {
     NamedObject { api: Api::namespaced(client.clone(), namespace), name: SECRET.to_owned() }
 }
 
-/// Waits until the Secret may differ from that version, or until a failed request is worth repeating.
+/// Waits until the Secret may differ from the resource version `version`, or until a failed request is worth repeating.
 async fn wait_for_change(secret: &NamedObject<Secret>, version: Result<String, StoreError>) {
     match version {
         Ok(version) if Box::pin(secret.changed(&version)).await => back_off().await,

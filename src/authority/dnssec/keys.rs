@@ -1,7 +1,8 @@
-//! The document with the keys of a zone, and the steps of a rollover.
+//! The stored JSON form of a zone's DNSSEC keys, and the steps of a key rollover.
 //!
 //! A zone has one key, which signs everything. During a rollover two keys sign everything (RFC 6781 section 4.1.3), so
-//! that it can change the algorithm too. Linked sites that had different keys sign with all of them until the next rollover.
+//! that a rollover can change the algorithm too. Linked sites that had different keys sign with all of them until the
+//! next rollover.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +23,7 @@ use utoipa::ToSchema;
 
 use crate::store::StoreError;
 
-/// The longest time that a wait allows for a change to reach all servers, in seconds.
+/// The upper limit of the margin that is added to each wait, so that a change reaches all servers first. In seconds.
 const MAX_MARGIN: Ttl = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,7 +140,8 @@ impl Keys {
         self.key.identify()?;
         self.rollover.iter_mut().try_for_each(|rollover| rollover.key.identify())?;
         self.additional.iter_mut().try_for_each(Key::identify)?;
-        // An older release, or a crash between two files, leaves the fields of linked sites behind.
+        // An older release, or a crash between two files, can leave outdated values in `additional` and `suspended`,
+        // which are stored apart from the other fields.
         let ids = self.ids();
         self.additional.retain(|key| !ids.contains(&key.id));
         self.suspended &= self.rollover.is_some();

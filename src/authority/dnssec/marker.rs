@@ -1,6 +1,8 @@
 //! The marker, which records the current and the retired keys of a zone.
 //!
-//! It is stored apart from the keys and contains only their public parts, so it survives their loss.
+//! It is stored apart from the keys and contains only their public parts, so it survives their loss. A server can thus
+//! tell lost or wrongly restored keys from those of a new zone. An *adoption* is an operator's command that has put a
+//! retired key back in use.
 
 use std::collections::BTreeSet;
 

@@ -58,11 +58,12 @@ const ROLLOVER_PERIOD: u32 = 60;
 pub struct SignedZone {
     keeper: Keeper<Store>,
     exchange: Exchange,
-    /// What was last reported to the runtime about the keys, and about other sites.
+    /// This field and the next two have the values that were last reported to the runtime.
     key_state: Mutex<Option<KeyState>>,
     history: Mutex<Option<KeyHistory>>,
     site_findings: Mutex<Vec<Diagnostic>>,
-    /// Since the start, the keys have been compared with the reports and copies at the other servers.
+    /// Since the start, the keys have been compared with what the other servers report about theirs, and with the
+    /// copies of this site's keys that they store.
     is_compared: AtomicBool,
     settings: DnssecSettings,
     /// The keys that the runtime has.
@@ -141,7 +142,7 @@ impl SignedZone {
     /// Fails at a site that leaves rollovers to the coordinator.
     pub fn require_coordinator(&self) -> Result<(), ActionError> {
         match self.store().site_view().membership {
-            // The rollover itself reports whether the host is at fault.
+            // The Site objects are unread. If that is because the host is down, the rollover itself reports it.
             Membership::Unknown => Ok(()),
             known => known.coordinates("starts rollovers").map_err(|why| ActionError::not_coordinator(&why)),
         }
@@ -245,7 +246,7 @@ impl SignedZone {
         coordinates && self.store().may_write() && leads.await.unwrap_or(false)
     }
 
-    /// Hands the outcome of a refresh, and the keys in use, to the runtime and the other sites.
+    /// Hands the outcome of reading the stored keys, and the keys in use, to the runtime and the other sites.
     async fn report(&self, result: &Result<Current, StoreError>) {
         let findings = self.site_findings();
         let before = std::mem::replace(&mut *lock(&self.site_findings), findings.clone());
@@ -275,7 +276,7 @@ impl SignedZone {
         self.store().may_link().then_some(Change::Site(SiteEvent::Records(event)))
     }
 
-    /// Records the outcome of a refresh. Returns true if the status has changed.
+    /// Records the outcome of reading the stored keys. Returns true if the status has changed.
     fn note(&self, result: &Result<Current, StoreError>) -> bool {
         match result {
             Ok(current) => self.store().note(current.unmarked.clone().map(StoreError::unmarked)),

@@ -1,8 +1,9 @@
 //! Finds the zones that this site has signed, and whose settings now omit `dnssec`.
 //!
-//! The parent may still have their DS records, so unsigned answers fail validation. Each such zone gets an error. At a
-//! linked site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites.
-//! That server writes no report either, so the other sites keep the names from before the mistake.
+//! Every signed zone leaves a *marker*, an entry in a `ConfigMap` in the host. The parent may still have the DS record
+//! of a zone that is no longer signed, so unsigned answers fail validation. Each such zone gets an error. At a linked
+//! site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites. That
+//! server does not update the report of its names either, so the other sites keep the names from before the mistake.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +28,7 @@ const SOURCE: SourceId = SourceId("signing settings");
 /// How often the markers are read after the start, as long as the settings omit one of their zones.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// The readiness gap that applies until the markers have been compared with the settings.
+/// Keeps the server unready until the markers have been compared with the settings.
 const UNREAD: Gap = Gap::Signing { is_omitted: false, may_report: false };
 
 /// Compares the markers in the host with the settings.
@@ -37,7 +38,8 @@ pub(crate) struct OmittedSigning {
     prefix: String,
     /// The markers of the zones that set `dnssec.enabled`, to either value.
     configured: BTreeSet<String>,
-    /// Whether the site has a name, which a link requires. Only then does readiness wait for the first read.
+    /// Whether the site has a name, without which it cannot be linked. Only then does readiness wait for the first
+    /// read.
     may_be_linked: bool,
 }
 

@@ -1,4 +1,7 @@
-//! Tracks which keys of a zone the other server sites have.
+//! Tracks which DNSSEC keys of a zone the other server sites have.
+//!
+//! Each site writes an *offer* to the others: its keys, and its *marker*, which lists the current and the retired keys.
+//! An *adoption* is an operator's command that has put a retired key back in use.
 
 use std::collections::BTreeMap;
 

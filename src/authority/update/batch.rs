@@ -1,4 +1,4 @@
-//! Applies the waiting updates in their order, and stores them with one write.
+//! Applies a zone's waiting dynamic updates (RFC 2136) in their order, and stores them with one write.
 
 use std::{
     net::IpAddr,

@@ -1,5 +1,8 @@
 //! Handles the parts of dynamic updates that are specific to a linked site. [`mcdns_sites::records`] merges the records
 //! of all servers.
+//!
+//! Any linked site may accept updates, so each keeps a *ledger*: its records, with a version for every addition and
+//! deletion. A *manual edit* is a change that someone has made directly in the `ConfigMap`.
 
 use hickory_proto::op::ResponseCode;
 use mcdns_dns::{RecordType, Rrset};
@@ -60,7 +63,7 @@ impl DynamicZone {
         result
     }
 
-    /// The finding about the records that were set aside, if there are any.
+    /// The finding about the records that are kept but not served because they may come from an old backup, if any.
     pub(super) fn set_aside_finding(&self) -> Option<Diagnostic> {
         let first = shorten(lock(&self.first_set_aside).as_deref()?);
         let message = format!(

@@ -1,4 +1,7 @@
-//! Distinguishes a lost document of dynamic records from one that never existed. The records of a lost document stay in
+//! Distinguishes a zone whose dynamic records were lost from one that never had any.
+//!
+//! The records are stored as one *document*, a `ConfigMap` or a file. A *marker* is stored apart from it, and proves
+//! that it has existed. Each server also has a *copy* in its state directory. The records of a lost document stay in
 //! effect until the document returns or an operator releases the hold.
 
 use std::time::{Duration, Instant};
@@ -58,7 +61,8 @@ impl DynamicZone {
         let mut marker = self.store.read_marker().await;
         // Another replica may have created the document and its marker meanwhile.
         let stored = self.store.read().await?;
-        // Without a host, the marker is the copy, and has all records.
+        // Without a host, one file is both the marker and the copy, so a copy without records proves that none are
+        // lost.
         let is_known_empty = !self.store.has_host() && records.is_some();
         if stored.text()?.is_some() || !has_records && (is_known_empty || marker.clone()?.is_none()) {
             return Ok(stored);

@@ -1,5 +1,8 @@
 //! Dynamic updates (RFC 2136) of one zone.
 //!
+//! The zone's dynamic records are stored as one *document*, a `ConfigMap` or a file. A *marker* is stored apart from
+//! it, and proves that it has existed. At a linked site, the records also have *versions*, by which sites merge them.
+//!
 //! All waiting updates share one read of the document and one write by compare-and-swap; [`rules`] says what each does.
 //! They are answered once this replica serves the result. The other replicas follow through their watch.
 
@@ -52,12 +55,13 @@ pub struct DynamicZone {
     damaged_copy: Option<StoreError>,
     /// Whether the records are held if the document disappears. If false, deleting the document deletes the records.
     is_guarded: bool,
-    /// The UID that the marker had when it was last checked, and the time of that check.
+    /// The UID of the `ConfigMap` that the marker named when it was last checked, and the time of that check.
     marked: Mutex<Option<(String, Instant)>>,
     /// Held from a read of the records to their write, because a file has no compare-and-swap.
     turn: tokio::sync::Mutex<()>,
     last_write: Mutex<LastWrite>,
-    /// The first line of [`Stored::set_aside`].
+    /// The first line of [`Stored::set_aside`]: the records that are not served because they may come from an old
+    /// backup.
     first_set_aside: Mutex<Option<String>>,
     counts: Mutex<BTreeMap<u16, u64>>,
 }
@@ -204,7 +208,7 @@ impl DynamicZone {
             written?;
             self.serve(after, &text).await;
             if stored.text() == Ok(None) {
-                // The new document is marked before its first update is acknowledged.
+                // The marker of a new document is written before its first update is acknowledged.
                 let _ = self.refresh().await;
             }
         }

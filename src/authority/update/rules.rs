@@ -21,7 +21,7 @@ use super::{
 /// What the engine knows about each name of an update.
 #[derive(Default)]
 pub(super) struct Targets {
-    /// In all views, because each has the dynamic records.
+    /// The existing records and conflicts in all views together, because a dynamic record appears in every view.
     pub(super) all: BTreeMap<OwnerName, UpdateTarget>,
     /// The static and generated records in the client's view, for prerequisites.
     pub(super) visible: BTreeMap<OwnerName, Vec<Rrset>>,

@@ -1,4 +1,4 @@
-//! The document with the dynamic records of a zone: a master file without SOA.
+//! Parses and writes the *document* in which a zone's dynamic records are stored: a master file without SOA.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,9 @@
 //! Selects the keys of a site that is or was linked: the union of the keys of all servers, except the keys that a
 //! marker lists as retired.
 //!
-//! A key that is only removed from the stored keys would come back from another server. A key is therefore listed as
-//! retired in the marker before it is removed.
+//! A site's *marker* is stored apart from its DNSSEC keys, and lists the current and the retired ones. A key that is
+//! only removed from the stored keys would come back from another server. A key is therefore listed as retired in the
+//! marker before it is removed.
 
 use mcdns_model::site::records::KeyState;
 
@@ -156,7 +157,7 @@ impl<S: Storage> Keeper<S> {
         Ok(())
     }
 
-    /// What the site reports about its keys after a refresh.
+    /// What this site tells the other sites about its keys, given the `result` of reading them.
     pub(in crate::dnssec) fn key_state(&self, result: &Result<Current, StoreError>) -> Option<KeyState> {
         match result {
             Err(StoreError::Awaited(_)) => None,

@@ -1,5 +1,9 @@
 //! Decides which keys a server uses, and when it writes keys. It reads no clock, and does its I/O through [`Storage`].
 //!
+//! All replicas share a zone's stored DNSSEC keys, which may be deleted or restored from a backup. Signing with other
+//! keys than the parent expects breaks validation. A *marker*, stored apart from the keys, therefore lists the current
+//! and the retired ones. Keys *follow* from others if they are equal, or if a rollover leads to them.
+//!
 //! * A first key is created only if the [`Marker`] was read and shows that none was ever used.
 //! * Stored keys are used only if they follow from the marker, and from the keys that this server has.
 //! * Only a command overwrites stored keys that cannot be used. Until then, the keys in use stay in use.
@@ -58,12 +62,12 @@ pub(super) struct Current {
 }
 
 impl Current {
-    /// Returns the offer for the other servers; `None` while it is unknown which keys are retired.
+    /// Returns the keys and the marker to send to the other servers; `None` while it is unknown which keys are retired.
     pub(super) fn offer(&self) -> Option<Offer> {
         self.unmarked.is_none().then(|| Offer { keys: self.keys.clone(), marker: self.marker.clone() })
     }
 
-    /// Returns the key history for this site's report.
+    /// Returns which keys are wanted and which were replaced, for the report that this site sends to linked sites.
     pub(super) fn history(&self) -> Option<KeyHistory> {
         let Offer { keys, marker: Marker { retired, adopted, .. } } = self.offer()?;
         let wanted = keys.all().find(|key| keys.wants_ds(key))?.id.clone();
@@ -111,8 +115,8 @@ impl<S: Storage> Keeper<S> {
             let marker = self.read_marker().await?;
             let stored = self.store.read().await?;
             let result = match self.parse(&stored)? {
-                // Keys without a readable marker are from an older release, unless their creation has only just begun, or
-                // a starting API server has refused the first request.
+                // Keys without a readable marker are from an older release, unless their creation has only just begun,
+                // or a starting API server has refused the first request. Reading the marker again rules out both.
                 Some(_) if !matches!(marker, Ok(Some(_))) && self.read_marker().await? != marker => continue,
                 found if self.unites(&parse_marker(&marker)) => Box::pin(self.unite(&marker, stored, found, now)).await,
                 Some(keys) => self.accept(&marker, stored, keys).await,
