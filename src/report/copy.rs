@@ -1,5 +1,9 @@
 //! Copies a version of a report to the host cluster of another site.
 //!
+//! A report is what a site has read from its clusters. It is stored as *shards*, and an *index* that lists them. Each
+//! shard has two objects, its *slots*, and a writer fills the one that the index does not refer to. A *list* is all
+//! objects of one kind in one cluster.
+//!
 //! A copy may skip versions, so a slot that is free in the original may be in use in the copy. Each copy therefore
 //! chooses its own slots and has its own index. The shards and the sequence number are the same.
 
@@ -89,8 +93,8 @@ impl Encoded {
     ///
     /// # Errors
     ///
-    /// Fails with the copy's sequence number if the copy belongs to the same epoch, differs from this version, and is
-    /// not older.
+    /// Fails with the copy's sequence number if the copy has the same epoch (the site has not been linked anew since),
+    /// differs from this version, and is not older.
     pub fn plan_copy(&self, target: &Objects) -> Result<Vec<(String, SiteReportSpec)>, u64> {
         let existing = Index::read(target, COPY_NAME).ok();
         let mut index = self.index.clone();

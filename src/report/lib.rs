@@ -5,9 +5,11 @@
 //!   mcdns.0a     mcdns.0b     mcdns.1a     mcdns.1b
 //! ```
 //!
-//! Each shard has two objects, called slots. The writer fills the slots that the index does not refer to, and then
-//! replaces the index. That last write commits the version, so a reader sees all of a change or none of it, even if the
-//! writer crashes.
+//! A *report* is what a site has read from its clusters, for the replicas, commands and linked sites that cannot read
+//! them. It may be too large for one object, so it is split into *shards*, which an *index* object lists. Each shard
+//! has two objects, called slots. The writer fills the slots that the index does not refer to, and then replaces the
+//! index. That last write commits the version, so a reader sees all of a change or none of it, even if the writer
+//! crashes.
 //!
 //! This crate is internal to mcdns, and its API may change in any release.
 

@@ -1,4 +1,7 @@
-//! Applies the thresholds of the deletion guard to the entries of a report.
+//! Decides whether objects that have disappeared from a site's report amount to a mass deletion.
+//!
+//! A report has one *entry* per object. The deletion guard's two thresholds apply: a minimum number of objects, and a
+//! minimum percentage.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,10 @@
 //! Merges two versions of a report, so that each list has the newest data.
 //!
-//! A list is the objects of one kind in one cluster. A new leader may not have read a list yet, and a restored site may
-//! report it from a backup. The version with the highest sequence number therefore does not always have the newest
-//! entries. Entries from other versions are *kept* in one extra shard, which comes last.
+//! A site's report has one *entry* for each object that it has read, and is split into *shards*. A *list* is the
+//! objects of one kind in one cluster. It is *unread* if it was never read, and *stale* if it cannot be read now. A new
+//! leader may not have read a list yet, and a restored site may report it from a backup. The version with the highest
+//! sequence number therefore does not always have the newest entries. Entries from other versions are *kept* in one
+//! extra shard, which comes last.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,7 +1,12 @@
 //! Decides which SiteReport objects the leader writes, and when.
 //!
-//! The caller sets the desired entries, statements and header. [`Planner::plan`] compares them with the stored report,
-//! and returns the changed shards followed by the index.
+//! A site's report has an *entry* for each cluster, and for each object there that affects names. At a linked site it
+//! also has a header, and *statements*: keyed values such as configuration objects and cordons. It says for each
+//! *list*, the objects of one kind in one cluster, whether it is current, stale or unread.
+//!
+//! Entries and statements are hashed into *shards*. Each shard alternates between two objects, its *slots*, and an
+//! *index* object says which are in use. The caller sets the desired entries, statements and header. [`Planner::plan`]
+//! compares them with the stored report, and returns the changed shards followed by the index.
 
 mod fit;
 
@@ -87,13 +92,13 @@ pub struct Planner {
     export_count: usize,
     allows_compact_form: bool,
     withheld: Withheld,
-    /// The withheld objects in the stored index.
+    /// The objects that the stored index lists as left out because of a size limit.
     written_withheld: Vec<ObjectKey>,
     /// The Domain and the list states in the stored index; `None` if there is no valid index.
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
     header: Option<SiteHeader>,
-    /// The deletion history, up to the stored version.
+    /// The ranges of versions that the stored one descends from, and the version of the last mass deletion.
     losses: Option<Losses>,
     /// [`SiteHeader::releases`] in the last version that this planner wrote.
     releases: Option<u64>,
@@ -171,7 +176,8 @@ impl Planner {
         self.role = role;
     }
 
-    /// Sets the Domain of three-level names, and the state of all lists.
+    /// Sets the Domain under which discovered Services get their global, regional and availability zone names, and the
+    /// state of all lists.
     pub fn set_lists(&mut self, domain: Arc<str>, lists: impl IntoIterator<Item = (ListId, ListState)>) {
         self.domain = domain;
         self.lists = BTreeMap::new();

@@ -1,5 +1,8 @@
 //! Assembles versions of a report from its objects, and keeps the last valid one.
 //!
+//! A site's report is stored as *shards*, and an *index* object that lists them. A new version may lack current data
+//! for a *list*, the objects of one kind in one cluster. The reader then *keeps* that list from an earlier version.
+//!
 //! A version with a lower sequence number than the last one is ignored, unless a leader has rebuilt the report after
 //! losing its index.
 

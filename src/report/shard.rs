@@ -1,4 +1,7 @@
-//! The planner's state of one shard, which shares its memory with the report that the replica has read.
+//! Tracks whether one shard, a piece of a site's report that is stored as one object, must be written again.
+//!
+//! The leader keeps the desired and the written contents of each shard, with one *entry* per reported object. It also
+//! reads the report back like every replica, so equal contents share their memory.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +26,7 @@ pub(crate) struct ShardState {
     /// have changed.
     pub(crate) due: Option<Duration>,
     pub(crate) written_at: Option<Duration>,
-    /// Whether the stored object has the compact form.
+    /// Whether the stored object has the compact encoding, which older mcdns releases cannot read.
     pub(crate) is_compact: bool,
     /// The shard that [`ShardState::share`] last saw.
     shared: Weak<Shard>,

@@ -1,4 +1,8 @@
-//! The wire format of the index and the shards. Readers ignore unknown fields.
+//! The wire format of a site's report. Readers ignore unknown fields.
+//!
+//! A report is stored in SiteReport objects: several *shards*, and an *index* that lists them. A shard has *entries*,
+//! one per reported cluster or object, and *statements*, the keyed values that linked servers share. An *export* is the
+//! addresses and endpoint counts that an object contributes to one record in one cluster.
 //!
 //! An object has format 1, unless it is a shard in the *compact form*, format 2. There, the exports of a large object
 //! refer to their lists of addresses by number.
@@ -78,7 +82,8 @@ pub(crate) struct Index {
     pub(crate) written: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) losses: Option<Losses>,
-    /// The ranges of sequence numbers that leaders skipped when they started.
+    /// The ranges of sequence numbers that leaders skipped when they started. A reader that has seen such a number
+    /// knows that the site has forgotten that version, as after a restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) skipped: Vec<Range<u64>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -260,7 +265,8 @@ struct WirePolicy {
     pools: Option<BTreeSet<ClusterName>>,
 }
 
-/// Encodes the tiers and weights of a [`ClientPolicy`] as the released spec of a TrafficPolicy.
+/// Encodes the tiers and weights of a [`ClientPolicy`] with the public `TrafficPolicy` type of earlier mcdns versions,
+/// which defines this part of the format.
 #[allow(deprecated, reason = "the format consists of the released type")]
 mod released_spec {
     use std::sync::Arc;
@@ -320,8 +326,8 @@ impl Index {
         Ok((sequence, index))
     }
 
-    /// Decodes the list states of each cluster. A newer release may write other values: an unknown kind is skipped, and
-    /// an unknown state counts as unread.
+    /// Decodes whether each kind of object in each cluster is current, stale or unread. A newer release may write other
+    /// values: an unknown kind is skipped, and an unknown state counts as unread.
     pub(crate) fn scopes(&self) -> BTreeMap<Scope, ScopeReport> {
         let list = |(kind, state): (&String, &String)| {
             let state = STATES.iter().find(|(_, name)| name == state).map_or(ListState::Unread, |(state, _)| *state);

@@ -2,6 +2,10 @@
 //! reported.
 //!
 //! An object that does not fit is *withheld*: the report repeats its last stored version, or omits it if there is none.
+//!
+//! A report is stored in *shards*, which an *index* lists. A shard has *entries*, one per object in the site's
+//! clusters, and *statements*, such as configuration objects. An entry has one *export* for each record and cluster
+//! that its object contributes addresses to.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -83,7 +87,8 @@ fn config_object(key: &StatementKey) -> Option<&ObjectKey> {
 }
 
 impl Planner {
-    /// Sets whether every reader supports the compact form, in which the hosts of a large object share their lists.
+    /// Sets whether every reader supports the compact form, in which the host names of a large object share their lists
+    /// of addresses.
     pub fn allow_compact_form(&mut self, is_allowed: bool) {
         if std::mem::replace(&mut self.allows_compact_form, is_allowed) == is_allowed {
             return;
@@ -127,7 +132,7 @@ impl Planner {
         Ok(())
     }
 
-    /// The objects of a shard that may be withheld. Clusters, keys and dynamic records never are.
+    /// The objects of a shard that may be withheld. Clusters, the state of DNSSEC keys and dynamic records never are.
     fn items(&self, number: usize, stored: &Stored) -> impl Iterator<Item = Item> {
         let ShardContents { entries, statements } = &self.shards[number].desired;
         let entries = entries.iter().filter(|(_, entry)| matches!(***entry, Entry::Exporter(_) | Entry::Backend(_)));
