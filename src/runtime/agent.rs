@@ -10,7 +10,7 @@ use crate::{
     sleep_until,
 };
 
-/// Runs until `stop` completes. A panic ends the process, because no answer depends on an agent staying up.
+/// Runs until `stop` completes. A panic ends the process, because no DNS answer depends on an agent staying up.
 ///
 /// Run this with `block_on`, not as a task: worker threads may block in `RuntimeHandle::blocking_view`.
 pub async fn run_agent(components: Components, mut inbox: Inbox, stop: impl Future<Output = ()>) {

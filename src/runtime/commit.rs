@@ -1,4 +1,7 @@
-//! The output of the runtime: the commit of each step, and the subscribers that receive it.
+//! The output of the runtime.
+//!
+//! The runtime processes one input at a time, in a *step*. A *commit* says what that step has changed, and
+//! *subscribers*, such as the publishers and the controller, act on it.
 
 use std::{collections::BTreeSet, future, time::Duration};
 
@@ -20,10 +23,10 @@ pub struct Commit {
     pub traffic: TrafficChanges,
     /// The links, the contact with a site or a linked site's report may have changed.
     pub sites: bool,
-    /// The keys of the entries in this site's report that may have changed, among those that share configuration and
-    /// status with linked sites.
+    /// The keys of the values that this site shares with linked sites, such as configuration objects and cordons, that
+    /// may have changed.
     pub statements: BTreeSet<StatementKey>,
-    /// Further records whose status may have changed.
+    /// Records whose status may have changed, besides those in `updates`.
     pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.
     pub new_findings: Vec<(SourceId, Diagnostic)>,

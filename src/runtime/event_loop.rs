@@ -1,5 +1,8 @@
 //! Connects the state machine to sources, subscribers, time and signals.
 //!
+//! A *source* here is anything that the runtime reads, such as Kubernetes or a directory. Each input is processed in
+//! one *step*, whose *commit* tells the *subscribers*, such as the publishers, what has changed.
+//!
 //! A *successor* is the new process that takes over the sockets and the state directory in a zero-downtime restart.
 
 use std::{
@@ -39,12 +42,12 @@ use crate::{
 const ERROR_PAUSE: Duration = Duration::from_secs(1);
 /// Pause between attempts to reopen the state directory, which a failed successor may hold for a moment.
 const REOPEN_PAUSE: Duration = Duration::from_millis(100);
-/// Pause between attempts to write a zone copy.
+/// Pause between attempts to save a copy of a master file's zone in the state directory.
 const SAVE_PAUSE: Duration = Duration::from_secs(5);
 /// Time between checks of certificates and secret files, and between rebuilds of the problem list.
 const POLL_PERIOD: Duration = Duration::from_secs(10);
 
-/// What a command plugs into the runtime.
+/// What a CLI command, such as `mcdns run`, plugs into the runtime.
 #[derive(Default)]
 pub struct Components {
     /// The initial state.
@@ -211,7 +214,8 @@ impl Runtime {
         match request {
             Request::Command(input, reply) => reply(&self.step(input), &self.state),
             Request::View(read) => {
-                // The reader may compute the status of a drain at the current time.
+                // `read` may compute the status of a drain at the current time, so a jump of the clock must be applied
+                // first.
                 self.read_clock();
                 faults::catch_panic(|| read(&self.state));
             }

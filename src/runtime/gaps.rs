@@ -1,7 +1,9 @@
 //! Gaps: data that a server has not read yet, and the actions that each gap forbids.
 //!
-//! A server may deny a name or delete a published record only if it has read the source and found the name absent. A
-//! test compares the table in `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
+//! A server may *deny* a name (answer NXDOMAIN) or delete a published record only if it has read the source and found
+//! the name absent. A test compares the table in `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
+//!
+//! A site's *report* is the copy of its clusters' data that its leader writes for the other replicas and linked sites.
 //!
 //! Report a new gap in a source's `SourceStatus::gaps`, or in `state/gaps.rs`.
 
@@ -21,7 +23,7 @@ pub enum Gap {
     File(String),
     /// The master file or the dynamic records of the zone with this apex were never read.
     Zone(OwnerName, String),
-    /// The Sites cannot be listed, or another server has a newer report of this site.
+    /// The Site objects cannot be listed, or another server has a newer report of this site.
     Sites,
     /// The objects of one kind in one cluster are unknown: they have not been read, and neither the state directory nor
     /// a site report has them.
@@ -34,7 +36,8 @@ pub enum Gap {
     Token,
     /// The DNSSEC keys have not been compared with the other sites.
     Keys,
-    /// A starting server has no link, and linked sites may have a publishing lease at one of its providers.
+    /// A starting server is not linked, but one of its providers may have the lease record with which linked sites take
+    /// turns to publish. This site would then be a rebuilt one that lacks their names.
     Lease {
         /// False while the providers are being read.
         is_found: bool,
@@ -57,7 +60,7 @@ pub enum Gap {
     Probes,
     /// The first look-ups of host names are running, so names that lead to them have no addresses yet.
     Lookups,
-    /// Another server may have made a cordon, a failback delay or a pin while this site was down.
+    /// Another server may have set a cordon, a failback delay or a pin while this site was down.
     CurrentReports,
     /// The server is still in its first wait for the sources and the health checks.
     Startup,
@@ -88,7 +91,7 @@ pub enum Action {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Readiness {
     Ready,
-    /// Not ready, only because of [`Gap::Addresses`]. [`Status`](crate::Status) has a field for that.
+    /// Not ready, only because of [`Gap::Addresses`]. [`Status`](crate::Status) shows that as `waits_for_addresses`.
     AwaitsAddresses,
     /// Not ready, for this reason.
     Unready(&'static str),

@@ -1,4 +1,8 @@
 //! Access to the runtime from other tasks and threads.
+//!
+//! One thread owns the engine, and processes one input at a time, in a *step*. The *commit* of a step says what it has
+//! changed. Other threads queue inputs or read requests for that thread, or read the values that it publishes after
+//! each step.
 
 use std::sync::{
     Arc, OnceLock,

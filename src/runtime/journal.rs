@@ -28,16 +28,17 @@ const PERSIST_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Key of the note with the engine state that must survive a restart, [`Engine::memory`].
 pub(crate) const MEMORY_NOTE: &str = "engine";
-/// Key of the note with the cordons that were set at this replica.
+/// Key of the note with the cordons that an operator has set directly at this replica.
 pub(crate) const CORDONS_NOTE: &str = "cordons";
 /// Key of the note with [`Engine::traffic_memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
-/// Key of the note that records how recent the saved objects of each cluster are, as site report sequence numbers.
+/// Key of the note that records how recent the saved objects of each cluster are. A restarted server compares it with
+/// the sequence number of the leader's report about the clusters, to choose the newer data.
 pub(crate) const LISTS_NOTE: &str = "lists";
 /// Key prefix of the notes with a copy of each SiteReport.
 const REPORT_NOTES: &str = "report/";
-/// Key of the note with the links.
+/// Key of the note with the list of linked sites.
 pub(crate) const SITES_NOTE: &str = "sites";
 /// Prefix of the keys `site/SITE/OBJECT`, whose notes have the reports of other sites.
 const SITE_REPORT_NOTES: &str = "site/";
@@ -53,7 +54,7 @@ pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> 
     Ok(Some((Arc::new(state), recovered)))
 }
 
-/// Returns the copy of the site's report in a state directory.
+/// Returns the saved copy of this site's report, in which the leader shares what it has read from the clusters.
 pub fn saved_report(state: Option<&OpenState>) -> Objects {
     let notes = state.into_iter().flat_map(|(_, recovered)| &recovered.notes);
     let copy = |(key, note): (&String, &Value)| {
@@ -153,7 +154,8 @@ impl Journal {
         }
     }
 
-    /// Writes to `state` from now on, beginning with what was observed while it was released.
+    /// Writes to `state` from now on, beginning with what was observed while the directory was released to a new
+    /// process.
     pub(crate) fn attach(&mut self, state: Arc<StateDirectory>, recovered: Recovered) {
         let unrecorded = self.unrecorded.take().into_iter().flatten();
         state.record_objects(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
@@ -183,7 +185,8 @@ impl Journal {
         self.record_note(CORDONS_NOTE, json!(engine.facts().asked_cordons()));
     }
 
-    /// Saves the engine's memory between steps, unless the engine has never run.
+    /// Saves the engine state that must survive a restart when it has changed without an update, unless the engine has
+    /// never run.
     pub(crate) fn update_memory(&mut self, engine: &Engine) {
         let Some(state) = self.state.as_ref().filter(|_| self.has_baseline) else { return };
         record_if_changed(state, MEMORY_NOTE, &mut self.memory, engine.memory());

@@ -6,7 +6,9 @@
 //!   RuntimeHandle ── commands ──────┘        └── Status, views ──► RuntimeHandle
 //! ```
 //!
-//! [`State::process`] decides everything and reads no clock. [`Runtime`] supplies time, signals and sockets.
+//! A source is anything that the runtime reads, such as Kubernetes. A commit tells subscribers, such as the publishers,
+//! what one input has changed. [`State::process`] decides everything and reads no clock. [`Runtime`] supplies time,
+//! signals and sockets.
 //!
 //! The serial is part of the SOA, so it must be set before anything sees a change. The catalog and the journal
 //! therefore run inside `State::process`, which can make it wait for the disk. Subscribers learn only what has changed,
@@ -62,7 +64,7 @@ pub use source::{InitialSync, SourceId, changed, receive};
 pub use state::{Role, State};
 pub use status::Status;
 
-/// The replacements of released types, for use by the crates of mcdns only.
+/// The replacements of the public types that are kept for compatibility, for use by the crates of mcdns only.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{

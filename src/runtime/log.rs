@@ -21,7 +21,7 @@ pub struct ChangeLog {
     report: Box<ReportFindings>,
     /// The start of the current window, and the number of lines attempted in it.
     window: Option<(Instant, u32)>,
-    /// Names and updates since the last line.
+    /// The numbers of changed names and of engine updates since the last line.
     names: usize,
     updates: usize,
 }
@@ -33,7 +33,7 @@ pub(crate) fn changed_names(update: &Update) -> usize {
 
 impl Subscriber for ChangeLog {
     fn commit(&mut self, commit: &Commit, _: &State) {
-        // Skip what is logged elsewhere: the startup summary covers the initial commit, and a reload logs the findings
+        // Skip what is logged elsewhere: the startup summary covers the initial state, and a reload logs the findings
         // about settings.
         if commit.initial {
             return;

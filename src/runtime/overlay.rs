@@ -1,4 +1,7 @@
-//! Resolves objects that two sources report under the same key.
+//! Decides which object the engine gets when two sources have one with the same key.
+//!
+//! For example, a server may read both a federation directory and the host. The file then overrides the object in the
+//! host, which applies again when the file is deleted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +24,8 @@ pub struct Overlay {
 }
 
 impl Overlay {
-    /// `upper` are the recovered objects of the overriding `source`, `lower` those of the others.
+    /// Starts with the objects from the state directory: `upper` are those of the overriding `source`, and `lower`
+    /// those of the others.
     pub fn between(source: SourceId, upper: &[(ObjectKey, Arc<Object>)], lower: &[(ObjectKey, Arc<Object>)]) -> Self {
         Self {
             source,

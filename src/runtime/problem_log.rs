@@ -60,7 +60,8 @@ impl ProblemLog {
         Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: BTreeMap::new() }
     }
 
-    /// Every server is unready for a moment after its start. In a terminal, logging that as an error would alarm the user.
+    /// Whether the problem is only the moment for which every server is unready after its start. In a terminal, logging
+    /// that as an error would alarm the user.
     fn is_part_of_startup(&self, problem: &Problem) -> bool {
         problem.reason == Reason::ServerNotReady && !self.logs_initial && self.started.elapsed() < SETTLE_TIME
     }

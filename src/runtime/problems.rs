@@ -1,5 +1,7 @@
-//! The one list of a server's problems. `mcdns status`, `mcdns findings`, the console, Events, the log, the Domain's
-//! verdict and the metrics all derive from it.
+//! The one list of a server's problems.
+//!
+//! `mcdns status`, `mcdns findings`, the console, Events, the log, the Domain's verdict and the metrics all derive from
+//! it.
 //!
 //! `mcdns status` prints a checklist with one line, a *check*, for each topic. A *verdict* summarises problems as ok,
 //! warning or error. A problem that another problem explains is a *consequence* of that root cause.
@@ -77,8 +79,10 @@ impl Problem {
         (is_of_workload && !namespace.is_empty()).then_some(namespace)
     }
 
-    /// Whether the owner gets an alert. The alert of a root cause stands for its consequences, except for the errors of
-    /// a namespace: a team must learn that its workload is down, whatever the cause.
+    /// Whether the team or operator who must fix the problem gets an alert.
+    ///
+    /// The alert of a root cause stands for its consequences, except for the errors of a namespace: a team must learn
+    /// that its workload is down, whatever the cause.
     pub fn needs_alert(&self) -> bool {
         match self.severity {
             Severity::Error => self.parent.is_none() || self.namespace().is_some(),

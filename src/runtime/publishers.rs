@@ -1,4 +1,8 @@
-//! Starts the publishers once the sources are read, passes commits on to them, and reports problems of their leases.
+//! Connects the publishers to the runtime.
+//!
+//! This module starts them once the sources are read, passes on each *commit* (the changes that one input has caused),
+//! and lets them read the desired names. It also reports problems of the *publishing leases*, which let only one linked
+//! site at a time write a zone to a provider.
 
 mod delegations;
 mod drains;
@@ -36,14 +40,14 @@ use crate::{
     sleep_until,
 };
 
-/// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
-/// in any case; the wait avoids findings that would end a moment later.
+/// How long the start waits for the host names of load balancers to resolve. Names that depend on an unresolved host
+/// name are left unchanged in any case; the wait avoids findings that would end a moment later.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay between a change of a zone's status report and reading the reports. It coalesces updates, because every
 /// batch of changes updates a report.
 const REPORT_DELAY: Duration = Duration::from_millis(500);
 
-/// The subscriber for all entries of `publish.to`.
+/// Runs all publishers that the setting `publish.to` lists.
 pub struct Publishers {
     runtime: RuntimeHandle,
     /// Empty once the publishers have started.

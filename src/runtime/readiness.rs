@@ -1,4 +1,4 @@
-//! Whether a server is ready, for `/readyz` and the checklist.
+//! Whether a server is ready, for `/readyz` and `mcdns status`.
 
 use mcdns_answer::Snapshot;
 use mcdns_model::check::{Diagnostic, Reason};

@@ -57,7 +57,7 @@ impl Reload {
         &self.settings
     }
 
-    /// The policy in effect.
+    /// The settings that the DNS listeners use, such as access rules. This is not a TrafficPolicy.
     pub(crate) fn policy(&self) -> &PolicyStore {
         &self.policy
     }
@@ -94,7 +94,8 @@ impl Reload {
         changed || previous != self.secret_findings
     }
 
-    /// Reloads the settings, and applies them to policy, certificates and the log. Invalid settings change nothing.
+    /// Reloads the settings, and applies them to the DNS listeners, the certificates and the log. Invalid settings
+    /// change nothing.
     pub(crate) fn read(&mut self, server: &Server) {
         let mut settings = match self.settings.again() {
             Ok(settings) => settings,

@@ -1,5 +1,8 @@
-//! Decides, for each discovery list (one kind of object in one cluster), whether to use this server's local data or the
-//! site report.
+//! Decides whether to use this server's local data about a cluster, or the data that its leader has shared.
+//!
+//! The leader writes what it has read to the *site report*, so that replicas which cannot read a cluster still know its
+//! objects. The choice is made for each *list*, the objects of one kind in one cluster. A local list is *current* while
+//! it is watched, *stale* if it cannot be read now, and *unread* if it never was.
 //!
 //! | Local state | Data in use |
 //! |---|---|
@@ -9,8 +12,7 @@
 //!
 //! No clocks are compared. The *date* of local data is the report's sequence number when the data last changed.
 //!
-//! The leader writes the site report, so that replicas which cannot read a cluster still know its objects. A
-//! *host-only* server reads only the host cluster, and takes all member data from the report. A list is *repeated* if
+//! A host-only server reads only the host cluster, and takes all member data from the report. A list is *repeated* if
 //! it has not been read since startup, so that the report can only restate earlier data.
 
 #[cfg(test)]
@@ -52,7 +54,8 @@ pub(crate) struct Reports {
     /// The state of each list as the leader reports it.
     states: BTreeMap<ListId, ListState>,
     substituted: BTreeSet<ListId>,
-    /// The site's own link, and whether the Sites have been read.
+    /// The contents of this site's own Site object, if it is linked. `knows_link` says whether the Sites have been
+    /// read.
     link: Option<Link>,
     knows_link: bool,
     has_unknown: bool,
@@ -233,15 +236,15 @@ impl Reports {
                 own.entry(list).or_insert(ListState::Unread);
             }
         }
-        // Decide the sources' own lists first. They include the cluster inventories, which determine which members
-        // exist.
+        // Decide the sources' own lists first. They include the objects that describe clusters, such as Karmada
+        // Clusters, which determine which members exist.
         let mut result = Substitution { report: Arc::clone(&report), ..Substitution::default() };
         self.states.clear();
         for (list, state) in own {
             self.decide(list, state, &known_before, &mut result);
         }
-        // Then decide the lists of members that no source watches, because their inventory cannot be read or their
-        // deletion is held.
+        // Then decide the lists of members that no source watches, because the objects that describe them cannot be
+        // read or their deletion is held.
         let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
         let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
         let listed = engine.facts().own_readings();
@@ -294,8 +297,8 @@ impl Reports {
         let scope = result.report.scopes.get(&list.scope);
         let reported_at = result.report.date(&list).zip(scope);
         let reported_at = reported_at.map(|(date, scope)| if self.link.is_some() { date } else { scope.sequence });
-        // Argo CD and Flomesh clusters get their health from this server's own probes. Those continue while the
-        // inventory is stale, so local data is preferred.
+        // Argo CD and Flomesh clusters get their health from this server's own probes. Those continue while the list of
+        // these clusters is stale, so local data is preferred.
         let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
         let prefers_own = if is_repeated {
             // If the report only restates the leader's own saved data, the leader keeps its local data, because watches

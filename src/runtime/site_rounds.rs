@@ -1,7 +1,8 @@
 //! Runs the engine together with the merge of linked sites, for servers and for commands.
 //!
-//! The two depend on each other. For example, the merge selects a Drain, the engine applies it, and only then can the
-//! merge advance its schedule. One merge and one step of the engine form a *round*. Rounds repeat while work is left.
+//! The *merge* combines this site's objects with those that the other sites report. It and the engine depend on each
+//! other. For example, the merge selects a Drain, the engine applies it, and only then can the merge advance its
+//! schedule. One merge and one step of the engine form a *round*. Rounds repeat while work is left.
 
 use std::mem::take;
 
@@ -17,7 +18,7 @@ pub(crate) trait SitesAndEngine {
     fn sites_and_engine(&mut self) -> (&mut Sites, &Engine);
 }
 
-/// The state of a command, which computes the names once and serves nothing.
+/// The state of a CLI command, which computes the names once and serves nothing.
 struct CommandState<'a> {
     sites: &'a mut Sites,
     engine: &'a mut Engine,

@@ -1,4 +1,7 @@
 //! The input of the runtime: sources, their events and their status.
+//!
+//! A *source* here is anything that the runtime reads, such as Kubernetes, a directory or the health checker. After
+//! each event, a *commit* tells *subscribers*, such as the publishers, what has changed.
 
 use std::{future::pending, sync::Arc, time::Instant};
 
@@ -69,8 +72,8 @@ impl SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects. The second field, if the source provides it, says which clusters the cluster
-    /// inventory itself has just reported.
+    /// Changed and deleted objects. The second field, if the source provides it, says which clusters' own objects, such
+    /// as KubeFedClusters, have just been read. A probe of a cluster also changes its object, but does not count.
     Objects(Vec<Observation>, Option<InventoryReport>),
     /// Changed probe results, and their flags.
     Probes(Vec<(Probe, ProbeResult)>, ProbeFlags),
@@ -88,7 +91,7 @@ pub enum Change {
     Backup(Box<ZoneContents>, Note),
     /// All deletions that the source itself holds back.
     Holds(Vec<HoldSummary>),
-    /// All zones that compute their own answers.
+    /// All zones that compute their own answers without the engine, such as those read from SkyDNS.
     ExternalZones(Vec<Arc<dyn OtherZone>>),
     /// All dynamic records of a zone.
     DynamicRecords(OwnerName, Arc<DynamicRecords>),
@@ -97,12 +100,13 @@ pub enum Change {
     /// Whether each kind of object in each cluster is current, stale or unread. This takes effect together with the
     /// objects that follow it.
     Lists(Lists),
-    /// A new version of the site's report. It takes effect together with the objects that follow it.
+    /// A new version of the site's report, in which the leader shares what it has read from the clusters. It takes
+    /// effect together with the objects that follow it.
     Report(mcdns_report::Version),
-    /// An input about sites. It takes effect together with the objects that follow it.
+    /// An input about linked sites. It takes effect together with the objects that follow it.
     Site(mcdns_sites::SiteEvent),
-    /// Host names whose first look-up has failed. Once a source has sent this, even without names, a starting server
-    /// waits for the first look-up of all other host names.
+    /// Host names of load balancers whose first look-up has failed. Once a source has sent this, even without names, a
+    /// starting server waits for the first look-up of all other host names.
     Unanswered(Vec<String>),
 }
 

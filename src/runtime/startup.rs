@@ -2,9 +2,10 @@
 //!
 //! The objects and health check results in a state directory, or in a host cluster that has just recovered, may be
 //! arbitrarily old. The server answers from them immediately, which is better than no answer. Until it has refreshed
-//! them, it is not ready, does not publish and denies no name. Readiness and publishing have timeouts, because a source
-//! or a target may never respond. A server that is linked with other servers waits for its host indefinitely, because
-//! they have newer answers.
+//! them, it is not ready, does not publish, and answers SERVFAIL instead of NXDOMAIN. Readiness and publishing have
+//! timeouts, because a source or a target may never respond. A server that is linked with other servers waits for its
+//! host indefinitely, because they have newer answers. It also waits briefly for their *reports*, the data that they
+//! share.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ const LOOKUPS_LIMIT: i64 = 10_000;
 /// Milliseconds that readiness and publishers wait for the current reports of other servers, once the host has been
 /// read. They may have cordons, drains and failback delays. A server that is reachable needs far less.
 const REPORTS_LIMIT: i64 = 5000;
-/// The same limit if the reports may have pins, which nothing could restore later.
+/// Replaces `REPORTS_LIMIT` if the reports may have pins, which nothing could restore later.
 const PINS_LIMIT: i64 = 30_000;
 
 /// The conditions that a starting server waits for. The default waits for nothing.
@@ -48,7 +49,7 @@ pub(crate) struct Startup {
     unanswered: Option<BTreeSet<String>>,
     /// The first look-up of a host name without saved addresses has not ended.
     awaits_lookups: bool,
-    /// The links come from the state directory, and have not been read from the host yet.
+    /// The Site objects come from the state directory, and have not been read from the host yet.
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
     pub(crate) has_other_servers: bool,
@@ -144,8 +145,8 @@ impl Startup {
         [self.sources, self.probes, self.lookups, reports].into_iter().flatten().min()
     }
 
-    /// The data that is still missing, as gaps that restrict the server. [`Gap::Startup`] never returns once it has
-    /// ended, so a ready server stays ready.
+    /// The data that is still missing. Each `Gap` forbids some actions, such as publishing. [`Gap::Startup`] never
+    /// returns once it has ended, so a ready server stays ready.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = &Gap> {
         let gaps = [
             self.awaits_names.then_some(&Gap::Resync),

@@ -1,9 +1,14 @@
-//! The runtime's deterministic state machine: the same inputs at the same times produce the same commits.
+//! The runtime's deterministic state machine: the same inputs at the same times produce the same results.
+//!
+//! Each input is processed in one *step*, which returns a *commit* that says what has changed. The engine computes the
+//! names, and the *catalog* gives its zones their serials and serves them.
+//!
+//! The leader writes what it has read from the clusters to the site's *report*, which is stored in the host. A replica
+//! that cannot read a *list*, the objects of one kind in one cluster, takes that list from the report.
 //!
 //! A *review* is a step in which work over all records is done, such as rebuilding the problem list. It follows
 //! changes, at most every two seconds. A *gap* is data that has not been read yet, and restricts what the server may
-//! do. A *hold* is a mass deletion that waits for an operator's release. A *list* is the objects of one kind in one
-//! cluster.
+//! do.
 
 mod gaps;
 mod setup;
@@ -45,7 +50,8 @@ use crate::{
 
 /// Milliseconds from a change to the next *review*, which recomputes the findings of all records.
 const REVIEW_DELAY: i64 = 2000;
-/// The minimum milliseconds between rebuilds of the client map after Node changes. A rebuild visits all Nodes.
+/// The minimum milliseconds between rebuilds of the map from client addresses to locations after Node changes. A
+/// rebuild visits all Nodes.
 const CLIENT_MAP_PAUSE: i64 = 1000;
 
 /// Everything that can change the state.
@@ -102,13 +108,13 @@ pub struct State {
     startup: Startup,
     /// True if no objects were recovered from a state directory.
     is_new: bool,
-    /// The [`Gap::List`] for the first list that is neither read nor reported.
+    /// The [`Gap::List`] for the first list that this replica has not read and that no report has.
     unknown_list: Option<Gap>,
-    /// [`Gap::Token`], as of the last step of the engine.
+    /// [`Gap::Token`] if another site's API server rejects this site's token, as of the last step of the engine.
     rejected_token: Option<Gap>,
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
-    /// Holds of sources that have a guard of their own.
+    /// Holds of the sources that detect mass deletions themselves, such as SkyDNS.
     source_holds: BTreeMap<SourceId, Vec<HoldSummary>>,
     /// The engine options to apply once it is known which Domains exist. Until then, the zones in the settings are not
     /// served: they would answer NXDOMAIN for the names of workloads, and secondaries would transfer them.
@@ -226,7 +232,7 @@ impl State {
         self.role
     }
 
-    /// The state of each discovery list, as the leader reports it.
+    /// Whether each list is current, stale or unread. The leader writes these states to the site's report.
     pub fn lists(&self) -> &BTreeMap<ListId, ListState> {
         self.reports.states()
     }
@@ -236,7 +242,7 @@ impl State {
         self.reports.sequence()
     }
 
-    /// True while a successor is taking over.
+    /// True while a new process is taking over from this one.
     pub fn is_paused(&self) -> bool {
         self.paused
     }
@@ -397,7 +403,8 @@ impl State {
         }
     }
 
-    /// Sets the lists that the engine takes from the site report. Returns true if the engine then needs a step.
+    /// Tells the engine which lists to take from the site's report, because this replica cannot read them or has older
+    /// data. Returns true if the engine then needs a step.
     fn substitute(&mut self) -> bool {
         let substitution = self.reports.is_dirty.then(|| self.reports.resolve(&self.engine)).flatten();
         let Some(substitution) = substitution else { return false };
@@ -520,7 +527,7 @@ fn withhold_zones(mut options: Options, withhold: bool) -> Options {
     options
 }
 
-/// Reports an error of the catalog, which can only be a bug.
+/// Reports that the catalog could not apply a change to the served zones, which can only be a bug.
 fn report(result: Result<(), PatchError>, commit: &mut Commit) {
     if let Err(error) = result {
         faults::note(&error_chain(&error));

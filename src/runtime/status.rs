@@ -15,7 +15,7 @@ use crate::{
     internal::{Commit, SourceStatus},
 };
 
-/// A summary as of the last step, which can be read without waiting for the engine.
+/// A summary as of the last input that the runtime processed, which can be read without waiting for the engine.
 #[derive(Debug, Clone, Default)]
 pub struct Status {
     /// How current the answers are.
@@ -42,13 +42,14 @@ pub(crate) struct SourceStatuses {
     pub(crate) released_findings: OnceLock<BTreeMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
     /// The statuses, without the findings that [report only staleness](Diagnostic::reports_only_staleness).
     pub(crate) by_id: BTreeMap<SourceId, SourceStatus>,
-    /// The findings that leave data out of date. Every step reads them, so they are indexed here.
+    /// The findings that leave data out of date. They are read after every input, so they are indexed here.
     stale: BTreeMap<SourceId, Vec<Diagnostic>>,
     pub(crate) counts: BTreeMap<Severity, usize>,
 }
 
 impl SourceStatuses {
-    /// Replaces a status, and adds what changed to `commit`. Returns true if the findings changed.
+    /// Replaces a status, and adds the new findings and the affected records to `commit`. Returns true if the findings
+    /// changed.
     pub(crate) fn set(&mut self, source: SourceId, mut status: SourceStatus, commit: &mut Commit) -> bool {
         self.released_findings.take();
         let stale = status.findings.iter().filter(|finding| finding.is_stale);

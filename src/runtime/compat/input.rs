@@ -1,4 +1,7 @@
-//! The released input types of the runtime, and their conversions to the internal types.
+//! The runtime's input types as earlier mcdns versions published them, and their conversions to the internal types.
+//!
+//! These *released* types are kept for compatibility. A *source* here is anything that the runtime reads, such as
+//! Kubernetes or a directory. A *commit* describes what one input has changed, and *subscribers* receive it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,8 +57,8 @@ pub struct SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects. The second field, if the source provides it, says which clusters the cluster
-    /// inventory itself has just reported.
+    /// Changed and deleted objects. The second field, if the source provides it, says which clusters' own objects, such
+    /// as KubeFedClusters, have just been read. A probe of a cluster also changes its object, but does not count.
     Objects(Vec<Observation>, Option<HostWord>),
     /// Results of probes that differ from the last ones reported.
     Probes(Vec<(mcdns_model::compat::ProbeKey, ProbeResult)>),
@@ -73,7 +76,7 @@ pub enum Change {
     Backup(Box<ZoneContents>, Note),
     /// All deletions that the source itself holds back.
     Holds(Vec<HoldSummary>),
-    /// All zones that compute their own answers.
+    /// All zones that compute their own answers without the engine, such as those read from SkyDNS.
     ExternalZones(Vec<Arc<dyn OtherZone>>),
     /// All dynamic records of a zone.
     DynamicRecords(OwnerName, Arc<DynamicRecords>),
@@ -145,13 +148,13 @@ pub struct Setup {
     pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
-    /// Limits of the history without a state directory.
+    /// Limits of the history of changed names, if there is no state directory.
     pub history: HistoryLimits,
     /// The state directory.
     pub state: Option<OpenState>,
     /// The first event of each source.
     pub events: Vec<SourceEvent>,
-    /// Needed if two sources can report the same object.
+    /// Decides which source wins; needed if two sources can report the same object.
     pub overlay: Option<Overlay>,
     /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
     pub replicated: bool,
@@ -162,7 +165,7 @@ pub struct Setup {
 /// A locked state directory with its contents.
 pub type OpenState = (Arc<StateDirectory>, Recovered);
 
-/// What a command plugs into the runtime.
+/// What a CLI command, such as `mcdns run`, plugs into the runtime.
 #[derive(Default)]
 pub struct Components {
     /// The initial state.

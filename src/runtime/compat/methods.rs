@@ -1,4 +1,7 @@
-//! Released methods that are kept for compatibility. They delegate to their replacements.
+//! Public methods of earlier mcdns versions, kept for compatibility.
+//!
+//! Each calls the replacement that its comment names, and differs only in taking or returning the earlier types. mcdns
+//! itself uses the replacements.
 
 use std::{collections::BTreeMap, sync::Arc};
 

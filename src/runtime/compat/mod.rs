@@ -1,4 +1,4 @@
-//! Released APIs that are kept for compatibility. mcdns itself uses their replacements in `internal`.
+//! Public APIs of earlier mcdns versions, kept for compatibility. mcdns itself uses their replacements in `internal`.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

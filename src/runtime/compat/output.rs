@@ -1,4 +1,7 @@
-//! The released output types of the runtime, and their conversions to the internal types.
+//! The runtime's output types as earlier mcdns versions published them, and their conversions to the internal types.
+//!
+//! These *released* types are kept for compatibility. The runtime processes one input at a time, in a *step*, and a
+//! *commit* says what that step has changed.
 
 use std::{collections::BTreeSet, future, time::Duration};
 
@@ -20,7 +23,7 @@ pub struct Commit {
     pub updates: Vec<Update>,
     /// Changes of probes, policies and drains.
     pub traffic: TrafficChanges,
-    /// Further records whose status may have changed.
+    /// Records whose status may have changed, besides those in `updates`.
     pub statuses: BTreeSet<RecordKey>,
     /// Findings that were not reported before.
     pub new_findings: Vec<(SourceId, Diagnostic)>,

@@ -1,4 +1,7 @@
 //! Links each problem to its root cause.
+//!
+//! One outage causes many findings: for example, a silent site makes its clusters unreachable, and their workloads fail
+//! over. With these links, the list of problems can show the consequences below their cause.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Derives problems from the zone reports of the publishers.
+//! Derives problems from the status (`ZoneReport`) that each publisher keeps for each of its zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,7 +115,7 @@ fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Diagnos
     findings
 }
 
-/// Tells each namespace whose deleted names are held.
+/// Returns a warning for each namespace whose deleted names stay published because of a hold.
 fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     for held in &report.held {
@@ -132,8 +132,8 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
     findings
 }
 
-/// Returns a finding for each record with a name that the full zone has no room for, unless the provider's refusal of
-/// that name is reported.
+/// Returns a finding for each record with a name that exceeds the provider's quota for the zone, unless the provider
+/// has refused that name, which has a finding of its own.
 fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
     let Some(view) = publishing.views().engine(state.engine(), &report.publisher) else { return Vec::new() };
     let refused: BTreeSet<_> = report.quarantined.iter().map(|one| &one.owner).collect();

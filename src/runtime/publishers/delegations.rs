@@ -1,4 +1,4 @@
-//! Keeps the delegations of the zones in `delegate` up to date with their name servers.
+//! Keeps a zone's NS and glue records in its parent zone up to date, for the zones in a publisher's setting `delegate`.
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;

@@ -1,8 +1,8 @@
 //! Tells the engine when the providers have caught up with a drain.
 //!
 //! A drain proceeds in phases, such as lowering the TTL and removing the addresses. At each *checkpoint* it waits until
-//! the providers serve the records of the current phase. With linked sites, each zone may be published by a different
-//! site, so progress and the holder of the publishing lease are reported per zone.
+//! the providers serve the records of the current phase. With linked sites, a *publishing lease* selects the one site
+//! that writes each zone to a provider. Progress and the holder of that lease are therefore reported per zone.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,4 +1,7 @@
 //! Supplies the publishing leases with this replica's information about linked sites, and reports their problems.
+//!
+//! A *publishing lease* is a record at a provider that lets only one linked site at a time write a zone there. A site
+//! that takes it over must know whether it has the latest *report*, the shared data, of every other site.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{

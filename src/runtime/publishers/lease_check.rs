@@ -1,8 +1,9 @@
 //! Looks for a publishing lease when a server starts without `site.join`.
 //!
-//! Only linked sites write a lease. An unlinked site that finds one was probably rebuilt: it lacks the names of the
-//! other sites, and a new DNSSEC key would not match the DS record. Each replica runs the check until it passes once,
-//! so it never makes a ready server unready.
+//! A *publishing lease* is a record at a provider that lets only one site at a time write a zone there. Only linked
+//! sites write a lease. An unlinked site that finds one was probably rebuilt: it lacks the names of the other sites,
+//! and a new DNSSEC key would not match the DS record. Each replica runs the check until it passes once, so it never
+//! makes a ready server unready.
 
 use std::time::Duration;
 
@@ -23,12 +24,13 @@ const SOURCE: SourceId = SourceId("publishing leases");
 /// A provider that does not answer delays the start by at most this time.
 const READ_LIMIT: Duration = Duration::from_secs(10);
 const READ_ATTEMPTS: usize = 3;
-/// The delay after a failed read, and the polling interval for the links.
+/// The delay after a failed read, and between checks of whether the site is linked.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How often a lease that was found is read again.
 const READ_PERIOD: Duration = Duration::from_secs(15);
 
-/// Opens [`Gap::Lease`], and returns the task that closes it once the site is linked or no lease is found.
+/// Keeps the server unready with [`Gap::Lease`], and returns the task that ends this once the site is linked or no
+/// lease is found.
 pub fn check_leases(
     runtime: RuntimeHandle,
     destinations: Vec<Destination>,

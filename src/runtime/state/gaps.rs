@@ -1,7 +1,8 @@
 //! Collects the gaps of the sources, the engine and the linked sites, and applies what they forbid.
 //!
 //! A *gap* is data that the server has not read yet. A gap can forbid actions that treat missing data as absent, such
-//! as denying a name with NXDOMAIN or deleting a published record.
+//! as denying a name with NXDOMAIN or deleting a published record. The *catalog* builds the snapshots that queries are
+//! answered from.
 
 use mcdns_engine::{FailbackRole, HolderRole};
 use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
@@ -46,8 +47,10 @@ impl State {
         matches!(Permissions::of(others).readiness, Readiness::Unready(_))
     }
 
-    /// Whether this server may overwrite its site's report. It may not while its settings seem to have lost `dnssec` by
-    /// accident, because they may have lost sources too, and the report would then lack their names.
+    /// Whether this server may overwrite the report in which its site shares its names.
+    ///
+    /// It may not while its settings seem to have lost `dnssec` by accident, because they may have lost sources too,
+    /// and the report would then lack their names.
     #[doc(hidden)]
     pub fn may_report(&self) -> bool {
         !self.gaps().any(|gap| matches!(gap, Gap::Signing { may_report: false, .. }))
@@ -58,7 +61,7 @@ impl State {
         self.gaps().filter_map(Gap::unread_part)
     }
 
-    /// Whether any list of a member is stale or unread at the site that reads it: `site`, or else this site.
+    /// Whether any kind of object in a member is stale or unread at the site that reads it: `site`, or else this site.
     pub(crate) fn is_outdated(&self, member: &ClusterName, site: Option<&SiteName>) -> bool {
         let scope = Scope::Member(member.clone());
         let Some(site) = site else { return self.reports.is_outdated(&scope) };
@@ -191,7 +194,7 @@ impl State {
     }
 
     /// Tells the engine whether it may decide who owns a name that several workloads claim. That depends on leadership,
-    /// and on whether all claims have been read.
+    /// and on whether all workloads have been read.
     pub(super) fn update_holder_role(&mut self, now: Timestamp, commit: &mut Commit) {
         let permissions = Permissions::of(self.gaps());
         let is_complete = permissions.allows(Action::Deny)
@@ -212,7 +215,8 @@ impl State {
         self.journal.update_memory(&self.engine);
     }
 
-    /// Tells the engine whose failback delays and pins count.
+    /// Tells the engine whether this replica is starting, leads, follows or is cut off, which decides whether it uses
+    /// its own failback delays and pins or the leader's.
     pub(super) fn update_failback_role(&mut self, now: Timestamp, commit: &mut Commit) {
         let is_starting = [Gap::Startup, Gap::Link, Gap::ServerReport].iter().any(|gap| self.has_gap(gap));
         let role = if is_starting {

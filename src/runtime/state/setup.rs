@@ -39,13 +39,13 @@ pub struct Setup {
     pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
-    /// Limits of the history without a state directory.
+    /// Limits of the history of changed names, if there is no state directory.
     pub history: HistoryLimits,
     /// The state directory.
     pub state: Option<OpenState>,
     /// The first event of each source.
     pub events: Vec<SourceEvent>,
-    /// Needed if two sources can report the same object.
+    /// Decides which source wins; needed if two sources can report the same object.
     pub overlay: Option<Overlay>,
     /// Replicas agree on serials through a leader, and an [`Input::Role`](super::Input::Role) will follow.
     pub replicated: bool,
@@ -157,8 +157,9 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if computes {
-            // A cordon that was set at this replica ends when the inventory reports the cluster anew. A cluster that
-            // equals its saved copy must therefore not count as reported.
+            // A cordon that was set at this replica ends when the cluster's own object, such as its KubeFedCluster, is
+            // reported anew in an `InventoryReport`. A cluster that equals its saved copy must therefore not count as
+            // reported.
             let mut report = InventoryReport::of(&first);
             for Observation { key, object } in &first {
                 if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {

@@ -1,7 +1,8 @@
 //! Connects the state machine with `mcdns_sites`: passes events to it, serves its results and saves its state.
 //!
-//! A *round* is one merge of the sites' reports, followed by one step of the engine. The *roster* is the list of linked
-//! sites. A *statement* is a keyed entry that a server shares in its report, such as a configuration object or a drain.
+//! Each site shares its clusters and configuration in a *report*. A *round* is one merge of these reports, followed by
+//! one step of the engine. The *roster* is the list of linked sites. A *statement* is a keyed entry that a server
+//! shares in its report, such as a configuration object or a drain.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,7 +33,8 @@ impl State {
         &self.sites
     }
 
-    /// Whether the links have been read since startup. Until then, a report would present saved state as current.
+    /// Whether the Site objects have been read since startup. Until then, a report would present saved state as
+    /// current.
     #[doc(hidden)]
     pub fn has_read_links(&self) -> bool {
         self.sites.roster.is_known() && !self.startup.awaits_links
@@ -82,7 +84,8 @@ impl State {
         }
     }
 
-    /// Runs one round, which serves the changes in this site's lists and at other sites.
+    /// Runs one round, which serves the changes at other sites, and those in the data that this replica takes from its
+    /// own site's report.
     pub(super) fn resolve_sites(&mut self, now: Timestamp, commit: &mut Commit) {
         let (is_substituted, mut observations) = (self.substitute(), Vec::new());
         if site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now) || is_substituted {

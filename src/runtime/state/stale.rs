@@ -19,7 +19,7 @@ impl State {
         all.map(|diagnostic| diagnostic.headline()).collect()
     }
 
-    /// Reports why the server cannot tell that an unknown name does not exist.
+    /// Reports the unread data because of which the server answers SERVFAIL instead of NXDOMAIN for unknown names.
     pub(crate) fn unread_data(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         if self.condition() == Condition::Incomplete {
