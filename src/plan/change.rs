@@ -1,7 +1,9 @@
 //! The types of a plan for one zone at a DNS provider: changes, skipped names, and changes that the deletion guard
 //! holds.
 //!
-//! A `Group` is all record sets of one name. A `CurrentName` is a name's current record sets with their ownership.
+//! A `Group` is all record sets of one name. A `CurrentName` is a name's current record sets with their ownership,
+//! which says which writer may change them. A field or method `owner` is the DNS name (RFC 9499), except in
+//! `HeldWhy::FormerOwner`.
 
 use std::fmt::Write as _;
 
@@ -76,7 +78,7 @@ pub struct Skipped {
 pub enum SkipReason {
     /// Another writer's records conflict. Contains their ownership.
     NotOurs(Ownership),
-    /// The policy forbids the change. Contains a description of the change.
+    /// The publisher's `policy`, such as `upsert-only`, forbids the change. Contains a description of the change.
     Policy(String),
     /// The provider does not support the records. Contains the reason.
     Unpublishable(String),
@@ -123,7 +125,7 @@ pub enum HeldWhy {
     ApexChange,
     /// Taking over a name from a previous writer would delete records or routing settings that mcdns does not replace.
     FormerOwner {
-        /// The former owner; empty for adopted records.
+        /// The owner ID of the previous writer; empty if the records had no owner.
         owner: String,
     },
 }

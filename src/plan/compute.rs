@@ -1,4 +1,7 @@
 //! Computes the plan for a zone at a DNS provider, from each name's current state (`CurrentName`) and desired records.
+//!
+//! Other writers, such as external-dns, may share the zone. *Ownership records* at the provider say who may change each
+//! record set, and an *owned* name is one that belongs to this installation.
 
 mod name;
 

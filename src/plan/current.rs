@@ -1,4 +1,7 @@
 //! The current records at a provider, and their ownership.
+//!
+//! Several writers may share a zone, such as mcdns and external-dns. Each writer, or *manager*, stores its ID in an
+//! *ownership record* (usually TXT) beside each of its record sets, and changes only those sets.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -10,9 +10,10 @@ pub struct WantedName {
     pub owner: OwnerName,
     /// The zone that it is in.
     pub apex: OwnerName,
-    /// One RRset per type, sorted; empty only while the records are incomplete (`unsettled`). The name of a region or
-    /// an availability zone without targets has a CNAME to a wider name. The apex has its SOA and NS. A delegation has
-    /// NS, and its glue is a separate name.
+    /// One RRset per type, sorted; empty only while the records are incomplete (`unsettled`).
+    ///
+    /// A regional or availability zone name without targets has a CNAME to a wider name, such as the global one. The
+    /// apex has its SOA and NS. A delegation has NS, and its glue is a separate name.
     pub rrsets: Vec<Rrset>,
     /// Where the addresses in `rrsets` come from: each target of each cluster in use at this name, sorted by cluster,
     /// then target. Empty if the addresses do not come from clusters (static records, fallback CNAMEs, external
@@ -31,13 +32,14 @@ pub struct WantedName {
     pub infrastructure: Option<Infrastructure>,
 }
 
-/// A DNSEndpoint entry that a plain RRset cannot express: it has routing properties, or is a CNAME at the apex.
+/// An item of a DNSEndpoint's `spec.endpoints` that a plain RRset cannot express: it has routing properties, or is a
+/// CNAME at the apex.
 ///
-/// For providers that support them, the routed sets of a name replace the RRsets of the same types in
-/// [`WantedName::rrsets`], which hold what the built-in server answers. An alias also replaces A and AAAA.
+/// For providers that support them, these sets replace the RRsets of the same types in [`WantedName::rrsets`], which
+/// hold what the built-in server answers. An alias also replaces A and AAAA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoutedSet {
-    /// The entry's records. An alias to a host name is a CNAME here, even if it was written as A or AAAA.
+    /// The item's records. An alias to a host name is a CNAME here, even if it was written as A or AAAA.
     pub rrset: Rrset,
     /// The `recordType` as written, which differs from that of `rrset` only for such an alias.
     pub record_type: RecordType,

@@ -7,8 +7,8 @@
 //!
 //! A *loss* is a name that is deleted, or that no longer resolves to an address. CNAMEs that point to it are lost too,
 //! although they do not change. A failover is not a loss: the name gets other addresses, or a CNAME to a name that has
-//! some. Losses are counted per cause, so that a slowly failing source is noticed, and unrelated deletions do not count
-//! towards the same threshold.
+//! some. Losses are added up per cause, such as one cluster, over a *window* of ten minutes by default, so that a
+//! slowly failing source is noticed, and unrelated deletions do not count towards the same threshold.
 //!
 //! Taking over a name from a previous writer is always held if it would delete records or routing settings that mcdns
 //! does not replace.
@@ -59,7 +59,7 @@ pub struct World<'a> {
     pub current: &'a CurrentZone,
     /// Why a name changes; equal texts mean the same cause.
     pub cause: &'a dyn Fn(&OwnerName) -> String,
-    /// False if the source does not know the zone at all, so that every name would be deleted.
+    /// False if mcdns has no such zone, as after its Domain was deleted, so that every name would be deleted.
     pub zone_known: bool,
 }
 
@@ -82,12 +82,13 @@ impl Guard {
         }
     }
 
-    /// Withdraws a release that was not used.
+    /// Cancels a release that has not been used.
     pub fn withdraw(&mut self, checksum: &str) {
         self.released.remove(checksum);
     }
 
-    /// Records whether any change of the last checked plan was applied. If none was, its releases stay valid.
+    /// Records whether any change of the last checked plan was applied. If none was, the checksums that released its
+    /// changes stay valid.
     pub fn carried_out(&mut self, any: bool) {
         for checksum in std::mem::take(&mut self.just_used).into_iter().filter(|_| !any) {
             self.used.remove(&checksum);

@@ -74,7 +74,7 @@ pub fn to_text(plans: &[Plan]) -> String {
     out
 }
 
-/// Plans as one JSON-ready value: `{"plans": […]}`; see [`Plan`] for the members.
+/// Plans as one JSON-ready value: `{"plans": […]}`; see [`Plan`] for the fields.
 pub fn to_json(plans: &[Plan]) -> impl Serialize + '_ {
     #[derive(Serialize)]
     struct Plans<'a> {
@@ -123,7 +123,7 @@ fn with_properties(set: &RecordSet, other_side: &[RecordSet]) -> String {
         Some(other) => {
             shown.extend(set.properties.iter().filter(|(name, value)| other.properties.get(*name) != Some(value)));
         }
-        // Providers add options that are turned off to every set.
+        // Providers add disabled options to every set, so properties with the value `false` are not shown.
         None => shown.extend(set.routing_properties().filter(|(_, value)| *value != "false")),
     }
     let shown: Vec<String> = shown.iter().map(|(name, value)| format!("{name}={value}")).collect();

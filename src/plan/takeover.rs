@@ -5,7 +5,8 @@ use mcdns_dns::RecordType;
 
 use super::{Change, Content, CurrentName, Group, Ownership, RecordSet, type_family};
 
-/// Returns each set that `change` would delete or strip of its routing, with its former owner (empty if it has none).
+/// Returns each set that `change` would delete or strip of its routing policy (such as a weight), with its former owner
+/// (empty if it has none).
 pub(super) fn discarded<'a>(
     current: &'a CurrentName,
     change: &'a Change,
@@ -17,9 +18,10 @@ pub(super) fn discarded<'a>(
     })
 }
 
-/// True if `after` has a successor of the set with the same routing. Values and TTL may differ.
+/// True if `after` has a successor of the set with the same routing policy. Values and TTL may differ.
 ///
-/// A CNAME can replace A or AAAA records, and the reverse. A cannot replace AAAA, because they serve different clients.
+/// A CNAME can replace A or AAAA records, and the reverse. Records of type A cannot replace AAAA records, because the
+/// two types serve different clients.
 fn reproduces(after: &Group, set: &RecordSet) -> bool {
     let is_alias = |set: &RecordSet| matches!(set.content, Content::Alias(_));
     after.sets().iter().any(|new| {

@@ -15,7 +15,8 @@ use super::{Change, Content, Group, type_family};
 /// The harm of delaying a change, greatest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// Takes a target out of a service's global name, or out of a name without levels, such as an Ingress host.
+    /// Takes a target out of a service's global name, or out of a name without levels, such as the host name of an
+    /// Ingress.
     Global,
     /// Takes a target out of the name of a region.
     Region,

@@ -1,7 +1,7 @@
 //! Plans the change of one name at a DNS provider, type by type, from its current state (`CurrentName`) and wanted sets.
 //!
-//! A *former owner* is a previous writer, such as external-dns, whose records this installation is configured to take
-//! over.
+//! Other writers may share the name, and an *ownership record* at the provider says who owns each set. A *former owner*
+//! is a previous writer, such as external-dns, whose records this installation is configured to take over.
 //!
 //! A type that cannot or may not change is *frozen*: its existing sets stay, and the other types are planned around
 //! them. A, AAAA and CNAME all answer address queries, so they form one *family*; every other type is its own.
@@ -77,7 +77,7 @@ impl<'a> NamePlanner<'a> {
         }
     }
 
-    /// Returns the change that the policy allows.
+    /// Returns the change that the publisher's `policy`, such as `upsert-only`, allows.
     pub(super) fn plan(&mut self) -> Option<Change> {
         let change = self.change()?;
         let change = self.within_policy(change)?;
@@ -87,7 +87,7 @@ impl<'a> NamePlanner<'a> {
         if contested.is_empty() {
             return Some(change);
         }
-        // Owned A records need not wait for another writer's AAAA records, or the reverse.
+        // This installation's A records need not wait for another writer's AAAA records, or the reverse.
         let is_other_family = |kind: &RecordType| {
             self.wanted.has_address() && !is_cname(*kind) && self.wanted.sets_of(*kind).next().is_none()
         };
