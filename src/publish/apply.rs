@@ -3,7 +3,7 @@
 //! ```text
 //!   [a b c d e f]  refused
 //!   [a b c] done   [d e f] refused
-//!                  [d] refused: quarantine   [e f] done
+//!                  [d] refused: retry later  [e f] done
 //! ```
 //!
 //! Finding one refused change among n costs at most 2 log2(n) extra calls, and none if the provider's error names it.
@@ -32,7 +32,7 @@ pub struct Applied {
     pub left: BTreeSet<OwnerName>,
     /// The error that ended the run early.
     pub error: Option<PublishError>,
-    /// Receipts for [`Publisher::verify`].
+    /// The provider's IDs of the writes, with which [`Publisher::verify`] checks that they have taken effect.
     pub receipts: Vec<String>,
     /// The number of calls to [`Publisher::apply`].
     pub calls: usize,
@@ -76,7 +76,8 @@ pub async fn apply_changes(
                         }
                         Some(Outcome::Left(error)) => {
                             applied.left.insert(owner);
-                            // A postponed change must not overwrite the error of another change.
+                            // `Throttled` with a delay only postpones one change, so it must not overwrite the error of
+                            // another change.
                             if applied.error.is_none()
                                 || !matches!(error, PublishError::Throttled { after: Some(_), .. })
                             {

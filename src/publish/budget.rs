@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 /// A claim that is not renewed within this time no longer delays other claims.
 const CLAIM_TTL: Duration = Duration::from_secs(1);
-/// After this long without tokens, an urgency gets priority for one small batch.
+/// After this long without tokens, the changes of an urgency go first for one small batch.
 const MAX_WAIT: Duration = Duration::from_secs(30);
 /// The backoff for an urgency whose batches the provider throttles.
 const THROTTLE_BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(4) };
@@ -90,7 +90,8 @@ impl Budget {
     /// Counts the tokens of a request that the provider did not throttle.
     pub fn spend(&self, tokens: u32) {
         let (mut bucket, now) = (self.lock(), Instant::now());
-        // Writes of the publishing lease spend tokens without a grant, so the bucket can be overdrawn by one second.
+        // Linked sites write a lease record at the provider, which spends tokens without a grant. The bucket can
+        // therefore be overdrawn by one second's worth of tokens.
         let empty = now + bucket.limit.refill_time(bucket.limit.capacity.into()) + Duration::from_secs(1);
         bucket.full_at = empty.min(bucket.full_at.max(now) + bucket.limit.refill_time(tokens.into()));
     }
@@ -145,7 +146,7 @@ impl Bucket {
         let usable = self.limit.capacity - rank.map_or(0, |urgency| self.limit.reserve(urgency));
         let free = u64::from(usable).saturating_sub(taken);
         let max_grant = if rank.is_some() { claim.demand.total } else { min_grant(claim.demand) };
-        // A change that costs more than its share is sent when the bucket is full.
+        // A change that costs more than the tokens that its urgency may use is sent when the bucket is full.
         (free >= min_grant(claim.demand) || taken == 0)
             .then_some((urgency, free.min(max_grant).max(claim.demand.first)))
     }

@@ -1,7 +1,10 @@
-//! The provider's records: the last listing of the zone, plus the changes made since.
+//! Caches a zone's records at the provider, because listing them for every change would be too slow. The cache has the
+//! last listing of the zone, plus the changes made since.
 //!
 //! Publishing continues during a listing, so it may be outdated when it arrives. For names that were written or
 //! invalidated meanwhile, the cached state overrides the listing. If there are few, they are also read again.
+//!
+//! A *preview* is a plan that is only shown to a user (`mcdns plan`). It has a listing of its own.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -221,7 +224,8 @@ impl ProviderCache {
 #[derive(Default)]
 struct Referrers {
     by_target: HashMap<OwnerName, BTreeSet<OwnerName>>,
-    /// Whether all cached names are indexed: from the first removal until the zone is listed again.
+    /// Whether all cached names are indexed. This is true from the first change that removes a name until the zone is
+    /// listed again.
     is_complete: bool,
 }
 

@@ -12,22 +12,23 @@ use thiserror::Error;
 pub struct Capabilities {
     /// Types of RRsets.
     pub types: BTreeSet<RecordType>,
-    /// Aliases to the addresses of another name, at any name (Route 53 ALIAS); only for reports.
+    /// Aliases to the addresses of another name, at any name (Route 53 ALIAS). `fit` does not check this.
     pub alias: bool,
-    /// Several sets of one name and type, distinguished by an identifier; only for reports.
+    /// Several sets of one name and type, distinguished by an identifier. `fit` does not check this.
     pub identifiers: bool,
     /// Names whose first label is `*`.
     pub wildcard: bool,
     /// NS records at the apex. If false, the provider manages them, so plans omit them and the addresses of their name
     /// servers.
     pub apex_ns: bool,
-    /// The SOA record at the apex, likewise. A publisher without it needs no write when only the serial changes.
+    /// The SOA record at the apex. If false, plans omit it, so the publisher needs no write when only the serial
+    /// changes.
     pub soa: bool,
     /// Other types at the apex.
     pub apex: bool,
-    /// Largest number of groups in one call of [`Publisher::apply`](crate::Publisher::apply).
+    /// Largest number of names to change in one call of [`Publisher::apply`](crate::Publisher::apply).
     pub max_groups: usize,
-    /// Largest number of records in one group; `None` if there is no limit.
+    /// Largest number of records at one name; `None` if there is no limit.
     pub max_records: Option<usize>,
 }
 

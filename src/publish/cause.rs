@@ -1,4 +1,5 @@
-//! The causes of changes, for the change log and the deletion guard.
+//! Why a published name has changed. The log shows the cause, and the deletion guard, which holds back mass deletions,
+//! adds up the deletions that have the same cause.
 
 use std::{fmt, sync::Arc};
 
@@ -12,18 +13,19 @@ use mcdns_model::ObjectKey;
 pub enum Cause {
     /// An event with a label such as `cluster eu-1`. The label only groups deletions.
     Event(Arc<str>),
-    /// Like `Event`, if the changed object is in the application namespace of the name.
+    /// Like `Event`, with the object whose change may have removed the name. Used if that object is in the namespace of
+    /// the name's workload, and that is not the system namespace.
     #[doc(hidden)]
     Team(Arc<str>, Arc<ObjectKey>),
     /// A dynamic update of this zone.
     DynamicUpdate(OwnerName),
-    /// A comparison of the entire zone.
+    /// A comparison of the entire zone with the provider's records has found a difference.
     Comparison,
     /// An earlier attempt did not complete the change.
     Retry,
     /// The provider has reported a change by another writer.
     Drift,
-    /// The previous step of a delegation is complete.
+    /// A delegation's NS records were written, so its remaining changes can follow.
     Delegation,
     /// The publisher's `levels` setting excludes this regional or availability zone name.
     Levels,
@@ -35,7 +37,7 @@ impl Cause {
         if let Self::Team(_, object) = self { Some(object) } else { None }
     }
 
-    /// Converts a cause of the released interface, which passes causes as text.
+    /// Converts a cause from text, the form that the API of earlier versions uses.
     pub(crate) fn from_released(text: Arc<str>) -> Self {
         let zone = text.rsplit(' ').next().and_then(|word| OwnerName::parse(word).ok());
         zone.filter(|zone| Causes::dynamic_update(zone) == *text).map_or(Self::Event(text), Self::DynamicUpdate)

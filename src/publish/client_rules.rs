@@ -1,4 +1,5 @@
-//! The interface of a provider that can publish `spec.clientRules`. It is internal to mcdns.
+//! The interface of a provider that can publish a TrafficPolicy's `spec.clientRules`, which choose pools by the
+//! client's location. It is internal to mcdns.
 
 use mcdns_engine::RoutedRule;
 use mcdns_model::check::Severity;
@@ -24,6 +25,9 @@ pub trait ClientRouter {
     fn limitations_with_rules(&self, name: &RoutedName, rules: RulesAtName<'_>) -> Vec<(String, Severity)>;
 
     /// Puts back the sets of rules with `whenDown: Stay` that are missing after targets were removed from the
-    /// `published` group. Without them, the provider would give their clients other pools.
+    /// `published` group.
+    ///
+    /// The clients of such a rule must stay on its pools even while those are down. Without the rule's sets, the
+    /// provider would send them to other pools.
     fn restore_strict_sets(&self, published: &Group, reduced: Group) -> Group;
 }

@@ -1,4 +1,4 @@
-//! Released APIs that are kept for compatibility. They delegate to their replacements.
+//! Public APIs of earlier versions, which are kept for compatibility. They call their replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use crate::{Limitation, NamesToPublish, Publishing, RoutedName, SettingError, levels::OmittedLevels, parse_section};
 
-/// The names to publish from an engine without views. [`EmptyLevels`] says how to publish levels without addresses.
+/// The names to publish from an engine without views. [`EmptyLevels`] says how to publish regional and availability
+/// zone names without addresses.
 #[derive(Debug, Clone, Copy)]
 pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
 
@@ -28,7 +29,8 @@ impl EngineView<'_> {
         NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).some(apex, owners)
     }
 
-    /// The given names, or all, with their routed sets; `None` if there is no such zone.
+    /// The given names, or all, with their record sets that have routing properties, such as weights; `None` if there
+    /// is no such zone.
     pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).routed(apex, owners)
     }

@@ -1,4 +1,4 @@
-//! The settings of one zone at one publisher.
+//! The settings of one zone at one publisher, and helpers that inspect or filter record sets according to them.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -32,7 +32,7 @@ impl ZoneConfig {
         Self { publisher, manager, apex, child_zones: Vec::new(), cuts: Cuts::default(), options, is_dry_run: false }
     }
 
-    /// The apex of the delegated zone that a name belongs to, or else this zone's.
+    /// The apex of the delegated zone that a name belongs to, or else the apex of this zone.
     pub(crate) fn zone_of(&self, name: &OwnerName) -> &OwnerName {
         self.cuts.above(name).unwrap_or(&self.apex)
     }
@@ -75,7 +75,7 @@ impl ZoneConfig {
         self.publisher.without_dangling_sets(Group::new(group.owner().clone(), sets))
     }
 
-    /// The names whose changes need health checks that do not exist yet.
+    /// The names whose changes need health checks that do not exist at the provider yet.
     pub(crate) fn names_missing_checks<'a>(
         &self,
         changes: impl IntoIterator<Item = &'a Change>,

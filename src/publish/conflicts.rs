@@ -1,4 +1,5 @@
-//! Checks desired records against a provider's limits.
+//! Checks desired records against a provider's limits, so that `mcdns check` can warn of records that would be omitted
+//! or altered.
 
 use mcdns_engine::ServedView;
 use mcdns_model::check::Diagnostic;
@@ -10,7 +11,8 @@ use crate::{
     notices::{self, Notice, NoticesByName},
 };
 
-/// Finds the conflicts between a view and the limits of a destination, without contacting the provider.
+/// Finds the conflicts between a view and the limits of a publisher (an entry of `publish.to`), without contacting the
+/// provider.
 pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &OmittedLevels) -> Vec<Diagnostic> {
     let (publisher, mut findings) = (&destination.publisher, Vec::new());
     for apex in &written_zones(destination) {

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! Each case gets a new [`Subject`] and drives a `PublishedZone`, as the publishing loop does. It then checks
-//! convergence: a new publisher must plan no changes. Cases omit records that the publisher's
-//! [`Capabilities`](crate::Capabilities) exclude.
+//! convergence: a newly created publisher, which has no cached state, must plan no changes. Cases omit records that the
+//! publisher's [`Capabilities`](crate::Capabilities) exclude.
 
 mod cases;
 mod harness;
@@ -39,7 +39,8 @@ pub trait Subject: Send + Sync {
     /// Apex of the zone.
     fn apex(&self) -> OwnerName;
 
-    /// A new publisher for the zone, without any state. Called several times, with several managers.
+    /// A new publisher for the zone, without any state. Called several times, with several manager IDs, which identify
+    /// the writer in ownership records.
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher>;
 
     /// Stores a record set as another writer would, replacing any set of the same type. Returns false if the provider

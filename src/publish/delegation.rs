@@ -1,7 +1,8 @@
 //! The NS records and glue that mcdns writes into a parent zone at a provider, for each zone in the publisher's
 //! `delegate` setting. This module is internal to mcdns.
 //!
-//! The task of the parent zone plans each delegation, using that zone's cache, queue and publishing lease.
+//! The task of the parent zone plans each delegation, together with that zone's other changes. A *cut* is the name at
+//! which a child zone is delegated.
 
 mod plan;
 
@@ -124,7 +125,7 @@ pub fn parent(zone: &OwnerName, published: &[OwnerName]) -> OwnerName {
     closest.cloned().or_else(|| zone.parent()).unwrap_or_else(OwnerName::root)
 }
 
-/// The published zones of a destination, then the other parents of its delegations.
+/// The zones that a publisher publishes, then the other parents of its delegations.
 pub fn written_zones(destination: &Destination) -> Vec<OwnerName> {
     let mut apexes = destination.zones.clone();
     for zone in delegated_by(&*destination.publisher) {

@@ -1,4 +1,10 @@
-//! Translates the desired records of a zone for a publisher, and drafts a plan. It keeps no state between plans.
+//! A provider may not support all records that mcdns computes. This module reduces a zone's desired records to what the
+//! provider can store, and drafts the plan of changes.
+//!
+//! The module keeps no state between plans. The *source* here is the `WantedSource` that supplies the desired records.
+//! The plan must not undo correct records, so it is restricted while that source is incomplete, and while another
+//! linked site may have published newer data (`Restrictions`). A name whose own records may be incomplete is
+//! *unsettled*, and keeps its published addresses.
 //!
 //! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
 //! back to the next wider one with a CNAME.
@@ -77,11 +83,11 @@ pub(crate) struct DesiredRecords {
     omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(crate) zone_known: bool,
-    /// The result of [`WantedSource::pending_causes`].
+    /// Why names have changed, from [`WantedSource::pending_causes`].
     pub(crate) causes: BTreeMap<OwnerName, Cause>,
     /// Names that are deleted because of a health check, a drain or a delegation.
     pub(crate) withdrawn: BTreeSet<OwnerName>,
-    /// Names that are deleted because `levels` omits them.
+    /// Names that are deleted because the publisher's `levels` setting omits them.
     pub(crate) omitted_levels: BTreeSet<OwnerName>,
     /// Further names that must be part of the same plan.
     pub(crate) related: BTreeSet<OwnerName>,
@@ -94,8 +100,8 @@ pub(crate) struct Draft<'a> {
     inputs: Inputs<'a>,
     wanted: Vec<RoutedName>,
     desired: DesiredRecords,
-    /// Records for names that cannot be computed from complete data: the published records minus the withdrawn targets.
-    /// They override the desired records of those names.
+    /// Records for names that cannot be computed from complete data: the published records, minus the targets that this
+    /// site knows should no longer be used. They override the desired records of those names.
     reduced: BTreeMap<OwnerName, Desired>,
     incomplete: Option<String>,
     restrictions: Option<Restrictions<'a>>,
@@ -177,7 +183,8 @@ impl<'a> Draft<'a> {
         &self.wanted
     }
 
-    /// Returns the plan. The quarantine and the deletion guard are not applied yet.
+    /// Returns the plan. It still includes changes that the provider has recently refused, and those that the deletion
+    /// guard will hold.
     pub(crate) fn finish(self) -> (Plan, DesiredRecords) {
         let Self { inputs, wanted, mut desired, reduced, incomplete, restrictions } = self;
         let Inputs { zone, source, names, current, .. } = inputs;
@@ -280,7 +287,10 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
     }
 }
 
-/// Keeps the clients of a rule with `whenDown: Stay` from other pools when a published name only loses targets.
+/// Restores the record sets of client rules with `whenDown: Stay`, if removing targets from a published name has
+/// dropped them.
+///
+/// Without those sets, the provider would send the rule's clients to other pools.
 fn with_strict_sets(Inputs { zone, current, .. }: Inputs<'_>, owner: &OwnerName, records: Desired) -> Desired {
     match (zone.publisher.client_router(), current.names.get(owner), records) {
         (Some(router), Some(published), Desired::Group { group, reason }) => {

@@ -1,4 +1,4 @@
-//! A publisher with its zones and settings.
+//! A *destination* is one entry of the setting `publish.to`: a publisher with its zones and options.
 
 use std::sync::Arc;
 

@@ -17,6 +17,10 @@
 //! to the provider. A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by
 //! its checksum. A *receipt* is the provider's ID for a write, with which the task checks that the write has taken
 //! effect.
+//!
+//! Among linked sites, only the one that holds the zone's *publishing lease*, a record at the provider, may write.
+//! *Drift* is a change that another writer has made. The *inbox* has the changed names and the requests that wait for
+//! this task.
 
 use std::{
     collections::{BTreeSet, hash_map::DefaultHasher},
@@ -126,7 +130,8 @@ struct Driver {
     /// The listing for a requested plan, and the clients that wait for it.
     previewing: Option<BoxFuture<'static, Result<CurrentZone, PublishError>>>,
     preview_replies: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
-    /// Requests to apply a plan, which wait for the same listing.
+    /// Requests to apply a plan (its checksum, and whether to include held changes). They wait for the listing in
+    /// `previewing`.
     reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
     applying: Vec<Review>,
     /// The receipt of the newest change, for [`verify_receipts`]; empty if nothing remains to verify.
@@ -564,7 +569,7 @@ impl Driver {
         });
     }
 
-    /// Updates the report and the backlog.
+    /// Updates the zone's status (`ZoneReport`), and the estimated time to send the queued changes.
     fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
         *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
         *self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.held_teams();

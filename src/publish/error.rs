@@ -38,8 +38,8 @@ pub enum PublishError {
         /// The provider's error message.
         words: String,
     },
-    /// The provider refused the entire batch and changed nothing. The loop retries without `group`, or bisects the
-    /// batch to find the offending change.
+    /// The provider refused the entire batch and changed nothing. The loop retries without the name in `group`, or
+    /// bisects the batch to find the offending change.
     #[error("refused: {words}")]
     Refused {
         /// The offending name, if the provider reports it.

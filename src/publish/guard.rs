@@ -1,8 +1,14 @@
 //! Holds back mass deletions until an operator releases them. [`Guard`] has the threshold.
 //!
-//! A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by its checksum.
-//! Deletions are counted per cause, such as the loss of one cluster. Once a hold of one namespace's names is older than
-//! the guard's window, that namespace counts as a cause of its own, so that the hold takes in no other's deletions.
+//! A *hold* is a group of changes that the deletion guard keeps back until an operator releases it by its checksum. An
+//! operator can also *approve* a plan (`mcdns plan --apply`), which applies exactly that plan, and with `--force` its
+//! held changes too.
+//!
+//! Deletions are added up per cause, such as the loss of one cluster, over a *window* of ten minutes by default. Held
+//! deletions keep counting, so a forgotten hold would capture all later deletions with the same cause. For example, the
+//! namespace `shop` deletes most of the zone's names, nobody releases the hold, and the next day `blog` deletes one
+//! name in the same cluster. To let that deletion pass, a namespace (*team* in the code) counts as a cause of its own
+//! once a hold that it alone has caused is older than the window.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -21,9 +27,9 @@ pub(crate) struct DeletionGuard {
     causes: BTreeMap<OwnerName, Cause>,
     /// The last accepted plan, with the held and skipped names of the entire zone.
     last_plan: Plan,
-    /// The guard's window, in seconds.
+    /// How long a deletion counts towards the threshold, in seconds.
     window: i64,
-    /// The namespaces that have a hold to themselves, and since when.
+    /// The namespaces that have caused all deletions of some hold, and since when.
     team_holds: BTreeMap<Arc<str>, Timestamp>,
 }
 
@@ -110,7 +116,7 @@ impl DeletionGuard {
         self.rule.withdraw(checksum);
     }
 
-    /// Makes the releases of the last plan valid again, because its changes were discarded.
+    /// Makes the checksums that released changes of the last plan valid again, because those changes were discarded.
     pub(crate) fn restore_releases(&mut self) {
         self.rule.carried_out(false);
     }
@@ -212,8 +218,8 @@ impl DeletionGuard {
 
     /// Records the results of a batch of `size` changes.
     pub(crate) fn record_results(&mut self, applied: &Applied, size: usize) {
-        // Tell the guard the outcome only if any change was applied or the entire batch was refused. After a
-        // temporary failure, an operator's release stays valid for the queued changes.
+        // Tell `rule` the outcome only if any change was applied or the entire batch was refused. After a temporary
+        // failure, an operator's release stays valid for the queued changes.
         if !applied.done.is_empty() || applied.refused.len() == size {
             self.rule.carried_out(!applied.done.is_empty());
         }

@@ -1,4 +1,5 @@
-//! The handle of a zone's task, and the requests that wait for the task.
+//! Each zone at each publisher has a background task that writes its records. Other components use a `ZoneHandle` to
+//! put changed names and requests into the task's inbox, and to read its status.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +32,7 @@ const VERIFY_AGAIN: Duration = Duration::from_secs(5);
 /// The result of applying a plan that an operator has approved by its checksum.
 #[derive(Debug, Clone)]
 pub enum Reviewed {
-    /// The plan was applied. The step lists any names that remain.
+    /// The plan was applied. The `Step` lists any names that remain.
     Applied(Step),
     /// The plan has changed since; nothing was applied.
     Outdated,
@@ -63,7 +64,8 @@ pub(crate) struct Inbox {
     pub(crate) filled: Notify,
     /// The estimated time to send the queued changes, in seconds.
     pub(crate) backlog: AtomicU64,
-    /// The size of the zone with the queued and refused changes, as of the last step.
+    /// The zone's use of its record set quota, including the queued and refused changes, as of the task's last batch or
+    /// plan.
     pub(crate) usage: Mutex<Option<ZoneUsage>>,
     /// The namespaces that each hold concerns, by its checksum.
     pub(crate) held_teams: Mutex<BTreeMap<String, HeldTeams>>,
@@ -74,7 +76,7 @@ pub(crate) struct Inbox {
 /// Requests that wait for the task.
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
-    /// Whether to compare the entire zone.
+    /// Whether to list the entire zone and compare it with the desired records.
     pub(crate) zone: bool,
     /// Names whose desired records may have changed, with the cause.
     pub(crate) names: BTreeMap<OwnerName, Cause>,
@@ -107,7 +109,7 @@ impl ZoneHandle {
         });
     }
 
-    /// Compares the entire zone soon.
+    /// Asks the task to list the entire zone, and compare it with the desired records.
     pub fn compare(&self) {
         self.inbox.fill(|pending| pending.zone = true);
     }
@@ -159,7 +161,8 @@ impl ZoneHandle {
         }
     }
 
-    /// The condition that says what a dry run would do; `None` for other publishers, and while the zone is unread.
+    /// The status condition that says what a dry run would do; `None` for other publishers, and while the zone is
+    /// unread.
     #[doc(hidden)]
     pub fn dry_run_condition(&self) -> Option<PublishedCondition> {
         let report = self.report.borrow();
@@ -173,7 +176,7 @@ impl ZoneHandle {
         })
     }
 
-    /// The condition that names the site which publishes the zone; `None` unless that is another site.
+    /// The status condition that names the site which publishes the zone; `None` unless that is another site.
     #[doc(hidden)]
     pub fn standby_condition(&self) -> Option<PublishedCondition> {
         let LeaseStatus { holder: Some(holder), is_held: false, error: None, .. } = self.lease.as_ref()?.status()
@@ -194,13 +197,13 @@ impl ZoneHandle {
         holds.get(checksum).cloned().unwrap_or_default()
     }
 
-    /// The report of the zone, to be watched.
+    /// Subscribes to the status of the zone.
     pub fn report(&self) -> watch::Receiver<ZoneReport> {
         self.report.clone()
     }
 }
 
-/// Wraps a source, and adds the causes of the changes that are still in the inbox.
+/// Wraps the source of the desired records, and adds the causes of the changes that are still in the inbox.
 pub(crate) struct SourceWithCauses {
     pub(crate) source: Arc<dyn WantedSource>,
     pub(crate) inbox: Arc<Inbox>,

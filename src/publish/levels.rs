@@ -48,8 +48,10 @@ impl OmittedLevels {
         }
     }
 
-    /// The names among `owners` that a health check or a drain has emptied, whose deletion bypasses the deletion guard.
-    /// Omitted levels are excluded, so that the guard always counts their deletion.
+    /// The names among `owners` that a health check or a drain has left without addresses.
+    ///
+    /// Deleting them bypasses the deletion guard. Omitted levels are excluded, so that the guard always counts their
+    /// deletion.
     pub fn withdrawn_names(&self, view: &ServedView<'_>, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let mut names = view.withdrawn_levels(owners);
         names.retain(|name| self.omitting_zone(view, name).is_none());

@@ -9,6 +9,8 @@
 //! The publishing loop is independent of any provider. Each provider implements [`Publisher`], and runs the conformance
 //! suite in [`battery`] to test that it meets the trait's contract.
 //!
+//! A change is *held* if it is part of a mass deletion that an operator must confirm, and *quarantined* if the provider
+//! has refused it.
 //! To add a provider, start a new crate from `providers/memory`. Add its settings to `src/config`, and its constructor
 //! to `src/cli/commands/publishers.rs`.
 

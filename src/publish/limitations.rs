@@ -1,4 +1,5 @@
-//! The parts of traffic policies that a publisher cannot express.
+//! A provider may lack the routing features that a TrafficPolicy needs. This module records, for each name, the parts
+//! of its policy that a publisher cannot express, and turns them into findings.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +17,7 @@ use mcdns_model::{
 pub struct Limitation {
     /// The TrafficPolicy.
     pub policy: NamespacedName,
-    /// The output, such as `publisher aws`.
+    /// Where the records are published, such as `publisher aws`.
     pub output: String,
     /// The field, and what the output does instead.
     pub message: String,

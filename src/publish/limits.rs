@@ -1,4 +1,5 @@
-//! The rules of a provider's zone that are known before a write. This module is internal to mcdns.
+//! The limits of a zone at a provider, such as its minimum TTL, to which records are adapted before they are written.
+//! This module is internal to mcdns.
 
 use std::net::IpAddr;
 
@@ -10,7 +11,7 @@ use mcdns_model::{
 
 use crate::{RoutedName, notices::Notice};
 
-/// The rules of one zone, in addition to the publisher's [`Capabilities`](crate::Capabilities).
+/// The limits of one zone, in addition to the publisher's [`Capabilities`](crate::Capabilities).
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ZoneLimits {
     /// The lowest TTL that the provider accepts.

@@ -1,4 +1,5 @@
-//! Warnings and information about published names. Unlike a skipped name, a notice does not put the zone out of sync.
+//! Warnings and information about published names. Such a *notice* becomes a finding, but unlike a name that could not
+//! be published, it does not put the zone out of sync.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,5 @@
-//! The backoff of a zone's task after an error, and its timing settings.
+//! How long the task that publishes a zone waits after an error, and how often it compares the entire zone with the
+//! provider's records.
 
 use std::time::Duration;
 

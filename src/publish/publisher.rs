@@ -1,7 +1,9 @@
 //! The trait that every DNS provider implements, and the types of its requests and results.
 //!
 //! A *routed set* is a record set with a set identifier or routing properties, such as a weight. A *group* is the
-//! record sets of one name, and "the loop" is the publishing task that calls this trait.
+//! record sets of one name, and "the loop" is the publishing task that calls this trait. Several writers may share a
+//! zone, so an *ownership record* names the *manager*, the installation that owns a record set. A *receipt* is the
+//! provider's ID for a write.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -56,15 +58,18 @@ pub trait Publisher: Send + Sync + 'static {
         Ok(Translation { ignored: name.flattened()?, group: self.translate(&name.wanted)? })
     }
 
-    /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as `FIELD: what happens
-    /// instead`. By default, the static result is published.
+    /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as
+    /// `FIELD: what happens instead`. By default, plain records with the pools that mcdns has chosen are published.
     #[allow(deprecated, reason = "publishers receive the released spec")]
     fn limitations(&self, name: &RoutedName) -> Vec<String> {
         name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
     }
 
-    /// Like [`limitations`](Self::limitations), for a field that the spec in a [`RoutedName`] lacks. A name with such a
-    /// field is translated with only its active pools. By default, only a field that varies by query is left out.
+    /// Like [`limitations`](Self::limitations), for a newer TrafficPolicy field that the spec in a [`RoutedName`]
+    /// lacks, such as `spec.failover.failback`.
+    ///
+    /// A name with such a field is translated with only the pools that mcdns has chosen. By default, a limitation is
+    /// reported only if the field's effect varies by query.
     #[doc(hidden)]
     fn added_field_limitation(&self, field: AddedField) -> Option<String> {
         field.static_limitation()
@@ -158,7 +163,7 @@ pub trait Publisher: Send + Sync + 'static {
         None
     }
 
-    /// The rules of a zone, from the settings or the last listing. It must do no I/O.
+    /// The limits of a zone, such as its minimum TTL, from the settings or the last listing. It must do no I/O.
     #[doc(hidden)]
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         let _ = apex;
@@ -217,7 +222,8 @@ pub trait Publisher: Send + Sync + 'static {
         false
     }
 
-    /// The lease of linked sites, if the provider stores one. Without it, only the coordinator publishes.
+    /// The lease that lets one linked site at a time publish, if the provider stores one. Without it, only the
+    /// coordinator publishes.
     #[doc(hidden)]
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
         None

@@ -1,11 +1,14 @@
 //! Runs all configured publishers, and supplies them with the engine's desired records.
 //!
 //! [`Publishing`] is the entry point for commands. It starts a task for each zone of each publisher ([`start`]),
-//! forwards changes to the tasks, and collects their plans and reports.
+//! forwards changes to the tasks, and collects their plans and their status (`ZoneReport`).
 //!
 //! A *level* is the global, regional or availability zone name of a service. A level is *empty* if it has no addresses,
 //! and *omitted* if the publisher's `levels` setting excludes it. A *routed set* is a record set with a set identifier
 //! or routing properties, such as a weight.
+//!
+//! The *engine* is the component that computes the records, and a *source* here is a `WantedSource` that reads them.
+//! Among linked sites, a zone's *publishing lease* decides which site writes it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -432,7 +435,7 @@ impl Publishing {
             .unwrap_or_default()
     }
 
-    /// The usage of a zone that this replica reconciles, including its pending changes.
+    /// The record set quota usage of a zone that this replica reconciles, including its pending changes.
     #[doc(hidden)]
     pub fn usage(&self, publisher: &str, apex: &OwnerName) -> Option<ZoneUsage> {
         let handle = self.handle(publisher, apex).filter(|handle| handle.report.borrow().leading)?;
@@ -463,8 +466,8 @@ impl Publishing {
         ReportChanges(self.zones.iter().map(|(_, _, handle)| handle.report()).collect())
     }
 
-    /// The conditions of a record with these names, as `Published.<publisher>`: for each publisher of one of the names'
-    /// zones, the worst condition.
+    /// The status conditions of a record object or workload with these names, as `Published.<publisher>`: for each
+    /// publisher of one of the names' zones, the worst condition.
     pub fn conditions(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeMap<String, PublishedCondition> {
         self.conditions_at(names, |_| true)
     }

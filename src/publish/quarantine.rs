@@ -1,4 +1,5 @@
-//! The names whose changes the provider has refused, and when to retry them.
+//! A change that the provider has refused would probably fail again, and delay the rest of its batch. Its name is
+//! therefore *quarantined*: plans skip that change until its next retry is due.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -17,8 +18,8 @@ use crate::{Applied, Scope, records::has_same_result};
 
 /// Delays between retries of a quarantined name.
 const QUARANTINE_BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
-/// The most retries that are scheduled in one minute, because each can take many requests. One namespace gets ten
-/// of them. Urgent and routine changes count separately.
+/// The most retries that are scheduled in one minute, because each can take many requests. One namespace gets at most
+/// ten of them. Urgent and routine changes count separately.
 const RETRIES_PER_MINUTE: usize = 13;
 /// How often a change may have no effect, without an error, before it counts as refused. Concurrent writes by others
 /// are unlikely to explain that many failures.

@@ -1,4 +1,6 @@
-//! The status of a zone at a publisher, for `/plan`, conditions and metrics.
+//! The status of a zone at a publisher, for the admin API's `/plan`, status conditions and metrics.
+//!
+//! A *record* with a condition is a record object or a discovered workload, not a DNS record.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +27,8 @@ pub struct ZoneReport {
     pub zone: OwnerName,
     /// Whether this replica publishes the zone.
     pub leading: bool,
-    /// Whether the provider is known to have all desired records. False if any name is skipped, held or quarantined.
+    /// Whether the provider is known to have all desired records. False if any name is skipped, held, or refused by the
+    /// provider.
     pub in_sync: bool,
     /// Number of names waiting to be compared.
     pub pending: usize,
@@ -66,7 +69,7 @@ pub struct QuarantineReport {
 /// The condition `Published.<publisher>` of a record, or of a Domain.
 ///
 /// The condition of a record concerns only its own names. A publisher that cannot be reached is reported on the Domain,
-/// so that an outage costs one write and not one for each record.
+/// so that an outage costs one status update and not one for each record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PublishedCondition {
     /// `True`, `False`, or `Unknown` while nothing was read.

@@ -19,7 +19,8 @@ impl Review {
         Self { step: Step { again: names, ..Step::default() }, reply }
     }
 
-    /// Records a step. Answers the client after an error, or once no more of the plan can be sent.
+    /// Records the result of one batch. Answers the operator's request after an error, or once no more of the plan can
+    /// be sent.
     pub(crate) fn advance(mut self, zone: &PublishedZone, step: &Step, done: &[OwnerName]) -> Option<Self> {
         let done = done.iter().filter(|owner| self.step.again.remove(*owner)).count();
         self.step.add(Step { done, again: BTreeSet::new(), ..step.clone() });

@@ -1,6 +1,7 @@
 //! Names whose record sets have routing properties, and their reduction to what a provider supports.
 //!
-//! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
+//! A *routed set* is a record set with a set identifier or routing properties, such as a weight. Each comes from an
+//! *entry*, an item of a DNSEndpoint's `spec.endpoints`.
 
 use std::{collections::BTreeSet, sync::Arc};
 

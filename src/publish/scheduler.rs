@@ -3,6 +3,8 @@
 //! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
 //! and then routine changes. A change is *blocked* if it must wait for another name, such as the target of its CNAME.
 //! An *interim change* is a reduced change that removes failed targets from a name while its full change has to wait.
+//!
+//! Namespaces take turns in the queue, and a *lane* is the changes of one namespace.
 
 mod queue;
 mod references;
@@ -118,7 +120,7 @@ impl Scheduler {
         self.queue = Queue::default();
     }
 
-    /// Replaces the queued changes within the scope by those of a guarded plan.
+    /// Replaces the queued changes within the scope by those of a plan that has passed the deletion guard.
     pub(crate) fn enqueue(
         &mut self,
         zone: &ZoneConfig,

@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use serde_path_to_error::Segment;
 
-/// Whether two publishers write to the same zones. With the same manager, they would delete each other's records.
+/// Whether two publishers write to the same zones. With the same owner ID (`publish.manager`), they would delete each
+/// other's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Overlap {
     /// They use different providers or different zones.
@@ -90,7 +91,7 @@ pub fn parse_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&s
         }
     }
     let section = serde_json::from_value(valid.into()).unwrap_or_else(|error| {
-        // A key may be set twice, through an alias.
+        // A key may be set twice, under both its name and a serde alias.
         errors.push(SettingError::new("", error.to_string()));
         T::default()
     });

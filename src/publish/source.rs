@@ -72,7 +72,7 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
-    /// The names among `owners` whose workloads are answered even without endpoints.
+    /// The names among `owners` whose workloads stay in DNS even without endpoints, such as those that scale to zero.
     #[doc(hidden)]
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let _ = owners;
@@ -86,14 +86,15 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeMap::new()
     }
 
-    /// The subset of `policies` whose version, as shared among linked sites, is higher than `version`.
+    /// The subset of `policies` that were edited after `version`. Linked sites give each edit an increasing version.
     #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let _ = (version, policies);
         BTreeSet::new()
     }
 
-    /// The fields of these policies that route traffic, but that are missing from the spec in a [`RoutedName`].
+    /// The fields of these policies that route traffic, but are too new for the spec in a [`RoutedName`], such as
+    /// `spec.failover.failback`.
     #[doc(hidden)]
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
         let _ = policies;

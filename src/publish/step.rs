@@ -1,4 +1,5 @@
-//! The scope and the result of one step of publishing.
+//! The scope and the result of one *step* of publishing, which plans some or all names of a zone and sends changes to
+//! the provider.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ pub struct Step {
     pub again: BTreeSet<OwnerName>,
     /// The error that ended the step.
     pub error: Option<PublishError>,
-    /// Receipts for [`Publisher::verify`](crate::Publisher::verify).
+    /// The provider's IDs of the writes, for [`Publisher::verify`](crate::Publisher::verify).
     pub receipts: Vec<String>,
     /// Number of calls to [`Publisher::apply`](crate::Publisher::apply).
     pub calls: usize,

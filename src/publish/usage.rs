@@ -1,4 +1,5 @@
-//! A zone's use of its record set quota, and its negative caching TTL. This module is internal to mcdns.
+//! A provider may limit the number of record sets in a zone. This module computes how much of that quota is used, and
+//! reports it with the zone's negative caching TTL. This module is internal to mcdns.
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::{Diagnostic, Reason, Severity};
@@ -34,7 +35,7 @@ struct RecordSets {
     quota: usize,
 }
 
-/// The net number of record sets that a change adds, with an ownership record for each new set.
+/// The net number of record sets that a change adds, counting the TXT record that marks each set as mcdns's.
 fn growth(change: &Change) -> isize {
     let before = change.before().map_or(0, |before| before.group.sets().len() + before.marks.len());
     change.after().map_or(0, |after| 2 * after.sets().len()).cast_signed() - before.cast_signed()
@@ -54,7 +55,7 @@ impl ZoneUsage {
             for change in changes {
                 let growth = growth(change);
                 planned += growth;
-                // A zone above its configured quota has been granted a higher one.
+                // If a zone is already above its configured quota, the provider must have granted it a higher one.
                 if current <= quota && current.saturating_add_signed(growth) > quota {
                     over_quota.push(change.owner().clone());
                 }

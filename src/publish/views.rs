@@ -39,7 +39,7 @@ impl PublisherViews {
         self.views.get(publisher).map(String::as_str)
     }
 
-    /// Returns the view that a publisher reads. A publisher that names none of the engine's views gets nothing.
+    /// Returns the view that a publisher reads. A publisher that names none of the configured views gets `None`.
     pub fn engine<'e>(&self, engine: &'e Engine, publisher: &str) -> Option<ServedView<'e>> {
         engine.in_view(self.of(publisher))
     }

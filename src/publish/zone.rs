@@ -3,6 +3,9 @@
 //! [`PublishedZone`] calls the provider and passes the results between the parts, which neither await nor read a clock.
 //! It starts no tasks: [`driver`](crate::driver) provides the time and triggers the steps.
 //!
+//! The *quarantine* delays changes that the provider has refused, and the deletion *guard* holds back mass deletions.
+//! Among linked sites, only the one that holds the zone's *publishing lease*, a record at the provider, may write.
+//!
 //! ```text
 //!        read ─► current ─┐
 //!   wanted ─► desired ────┼─► plan ─► quarantine ─► guard ─► queue ─► apply ─► current, report
@@ -83,7 +86,7 @@ impl PublishedZone {
         self
     }
 
-    /// Also maintains those delegations of the destination whose parent is this zone.
+    /// Also maintains those delegations in the publisher's `delegate` setting whose parent is this zone.
     #[doc(hidden)]
     #[must_use]
     pub fn delegating(mut self, destination: &Destination) -> Self {

@@ -1,4 +1,5 @@
-//! The list of all conformance cases, and the cases that involve no linked sites.
+//! The test cases that every publisher must pass. This file lists all of them, and implements those that involve no
+//! linked sites.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use super::{
 use crate::{Batch, Outcome, PublishError, Scope};
 
 pub(super) type CaseResult = Result<(), String>;
-/// A test of a subject with an empty zone.
+/// A test that runs against a provider (`Subject`) with an empty zone.
 pub type Case = for<'a> fn(&'a dyn Subject) -> BoxFuture<'a, CaseResult>;
 
 macro_rules! cases {

@@ -12,7 +12,7 @@ use crate::{PublishedZone, Publisher, Scope, Step, WantedSource};
 
 /// Number of steps within which the zone must have converged despite any fault.
 const MAX_ATTEMPTS: usize = 8;
-/// The manager ID of the cases that need only one.
+/// The writer's ID in ownership records, for the cases that have only one writer.
 pub(super) const MANAGER: &str = "battery";
 
 /// The desired records of a test, by name.
@@ -146,7 +146,7 @@ impl<'a> Writer<'a> {
         self.now = self.now.plus_seconds(seconds);
     }
 
-    /// Checks that a new publisher would plan no changes, except for quarantined names.
+    /// Checks that a new publisher would plan no changes, except for names whose changes the provider has refused.
     async fn check_converged(&self, desired: &Wishes) -> Result<Plan, String> {
         let fresh = Writer::of_manager(self.subject, self.manager.clone(), self.options);
         let mut result = fresh.zone.preview(desired, self.now).await;

@@ -1,4 +1,6 @@
 //! Desired records with routing properties, for the tests of providers.
+//!
+//! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +19,8 @@ pub struct RoutedRecords {
 }
 
 impl RoutedRecords {
-    /// Reads lines as [`wish`] does. A routed set ends in `; [identifier] [property=value]...`. An A entry whose data
-    /// is an absolute host name is an alias.
+    /// Reads lines as [`wish`] does. A routed set ends in `; [identifier] [property=value]...`. A routed set of type A
+    /// whose data is an absolute host name is an alias.
     ///
     /// # Errors
     ///

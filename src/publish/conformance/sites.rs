@@ -21,7 +21,7 @@ use crate::{
 
 /// The leader of one site in a test. This type is internal to mcdns.
 pub struct TestSite {
-    /// The site's information about all sites, which the next tick or step uses.
+    /// The site's information about all sites, which the next call of `run` or `publish` uses.
     pub view: SiteView,
     /// The site's publishing lease.
     pub lease: ZoneLease,

@@ -1,4 +1,5 @@
-//! Plans the changes at and below one zone cut, without I/O.
+//! Plans the NS records and glue that delegate a child zone to mcdns, in its parent zone at a provider. The *cut* is
+//! the apex of the child zone. This module does no I/O.
 //!
 //! The NS records change only if at least one desired name server will have an address. Other records that mcdns owns
 //! are deleted only if the cut already hides them and no NS record needs them.

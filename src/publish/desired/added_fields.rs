@@ -1,7 +1,11 @@
-//! Policies with fields that are missing from the released spec, which publishers receive.
+//! Publishes names whose TrafficPolicy uses fields that publishers cannot see.
 //!
-//! A provider that fails over by itself would ignore such a field. So it gets only the pools that mcdns has chosen, and
-//! is asked what that leaves out. The exception is a [`ClientRouter`], which gets the client rules beside the spec.
+//! For compatibility, publishers receive a policy's spec in the form of an earlier version. An *added field* is a newer
+//! one that this form lacks, such as `spec.failover.failback`.
+//!
+//! A provider that fails over by itself would ignore such a field. So the provider gets only the pools that mcdns has
+//! chosen, and the publisher is asked which effects of the field are then lost. The exception is a [`ClientRouter`],
+//! which gets the client rules beside the spec.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -72,7 +76,7 @@ impl<'a> AddedFields<'a> {
         let rules = self.client_rules.get(&name.wanted.owner).map(|rules| RulesAtName { rules, published });
         let (translation, omissions) = name.largest_part(existing, |part| match rules {
             Some(rules) => router.translate_with_rules(part, rules),
-            // The published addresses stay until the next plan, which the change causes.
+            // The policy has just changed, which triggers another plan. The published addresses stay until then.
             None if part.policy.is_some() => Err(Unpublishable("its policy changed while it was read".to_owned())),
             None => self.publisher.translate_routed(part),
         });

@@ -1,5 +1,6 @@
-//! Adjusts the delegation of a child zone that is also hosted at the provider. The engine's NS records name mcdns's
-//! servers, but the published records must name the provider's.
+//! Adjusts the delegation of a child zone that is also hosted at the provider.
+//!
+//! The NS records that mcdns computes name mcdns's servers, but the published records must name the provider's.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_plan::{CurrentZone, Ownership, WantedName};

@@ -49,8 +49,8 @@ impl<'a> Delegations<'a> {
 
     /// The desired delegation; `None` if the child zone is not served.
     pub(crate) fn delegation(&self, cut: &OwnerName) -> Option<Delegation> {
-        // Whether this site's data is outdated is checked before and after reading the source, because a site report
-        // may arrive or a link be removed meanwhile.
+        // Another linked site may have published newer name servers than this site knows. Check that before and after
+        // fetching the delegation, because a site's report may arrive or a link be removed meanwhile.
         let incomplete_reason = || self.inputs.lease.and_then(ZoneLease::outdated_servers_reason);
         let (before, wanted) = (incomplete_reason(), self.inputs.source.delegation(cut)?);
         Some(Delegation { incomplete_reason: wanted.incomplete_reason.or(before).or_else(incomplete_reason), ..wanted })
@@ -70,7 +70,8 @@ impl<'a> Delegations<'a> {
         }
     }
 
-    /// Adds the changes at and below a cut. `unfinished` has the queued and quarantined names.
+    /// Adds the changes at and below a cut. `unfinished` has the names whose changes are queued, or were refused by the
+    /// provider.
     pub(crate) fn add<'n>(
         &mut self,
         cut: &OwnerName,
@@ -88,7 +89,7 @@ impl<'a> Delegations<'a> {
             Some(drafted) => handover_changes(zone, cut, drafted, desired),
             None if is_served => (Vec::new(), Vec::new()),
             None if is_cut(current, cut) => {
-                // The delegation hides these names, so conditions and drains must not count them as published.
+                // The delegation hides these names, so status conditions and drains must not count them as published.
                 let hidden = below.filter(|one| one.owner() != cut && !one.changed_families().is_empty());
                 let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
                 (Vec::new(), hidden.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }).collect())
@@ -102,8 +103,8 @@ impl<'a> Delegations<'a> {
         // If other records at the cut change too, the NS change waits for the next plan. The provider may refuse the NS
         // records, and that must not block the other records.
         cut_changes.retain(|change| published.iter().all(|other| other.owner() != change.owner()));
-        // The child zone answers for mcdns's names from now on, so deleting them bypasses the guard. Changes to another
-        // owner's records do not.
+        // The child zone answers for mcdns's names from now on, so deleting them bypasses the deletion guard. Changes
+        // to another owner's records do not.
         let is_ours = |name: &&OwnerName| current.names.get(*name).is_some_and(is_entirely_ours);
         desired.withdrawn.extend(cut_changes.iter().map(Change::owner).filter(is_ours).cloned());
         if let Some(why) = cut_changes.iter().find_map(|change| private_handover(zone, change, current)) {

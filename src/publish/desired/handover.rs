@@ -1,5 +1,7 @@
-//! When a zone moves from `zones` to `delegate`, its names stay published in the parent until the NS records exist.
-//! This period is the *handover*.
+//! When a user moves a zone from a publisher's `zones` setting to its `delegate` setting, its names stay published in
+//! the parent until the NS records exist.
+//!
+//! This period is the *handover*. The *cut* is the apex of the zone that moves.
 //!
 //! The provider does not run health checks for these names, because nothing would maintain them afterwards.
 
@@ -26,14 +28,14 @@ pub(crate) fn is_in_handover(zone: &ZoneConfig, cut: &OwnerName, current: &Curre
         })
 }
 
-/// Records which child zones are in handover, so that the parent's task is notified of their changes. Call this before
-/// reading their names, or a change could be missed.
+/// Records which child zones are in handover, so that the task that publishes the parent zone is notified of their
+/// changes. Call this before reading their names, or a change could be missed.
 pub(crate) fn subscribe_to_handovers(zone: &ZoneConfig, current: &CurrentZone) {
     let unpublished = zone.cuts.zones.iter().filter(|cut| !is_in_handover(zone, cut, current));
     zone.cuts.unpublished.send_replace(unpublished.cloned().collect());
 }
 
-/// Returns the child zone's part of a plan of [`handover_names`].
+/// Returns the changes and skipped names of the child zone, from a plan that was made for [`handover_names`].
 pub(super) fn handover_changes(
     zone: &ZoneConfig,
     cut: &OwnerName,

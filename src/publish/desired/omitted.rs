@@ -1,8 +1,8 @@
 //! Handles regional and availability zone names that are already published, but that the publisher's `levels` setting
 //! now omits.
 //!
-//! Such a name is normally deleted. If the policy, the deletion guard or incomplete data prevents that, its addresses
-//! are kept up to date, so that it still fails over.
+//! Such a name is normally deleted. If the publisher's `policy` (such as `upsert-only`), the deletion guard or
+//! incomplete data prevents that, its addresses are kept up to date, so that it still fails over.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -32,7 +32,7 @@ pub(super) fn keep_omitted(inputs: Inputs<'_>, may_delete: bool, wanted: &mut Ve
     deleted.into_iter().map(|name| name.wanted.owner).collect()
 }
 
-/// Names the setting as the reason for the deletions that it causes.
+/// Names the `levels` setting as the reason for the deletions that it causes.
 pub(super) fn explain_deletions(changes: &mut [Change], omitted: &BTreeSet<OwnerName>) {
     for change in changes.iter_mut().filter(|change| omitted.contains(change.owner())) {
         if let Change::Delete { reason, .. } = change {

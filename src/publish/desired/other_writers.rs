@@ -1,4 +1,5 @@
-//! Finds the effects of mcdns's names on the records of other writers.
+//! A zone at a provider may also have records of other writers, such as people or external-dns. This module finds where
+//! mcdns's records would hide theirs or share a name with them.
 
 use std::{collections::HashMap, iter};
 

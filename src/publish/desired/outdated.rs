@@ -1,18 +1,19 @@
-//! Keeps the holder of a publishing lease from overwriting a provider's records with older data.
+//! Keeps a linked site from overwriting a provider's records with older data.
+//!
+//! Linked sites send each other *reports* of their clusters and configuration. Only one site at a time, the *holder* of
+//! the publishing lease, may write to the provider.
 //!
 //! A previous holder may have published a newer report of some site than this holder has. This holder may still
 //! withdraw that site's addresses, because the site may be down. It does not add any of them, empty a name because they
 //! are missing, or delete a name that may come from the newer report.
 //!
-//! With a [`Gap`], the published records of any name may be newer than the desired ones. The holder then only removes
+//! A [`Gap`] is data other than addresses that the holder lacks: a configuration change, a server's report or a link.
+//! With a gap, the published records of any name may be newer than the desired ones. The holder then only removes
 //! targets. If no target would be left, the name stays as it is, unless its targets are known to be down and a cluster
 //! with current data can replace them.
 //!
 //! If the provider does not store the lease, an unreachable server may be publishing too. The holder then withdraws
 //! only targets that are known to be down.
-//!
-//! The *holder* is the one linked site that may write to the provider. A *gap* is data other than addresses that the
-//! holder lacks: a configuration change, a server's report or a link.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -117,8 +118,8 @@ impl<'a> Restrictions<'a> {
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
             let is_writable = if !is_workload {
-                // A record without a workload is written only if this site has seen it change. A missing link also
-                // looks like a change, so all sites must be known.
+                // A name without a workload, such as a static record, is written only if this site has seen it change.
+                // A missing link also looks like a change, so all sites must be known.
                 self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
             } else if self.gap <= Some(Gap::Records) || has_newer_policy {
                 self.remove_outdated_targets(

@@ -1,7 +1,7 @@
 //! Updates a name while some member clusters have not been read.
 //!
-//! Only its [known targets](crate::WantedSource::known_targets) are replaced. Its other published addresses may belong
-//! to the unread members, so they stay.
+//! Only the targets that this replica has seen at the name, its [known targets](crate::WantedSource::known_targets),
+//! are replaced. The name's other published addresses may belong to the unread members, so they stay.
 //!
 //! A name is *unsettled* if its desired records may be incomplete, for example because a cluster has not been read. The
 //! planner keeps the published addresses of such a name.
@@ -18,8 +18,8 @@ const REASON: &str = "the addresses of unread members stay";
 
 /// Adds the published addresses of unread members to those `names` that have known targets.
 ///
-/// Sets with a routing policy cannot be rebuilt without reading all members, so they only lose targets. Their
-/// records are returned instead.
+/// Sets with a routing policy cannot be rebuilt without reading all members, so they only lose targets. The function
+/// returns those reduced sets instead of adding them to `names`.
 pub(super) fn keep_unread_addresses(
     zone: &ZoneConfig,
     names: &mut Vec<RoutedName>,
@@ -59,7 +59,7 @@ pub(super) fn keep_unread_addresses(
     routed
 }
 
-/// Returns an empty, unsettled entry for a name that no known workload requests any longer.
+/// Returns empty, unsettled records for a name that no known workload requests any longer.
 fn placeholder(zone: &ZoneConfig, owner: &OwnerName) -> RoutedName {
     RoutedName::from(WantedName {
         owner: owner.clone(),

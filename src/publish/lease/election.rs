@@ -1,5 +1,6 @@
 //! Decides when a site acquires, renews and gives up a publishing lease. It does no I/O and reads no clock.
 //!
+//! The lease is a record at the provider that names the one linked site that may publish a zone, the *holder*.
 //! Conditional writes ensure that only one site publishes at a time. The timeouts only decide when a site tries.
 //!
 //! A new leader of the holder's site takes the lease at once. Another site takes it when it has expired, or when that
@@ -8,9 +9,10 @@
 //! data comes first. If the record is missing, its last holder creates it at once; the coordinator creates the first
 //! one.
 //!
-//! The lease also records the version of each site report that has been published, so that a new holder can detect that
-//! its own copy is older. The *coordinator* is the one server site that is designated to publish where a provider has
-//! no conditional writes. An *agent* is a site that only reports its clusters. Each link of a site has an *epoch*, a
+//! Linked sites send each other *reports* of their clusters and configuration, with increasing sequence numbers. The
+//! lease also records the version of each report that has been published, so that a new holder can detect that its own
+//! copy is older. The *coordinator* is the one server site that is designated to publish where a provider has no
+//! conditional writes. An *agent* is a site that only reports its clusters. Each link of a site has an *epoch*, a
 //! number that is higher for later links.
 
 use std::{
@@ -29,7 +31,7 @@ use super::{
 use crate::{PublishError, Retry};
 
 const RENEW_PERIOD: Duration = Duration::from_secs(10);
-/// The time between the reads of a standby, and before a failed call is repeated.
+/// The time between the reads of a site that does not hold the lease, and before a failed call is repeated.
 const POLL_PERIOD: Duration = Duration::from_secs(5);
 /// The time between the reads of an idle installation that has no link and has found no lease.
 const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
@@ -200,8 +202,8 @@ impl Election {
         is_due
     }
 
-    /// Whether a coordinator's lease, which is not renewed periodically, needs an update: the links or the
-    /// coordinator's term have changed, or published changes have since appeared in a site report.
+    /// Whether a coordinator's lease, which is not renewed periodically, needs an update: the links or the coordinator
+    /// have changed, or published changes have since appeared in a site report.
     fn needs_update(&self) -> bool {
         let (Some(old), new) = (&self.record, self.draft(false)) else { return true };
         (&old.sites, old.linked_epoch, old.coordinator_term) != (&new.sites, new.linked_epoch, new.coordinator_term)
@@ -450,7 +452,7 @@ impl Election {
         })
     }
 
-    /// Whether a site's report may contain entries from a backup that are older than the published ones. A plain
+    /// Whether a site's report may contain addresses from a backup that are older than the published ones. A plain
     /// restart does not count.
     fn is_restored(&self, name: &SiteName) -> bool {
         let (published, is_marked) = (self.published(name), self.known.restored.contains(name));
@@ -528,7 +530,7 @@ impl Election {
         self.now >= since + time
     }
 
-    /// Ends a term that the view no longer allows, and begins one that needs no lease.
+    /// Ends a term that the current state of the sites no longer allows, and begins one that needs no lease.
     fn update_term(&mut self) {
         let (is_candidate, is_linked) = (self.is_candidate(), self.view.is_linked());
         let needs_no_lease = self.store.is_none() || self.is_unstored() || !is_linked && !self.is_leased;

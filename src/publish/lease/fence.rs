@@ -1,7 +1,8 @@
 //! Fencing: makes each request to a provider conditional on the term of the publishing lease.
 //!
-//! A *term* is an uninterrupted period in which this replica may write to the provider. Fencing keeps a site that has
-//! lost the lease from overwriting its successor's records.
+//! A *term* is an uninterrupted period in which this replica may write to the provider. Among linked sites, that
+//! requires the *publishing lease*, a record at the provider. Fencing keeps a site that has lost the lease from
+//! overwriting its successor's records.
 
 use std::{collections::BTreeSet, future::pending, sync::Arc};
 
@@ -13,7 +14,7 @@ use super::{
 };
 use crate::{Leadership, PublishError};
 
-/// The leadership of one term of a [`ZoneLease`]. It never holds again once that term has ended.
+/// The permission to write during one term of a [`ZoneLease`]. It never becomes valid again once that term has ended.
 #[derive(Debug, Clone)]
 pub struct Fence {
     pub(crate) lease: ZoneLease,
@@ -38,7 +39,7 @@ impl Fence {
         self.lease.0.state.borrow().0 == self.term
     }
 
-    /// Waits until another term has begun, or the status differs from this one.
+    /// Waits until another term has begun, or the lease's status differs from `status`.
     pub(crate) async fn changed(&self, status: &LeaseStatus) {
         _ = self.lease.0.state.subscribe().wait_for(|now| now.0 != self.term || now.1 != *status).await;
     }
@@ -48,7 +49,8 @@ impl Fence {
         self.term.is_some_and(|term| term.is_leased)
     }
 
-    /// Writes the lease to prove that the term has not ended, and returns the provider's receipt for the write.
+    /// Writes the lease to prove that the term has not ended, and returns the provider's ID for the write.
+    ///
     /// `retired`, if set, replaces the lease's list of health checks that are about to be deleted. At a provider
     /// without conditional writes, the lease is only read.
     pub async fn renew(&self, retired: Option<BTreeSet<String>>) -> Result<Option<String>, PublishError> {

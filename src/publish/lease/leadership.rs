@@ -26,7 +26,8 @@ pub trait Leadership: Send + Sync {
         self.holds()
     }
 
-    /// The condition under which the provider itself accepts a write, if other sites may publish there.
+    /// If linked sites may publish to the same provider, the fence that makes each write conditional on this site's
+    /// lease there.
     #[doc(hidden)]
     fn fence(&self) -> Option<&Fence> {
         None

@@ -13,8 +13,9 @@
 //! A provider without conditional writes has the same record, but only the coordinator takes it; see [`Arbiter`].
 //!
 //! A *term* is one site's uninterrupted tenure of the lease. The *coordinator* is the one server site that is
-//! designated for that role. An *agent* is a site that only reports its clusters. Each link of a site has an *epoch*, a
-//! number that is higher for later links.
+//! designated to publish at such a provider. An *agent* is a site that only reports its clusters. Each link of a site
+//! has an *epoch*, a number that is higher for later links. Sites send each other *reports* of their clusters and
+//! configuration. A site that takes over the lease may have an older report than its predecessor has published.
 
 mod election;
 mod fence;
@@ -69,7 +70,7 @@ pub trait LeaseStore: Send + Sync {
     /// Reads the current value of a zone's lease; `None` if there is no lease.
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>>;
 
-    /// Replaces only the lease, or fails. Returns a receipt for `Publisher::verify`, if the provider has those.
+    /// Replaces only the lease, or fails. Returns the provider's ID of the write, if any, for `Publisher::verify`.
     fn replace_lease<'a>(
         &'a self,
         apex: &'a OwnerName,
@@ -132,8 +133,8 @@ pub struct LinkedSite {
     pub is_heard: bool,
     /// The clusters whose addresses come from its report.
     pub clusters: Vec<ClusterName>,
-    /// The clusters that the site has not read since it started. Its report repeats their stored entries, which may
-    /// come from a backup.
+    /// The clusters that the site has not read since it started. Its report repeats the data that was stored for them,
+    /// which may come from a backup.
     pub repeated: BTreeSet<ClusterName>,
     /// The ranges of report sequence numbers that the site has no record of using, as after a restore from a backup.
     pub skipped: Vec<std::ops::Range<u64>>,
@@ -168,7 +169,8 @@ pub struct LeaseStatus {
 pub enum Gap {
     /// A change of dynamic records, which does not affect the names of workloads.
     Records,
-    /// A change of configuration. The value is the highest policy version that the change can include.
+    /// A change of configuration. Linked sites give each edit of a TrafficPolicy an increasing version, and the value
+    /// is the highest one that the change can include.
     Configuration(i64),
     /// All reports of some server: none has arrived.
     Report,
@@ -299,7 +301,7 @@ impl ZoneLease {
     async fn read(&self) -> Result<(), PublishError> {
         let Some(store) = self.0.publisher.lease_store() else { return Ok(()) };
         let value = store.read_lease(&self.0.apex).await.map_err(|error| match error {
-            // Do not pass on `Refused`: the caller would quarantine the names of its batch, which are not at fault.
+            // Do not pass on `Refused`: the caller would blame the names of its batch, and delay their retries.
             PublishError::Refused { words, .. } => PublishError::Garbage { words },
             other => other,
         })?;

@@ -4,9 +4,10 @@
 //! `LeaseRecord` in JSON. Webhook providers differ in how they treat quotes and long strings, so they get the JSON in
 //! Base64, split into numbered TXT values (`00:…`, `01:…`).
 //!
-//! The lease names the one linked site that may publish the zone, the *holder*. It also lists the versions of the site
-//! reports that have been published, so that the next holder does not overwrite them with older data. Each link of a
-//! site has an *epoch*, a number that is higher for later links. An *agent* is a site that only reports its clusters.
+//! The lease names the one linked site that may publish the zone, the *holder*. Sites send each other *reports* of
+//! their clusters and configuration. The lease lists the versions of the reports that have been published, so that the
+//! next holder does not overwrite them with older data. Each link of a site has an *epoch*, a number that is higher for
+//! later links. An *agent* is a site that only reports its clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +24,8 @@ const TTL: Ttl = 10;
 /// The octets in one record of [`to_txt_parts`].
 const PART: usize = 180;
 
-/// The digest of a server's configuration, the highest version of its policies, and the digest of its dynamic records.
+/// The digest of a server's configuration, the version of its most recently edited TrafficPolicy, and the digest of its
+/// dynamic records.
 pub type ConfigDigest = (u32, i64, u32);
 
 /// The content of a lease, stored as JSON. The field names differ from those of SkyDNS records, so that CoreDNS serves
@@ -66,7 +68,7 @@ pub struct LeaseRecord {
     /// The highest epoch of the servers and agents whose records may be published.
     #[serde(default)]
     pub linked_epoch: u64,
-    /// IDs of health checks that a writer may be about to delete. No record may use them.
+    /// IDs of the provider's health checks that a writer may be about to delete. No record may use them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub retired: BTreeSet<String>,
 }

@@ -1,4 +1,4 @@
-//! The released format of the ownership settings.
+//! The settings of ownership TXT records in the form of earlier versions, which is kept for compatibility.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,5 @@
-//! Encrypts the values of ownership records in the format of external-dns.
+//! Encrypts the values of ownership records in the format of external-dns. An ownership record is a TXT record that
+//! says which writer owns a record set.
 //!
 //! ```text
 //!   text ─ gzip ─ AES-256-GCM(key, nonce of 12 octets, no additional data) ─► nonce ‖ ciphertext ‖ tag ─ base64

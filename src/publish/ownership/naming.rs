@@ -1,6 +1,9 @@
 //! Encodes and decodes the names of ownership records (`mark` in the code), with the prefixes, suffixes and templates
 //! of external-dns.
 //!
+//! An ownership record is a TXT record that says which writer owns a record set, such as `_owner-a.www.example.com` for
+//! the A records of `www.example.com`. It is *orphaned* if that set no longer exists.
+//!
 //! Everything here is text in presentation format without the final dot, because an affix may be part of a label.
 
 use mcdns_dns::RecordType;

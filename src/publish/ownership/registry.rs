@@ -1,8 +1,12 @@
 //! The TXT registry: determines the owner of each record set in a zone, and plans changes to the ownership records
 //! ([`Mark`]).
 //!
-//! In the code, a *mark* is an ownership TXT record, and *sealed* means encrypted. The *new format* of external-dns has
-//! the record type in the TXT record's name (`a-www`); the *old format* does not (`www`).
+//! Several writers may share a zone, so each stores its ID in a TXT *ownership record* beside each of its record sets.
+//! The *manager* is this installation's ID. A *former owner* is a previous writer, such as external-dns, whose records
+//! it is configured to take over.
+//!
+//! In the code, a *mark* is an ownership record, and *sealed* means encrypted. The *new format* of external-dns has the
+//! record type in the TXT record's name (`a-www`); the *old format* does not (`www`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -201,7 +205,7 @@ impl TxtRegistry {
         self.match_marks(apex, records, &marks)
     }
 
-    /// The ownership records that a group needs, and which of the stored ones to keep or delete.
+    /// The ownership records that a name's new sets (`after`) need, and which of the stored ones to keep or delete.
     ///
     /// # Errors
     ///
@@ -357,7 +361,7 @@ impl TxtRegistry {
             }
             names.extend(hashed_mark_name(apex, owner, set.record_type));
             if matches!(set.content, Content::Alias(_)) && set.record_type == RecordType::A {
-                // Older releases named the ownership record of an alias like that of a CNAME.
+                // Older versions of external-dns named the ownership record of an alias like that of a CNAME.
                 for naming in namings() {
                     names.extend(OwnerName::parse(&naming.encode(&text, RecordType::CNAME)).ok());
                 }

@@ -1,4 +1,5 @@
-//! Settings of ownership records, the same for every provider that stores them as TXT.
+//! Settings of the TXT records that say which writer owns each record set. They are the same for every provider that
+//! uses such records.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! The value of an ownership record: `heritage=external-dns,external-dns/owner=prod,…`.
+//! Formats and parses the value of the TXT record that says which writer owns a record set:
+//! `heritage=external-dns,external-dns/owner=prod,…`.
 
 use std::collections::BTreeMap;
 

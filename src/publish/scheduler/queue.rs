@@ -2,7 +2,7 @@
 //!
 //! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
 //! and then routine changes. An *interim change* is a reduced change that removes failed targets from a name while its
-//! full change has to wait.
+//! full change has to wait. A *lane* is the changes of one namespace.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -81,7 +81,8 @@ impl Queue {
         })
     }
 
-    /// Adds a change. If it replaces one for the same name, it inherits that position, unless the old change is stale.
+    /// Adds a change. If it replaces one for the same name, it inherits that position, unless the old change is
+    /// `ChangeState::Stale`.
     pub(super) fn push(&mut self, change: Change, urgency: Urgency, lane: Lane, cost: u64) {
         self.last_position += 1;
         let earlier = self.remove(change.owner()).filter(|entry| entry.state != ChangeState::Stale);

@@ -1,9 +1,10 @@
 //! Keeps CNAMEs and aliases within a zone from dangling between batches.
 //!
 //! A new reference waits for its target, and a target stays until the references to it are gone. Both are checked
-//! against `current` when a change is picked, because a batch may be applied only in part. A change waits only for a
-//! name that is *unfinished*: queued, quarantined, held or skipped. Waiting for any other name would not help, because
-//! the reference dangles in the desired records too.
+//! against the provider's cached records (`current`) when a change is picked, because a batch may be applied only in
+//! part. A change waits only for a name that is *unfinished*: its change is queued, was refused by the provider, is
+//! held, or was skipped by the last plan. Waiting for any other name would not help, because the reference dangles in
+//! the desired records too.
 //!
 //! A *level* is the global, regional or availability zone name of a service. An *interim change* is a reduced change
 //! that removes failed targets from a name while its full change has to wait.
@@ -146,7 +147,8 @@ impl<'a> References<'a> {
         (after != before.group).then(|| Change::Replace { before: before.clone(), after, reason })
     }
 
-    /// Points an empty level directly at the global name instead of the next wider level, if that resolves.
+    /// Points the CNAME of a level without addresses directly at the global name instead of the next wider level, if
+    /// that resolves.
     fn fallback_to_global(&self, change: &Change) -> Option<Group> {
         let [set] = change.after()?.sets() else { return None };
         let (_, global) = level(&self.state.zone.apex, change.owner())?;

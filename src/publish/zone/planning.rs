@@ -225,7 +225,7 @@ impl PublishedZone {
     fn enqueue(&mut self, source: &dyn WantedSource, plan: &Plan, scope: &Scope) {
         let owners: Vec<OwnerName> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         let namespaces = if owners.is_empty() { BTreeMap::new() } else { source.namespaces(owners) };
-        // The source no longer knows a deleted name.
+        // The source no longer knows a deleted name, so its namespace is taken from the cause of the deletion.
         let lane_of = |owner: &OwnerName| {
             let of_cause = || self.guard.cause(owner).object().map(|object| &object.namespace);
             namespaces.get(owner).or_else(of_cause).cloned().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Reads the provider's records: the entire zone, or single names.
+//! Reads a zone's records from the provider into the cache: the entire zone, or single names.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ impl PublishedZone {
     }
 }
 
-/// Lists a zone, without the record of the publishing lease and the names of child zones.
+/// Lists a zone, without the lease record that linked sites keep there, and without the names of child zones.
 #[tracing::instrument(
     name = "read",
     level = "debug",

@@ -1,12 +1,12 @@
-//! Sends the queue, one batch at a time.
+//! Sends a zone's queued changes to the provider, one batch at a time.
 //!
 //! A plan passes the deletion guard and is queued as a whole. Before a batch is sent, only its own names are planned
 //! again, which keeps the total work linear. A change that now differs goes through the guard again instead of being
 //! sent.
 //!
-//! A *routine* batch has no failover, and may be interrupted for one. So may a large batch of failovers, for those of
-//! another namespace. An *interim change* is a reduced change that removes
-//! failed targets from a name while its full change has to wait.
+//! A *routine* batch has no failover, and may be interrupted for one. A large batch of failovers may be interrupted for
+//! the failover of another namespace. An *interim change* is a reduced change that removes failed targets from a name
+//! while its full change has to wait. The *quarantine* delays changes that the provider has refused.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -179,7 +179,8 @@ impl PublishedZone {
         Ok((is_invalidated || same.len() < names.len()).then(|| other.iter().any(|change| change.after().is_none())))
     }
 
-    /// Replaces the changes that lack health checks with interim ones, unless all checks can be created at once.
+    /// Replaces the changes whose health checks the provider has yet to create with interim ones, unless all checks can
+    /// be created at once.
     async fn with_unchecked(&self, source: &dyn WantedSource, batch: Vec<Arc<Change>>) -> Vec<Arc<Change>> {
         let changes: Vec<&Change> = batch.iter().map(|change| &**change).collect();
         if self.config.publisher.setup_time(&self.config.apex, &changes).is_zero() {
@@ -276,7 +277,7 @@ impl PublishedZone {
         (applied, is_preempted)
     }
 
-    /// Whether a name that has changed since the last plan needs an urgent change, outside the lane `except`.
+    /// Whether a name that has changed since the last plan needs an urgent change, outside the namespace `except`.
     async fn has_unplanned_failover(&self, source: &dyn WantedSource, except: Option<&Lane>) -> bool {
         let Some(current) = self.cache.current() else { return false };
         let mut names = source.pending_causes();
