@@ -1,4 +1,4 @@
-//! Deprecated items of the released interface, implemented on top of their replacements.
+//! Deprecated public items of earlier versions, which are kept for compatibility. They call their replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

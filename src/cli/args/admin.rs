@@ -1,7 +1,8 @@
 //! The `--admin` flag of `explain` and `plan`, which fills two fields.
 //!
-//! Their public field `admin` is a socket address, but the flag also takes URLs. Those go into an [`AdminUrl`], which must
-//! be declared before `admin`, because clap removes a value when it fills its field.
+//! The public field `admin` of both commands must remain a socket address for compatibility, but the flag also takes
+//! URLs. Those go into an [`AdminUrl`], which must be declared before `admin`, because clap removes a value when it
+//! fills its field.
 
 use std::net::SocketAddr;
 
@@ -11,7 +12,7 @@ use clap::{
     parser::ValueSource,
 };
 
-/// An alias hides the `Option` from clap, so that [`socket_address`] can return `None` for a URL.
+/// This type alias hides the `Option` from clap, so that [`socket_address`] can return `None` for a URL.
 pub(super) type AdminAddress = Option<SocketAddr>;
 
 /// The value parser of the field `admin`.

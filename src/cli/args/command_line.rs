@@ -1,4 +1,7 @@
 //! The top level of the command line.
+//!
+//! Many commands have a public struct of arguments that was part of an earlier version, and cannot get new fields
+//! without breaking its users. Wrappers in this file add the newer flags.
 
 use std::path::Path;
 
@@ -126,7 +129,7 @@ pub(crate) enum Command {
     Version(Version),
 }
 
-// Adds `--view` to the released arguments of a command. A doc comment would replace the help of that command.
+// Adds `--view` to the public arguments of a command. A doc comment would replace the help of that command.
 #[derive(Debug, Args)]
 pub(crate) struct InView<T: Args> {
     /// Use this entry of serve.views [default: the last]
@@ -142,7 +145,7 @@ impl<T: Args> From<T> for InView<T> {
     }
 }
 
-// Adds `--dry-run` to the released arguments of a command, as `InView` does.
+// Adds `--dry-run` to the public arguments of a command, as `InView` does.
 #[derive(Debug, Args)]
 pub(crate) struct WithDryRun<T: Args> {
     /// List the names that would move, and change nothing
@@ -158,7 +161,7 @@ impl<T: Args> From<T> for WithDryRun<T> {
     }
 }
 
-// Extends the released arguments of `lookup`, as `InView` does.
+// Extends the public arguments of `lookup`, as `InView` does.
 #[derive(Debug, Args)]
 pub(crate) struct LookupArguments {
     /// Count REFUSED as success, to test only that the servers respond
@@ -174,7 +177,7 @@ impl From<Lookup> for LookupArguments {
     }
 }
 
-// Extends the released arguments of `check`.
+// Extends the public arguments of `check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckArguments {
     /// Use this entry of serve.views [default: the last]
@@ -211,7 +214,7 @@ impl CheckArguments {
     }
 }
 
-// Extends the released arguments of `explain`.
+// Extends the public arguments of `explain`.
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArguments {
     /// Namespace of the object [default: that of the context, else default]
@@ -230,7 +233,7 @@ impl From<Explain> for ExplainArguments {
     }
 }
 
-// Extends the released arguments of `join`.
+// Extends the public arguments of `join`.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArguments {
     /// Let mcdns write Warning Events on the member's Services, Ingresses and routes [default: as before, else false]
@@ -251,7 +254,7 @@ impl From<Join> for JoinArguments {
     }
 }
 
-// Extends the released arguments of `settings`.
+// Extends the public arguments of `settings`.
 #[derive(Debug, Args)]
 pub(crate) struct SettingsArguments {
     #[command(flatten)]

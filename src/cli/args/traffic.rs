@@ -1,4 +1,4 @@
-//! The commands of traffic management.
+//! Arguments of `mcdns drain`, `mcdns undrain` and `mcdns simulate`.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -108,7 +108,7 @@ fn seconds(text: &str) -> Result<u32, String> {
     parse::seconds(text).map_err(error_with_help)
 }
 
-/// An unset shell variable must not turn a limited drain into one of everything.
+/// Rejects an empty name. Otherwise `--namespace "$UNSET"` would drain all namespaces.
 fn name(text: &str) -> Result<String, String> {
     if text.is_empty() { Err("it is empty; write a name".to_owned()) } else { Ok(text.to_owned()) }
 }

@@ -1,4 +1,4 @@
-//! `mcdns run` at an agent, which reads its clusters and writes its report to the servers.
+//! `mcdns run` at an agent, which reads its clusters and reports them to the linked sites that serve DNS.
 
 use anyhow::Result;
 use mcdns_runtime::{ChangeLog, log_findings};

@@ -1,4 +1,7 @@
 //! The checks of `mcdns link` before it changes what an agent may report.
+//!
+//! An agent sends the servers a *report* of its clusters and their addresses. Its *limits* (`--clusters` and
+//! `--namespaces`) say which of them the servers accept, so narrower limits can remove addresses from DNS.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +19,7 @@ use super::live;
 use crate::settings::Settings;
 
 /// Warns about clusters and namespaces in the flags that the agent's host lacks. That is not an error, because they may
-/// exist in another inventory or in a member.
+/// exist elsewhere: a cluster in Karmada or Argo CD, or a namespace only in a member.
 pub(super) async fn unknown_names(host: &Host, agent: &Installation, options: &LinkOptions) -> Result<Vec<String>> {
     let namespaces = if options.namespaces.is_some() { host.namespaces().await? } else { Vec::new() };
     let mut warnings = Vec::new();
@@ -61,7 +64,7 @@ pub(super) async fn withdrawals(
     Ok(problems)
 }
 
-/// Converts the limits in an agent's Site to a link, against which the entries of a report can be checked.
+/// Converts the limits in an agent's Site object to a `Link`, against which the items of a report can be checked.
 fn limits(spec: &SiteSpec) -> Link {
     let set = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect();
     let clusters = set(&spec.clusters);
@@ -74,7 +77,7 @@ fn is_narrower(new: &Link, old: &Link) -> bool {
         || new.namespaces.as_ref().is_some_and(|new| old.namespaces.as_ref().is_none_or(|old| !old.is_subset(new)))
 }
 
-/// Names the clusters and namespaces of the entries that a link does not permit.
+/// Names the clusters and namespaces of the report's items that `link` does not permit.
 fn excluded(report: &SiteReport, link: &Link) -> BTreeSet<String> {
     let entries = report.shards.iter().flat_map(|shard| shard.iter());
     let entries = entries.filter(|(key, entry)| entry.violation(key, link).is_some());

@@ -218,7 +218,8 @@ fn check_settings(
         let zone = apex.and_then(file).and_then(|(apex, file)| delegation::zone_from_file(&apex, &file));
         return Ok(PathResult::partial(findings, zone));
     };
-    // The zone holds the names of its Domains in addition to those of the master file.
+    // A zone may have names from the directory's Domains in addition to those of its master file, so the whole
+    // directory is checked.
     match check_directory(directory, apex, view, &settings, output) {
         Ok(checked) => Ok(PathResult { findings: [findings, checked.findings].concat(), ..checked }),
         Err(error) => {

@@ -104,7 +104,8 @@ fn preview(cluster: &str, is_cordon: bool, choice: ServerChoice<'_>) -> Result<O
     Ok(if simulation.has_all_workloads() { Outcome::Fine } else { Outcome::Findings })
 }
 
-/// Changes the annotation and, at a linked server, writes an order for all sites. Returns the previous reason.
+/// Changes the KubeFedCluster's cordon annotation and, at a linked server, stores a request that all linked sites apply
+/// the change. Returns the previous reason.
 fn at_host(
     host: &Host,
     cluster: &str,

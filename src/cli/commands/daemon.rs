@@ -21,7 +21,7 @@ use crate::{
     telemetry,
 };
 
-/// How long the previous process may keep the admin port open after a handover.
+/// How long the previous process may keep the admin port open after it has handed its sockets to this one.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -96,7 +96,7 @@ impl Builder {
 
 /// Returns the findings for the start-up summary, without the warnings about the settings, which were printed earlier.
 pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
-    // The initial review has just computed the findings of the engine.
+    // The runtime has just computed the engine's findings at start-up, so they are reused.
     let of_sources =
         state.source_diagnostics().filter_map(|one| state.engine().inspect().with_known_target(one.clone()));
     let all = of_sources.chain(state.diagnostics_of(SourceId::ENGINE).iter().cloned());

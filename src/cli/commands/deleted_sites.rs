@@ -1,4 +1,8 @@
-//! Finds the Sites that were deleted without an unlink, so that `link` and `unlink` see the links that the Pods use.
+//! Finds the Site objects that were deleted without `mcdns unlink`.
+//!
+//! Deleting a Site does not end its link: the Pods keep using a copy in the header of their *report*, the SiteReport
+//! that the leader stores in the host. `link` and `unlink` read those copies, so that they see the same links as the
+//! Pods.
 
 use anyhow::Result;
 use mcdns_control::link::{Host, Site, SiteObjects, has_unlinked};
@@ -9,7 +13,7 @@ use crate::settings::Settings;
 
 /// Reads the header of a host's own report. The error says why the report is unreadable.
 pub(super) async fn own_header(host: &Host, settings: &Settings) -> Result<Option<SiteHeader>, String> {
-    // The report outlives an uninstalled release.
+    // The report may remain after the Helm release was uninstalled. Its name then comes from the settings.
     let name = host.report_name().await.unwrap_or_else(|_| settings.kubernetes.lease_name.value.clone());
     let report = read_report(&host.client, &host.namespace, &name).await.map_err(|finding| finding.message.clone())?;
     Ok(report.and_then(|report| report.site.clone()))

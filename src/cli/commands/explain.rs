@@ -128,7 +128,8 @@ fn render(explained: &ExplainedName, output: Output) -> String {
         }
         lines.push(format!("  this name: {}, {}", OneLine(&record.role), OneLine(&record.holds)));
         lines.extend(record.conditions.iter().map(|condition| format!("  {}", OneLine(condition))));
-        // The first step removes pools only for a client that has a rule or a policy of its own cluster.
+        // The first step of the traffic policy, `clients`, removes pools only if a client rule matches the client, or
+        // the client's own cluster has a policy.
         let first_step = explained.traffic.as_ref().and_then(|traffic| traffic.steps.first());
         let is_narrowed = first_step.is_some_and(|step| step.step == "clients" && !step.removed.is_empty());
         lines.extend(heading(if is_narrowed { "Clusters, for other clients" } else { "Clusters" }));

@@ -1,4 +1,5 @@
-//! `mcdns history`: the timeline of a running server.
+//! `mcdns history`: prints a running server's timeline, which has an entry for each failover, lost member, drain,
+//! cordon or hold.
 
 use anyhow::Result;
 use http::Method;

@@ -1,4 +1,5 @@
-//! Connects the watches of a host cluster with its controller.
+//! Sets up the Kubernetes side of `mcdns run`: the source that watches the host and its members, and the controller
+//! that elects the leader and writes to the host.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,7 +29,8 @@ use tokio::sync::{mpsc, watch};
 use super::{daemon::Builder, kube_clients, self_check, token_expiry};
 use crate::settings::Settings;
 
-/// Adds the source and the controller. Returns the leadership for publishers, and the storage for the webhook.
+/// Adds the source and the controller. Returns the leadership for publishers, and the storage for records that
+/// external-dns sends to the webhook.
 pub(super) async fn add(
     builder: &mut Builder,
     settings: &Settings,
@@ -100,7 +102,8 @@ pub(super) async fn add(
     Ok((leadership, storage))
 }
 
-/// Starts to read the reports of the other sites. Also returns a channel with the current Site objects.
+/// Starts to read the reports in which linked sites share their clusters and configuration. Also returns a channel with
+/// the current Site objects.
 fn read_sites(
     builder: &mut Builder,
     client: kube::Client,
@@ -118,7 +121,8 @@ fn read_sites(
         None,
         Box::new(move |own, sites, clients| {
             let current = SiteObjects { own: own.clone(), sites, clients };
-            // Each client applies changes of its Site itself, so only the names and namespaces are compared.
+            // The Kubernetes client of each server follows changes of that server's Site object by itself, so
+            // subscribers are notified only if a name or a namespace changes.
             servers.send_if_modified(|known| {
                 let namespaces = |all: &BTreeMap<SiteName, Server>| {
                     all.iter().map(|(name, one)| (name.clone(), one.namespace.clone())).collect::<Vec<_>>()

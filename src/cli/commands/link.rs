@@ -144,7 +144,8 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
     })
 }
 
-/// Returns the reports that are still missing after the timeout.
+/// Waits until each server has the first report, with clusters and configuration, of each other site. Describes the
+/// reports that are still missing after the timeout.
 async fn await_reports(hosts: &[Host], sites: &[Installation], timeout: Duration) -> Result<Vec<String>> {
     let deadline = Instant::now() + timeout;
     let mut missing = Vec::new();
@@ -221,8 +222,11 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
     })
 }
 
-/// Returns a term above all known ones. It is at least the current time, so that the later change wins if the
-/// coordinator is changed on both sides of a partition.
+/// Returns the term for a new coordinator, which is above all known ones. The site with the highest term is the
+/// coordinator.
+///
+/// The term is at least the current Unix time, so that the later change wins if the coordinator is changed on both
+/// sides of a partition.
 pub(super) fn next_term(objects: &SiteObjects, roster: &Roster) -> u64 {
     let reported = roster.highest_term().map(|(term, _)| term);
     let terms = objects.values().map(|site| site.spec.coordinator_term).chain(reported);

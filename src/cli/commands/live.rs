@@ -2,7 +2,8 @@
 //!
 //! The operator's kubeconfig reaches the host, but may not reach the members. Their objects are therefore reconstructed
 //! from the record statuses that the leader writes. A cluster without a target in a status appears to have no such
-//! object. Discovered names come from the site report, or from their DNSEndpoints if the host has no report.
+//! object. Discovered names come from the site *report*, a SiteReport in which the leader stores what it has read in
+//! the members, or from their DNSEndpoints if the host has no report.
 
 use std::{
     collections::BTreeMap,
@@ -91,7 +92,8 @@ struct HostObjects {
     report: Option<Arc<SiteReport>>,
     /// The links, and the reports of the other sites.
     site_events: Vec<SiteEvent>,
-    /// The settings with those of the installation, if the command has no file of its own and could read them.
+    /// The command's settings merged with those installed in the host. `None` if the command has a settings file, or
+    /// could not read the installed ones.
     installed: Option<Box<Settings>>,
 }
 
@@ -169,7 +171,8 @@ fn lacks_report(facts: &Facts, settings: &Settings) -> bool {
     facts.unread_workloads().next().is_some() || !settings.discovery_options().sources.is_empty() && !facts.has_report()
 }
 
-/// Adds a cluster that may be in an inventory which this command does not read. The leader checks the name instead.
+/// Adds an unknown cluster, if it may be registered where this command does not look, such as in Argo CD. The leader
+/// checks the name instead.
 pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Settings, output: Output) {
     let has_inventories =
         lacks_report(engine.facts(), settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
@@ -403,13 +406,15 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
         installed_kinds += usize::from(found.is_some());
         for object in found.into_iter().flatten() {
             if resource.is_traffic() {
-                // Unlike a file, the host has a current status and may have the fields of a newer release.
+                // Policies and drains are not parsed like files, because those in the host have a current status, and
+                // may have the fields of a newer release.
                 let (more, findings) =
                     internal::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
                 observations.extend(more);
                 diagnostics.extend(findings);
             } else {
-                // The file parser ignores the version stamps of linked sites, so they are read separately.
+                // Linked sites record the version of each shared object in the annotation `mcdns.io/version`. The file
+                // parser ignores it, so it is read separately.
                 if object["metadata"]["annotations"][mcdns_model::site::config::STAMP_ANNOTATION].is_string() {
                     let listed = internal::read_listed(&object.to_string(), resource).unwrap_or_default().0;
                     stamps.extend(listed.into_iter().filter_map(|one| Some((one.key, one.object?.sharing.clone()?))));

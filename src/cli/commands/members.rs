@@ -119,7 +119,8 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     Ok(Outcome::Fine)
 }
 
-/// Returns the sources that the settings installed in the host enable. Without such settings, a member keeps its rights.
+/// Returns the sources that the settings installed in the host enable. Without such settings, returns the sources whose
+/// rights the member has already granted.
 async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<Vec<String>> {
     let installed = join::installed_options(host, &request.namespace).await?;
     if installed.is_empty() {

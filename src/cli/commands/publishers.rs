@@ -1,4 +1,6 @@
 //! Creates the publishers from the settings, and rejects entries that conflict.
+//!
+//! An *entry*, or *destination*, is one item of the setting `publish.to`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -81,13 +83,15 @@ pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     let mut by_zone: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for one in entries.clone() {
         for zone in &one.zones {
-            // A dry run deletes no level, so it must not change what the other publishers write.
+            // A dry run never deletes the names that its `levels` omits, so it must not change what the other
+            // publishers write.
             by_zone.entry(zone).or_default().extend((!settings.is_dry_run(&one.name)).then_some(one.name.as_str()));
         }
     }
     let omitted = entries.clone().map(|one| {
         let own = [one.name.as_str()];
-        // A reference that leaves the publisher's zones may be resolved at any publisher of the target's zone.
+        // A CNAME or other reference into a zone that this publisher lacks may be resolved at any publisher of that
+        // zone. Its target counts as omitted if any of them omits it.
         let zones = by_zone.iter().map(|(&zone, publishers)| {
             (zone.clone(), omitted_by(if one.zones.contains(zone) { &own } else { publishers }))
         });
@@ -159,8 +163,8 @@ fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
     }
 }
 
-/// Describes the conflict if two entries write the same names. They share a manager, so each would delete the other's
-/// records.
+/// Describes the conflict if two entries write the same names. They share an owner ID (`publish.manager`), so each
+/// would delete the other's records.
 fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<SettingError> {
     let same_place = overlap(earlier, one) == Overlap::All;
     let within = |a: &OwnerName, b: &OwnerName| if one.provider.word == "etcd" { a.is_at_or_below(b) } else { a == b };
@@ -214,7 +218,8 @@ fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option
             );
         }
         let apex = parent(zone, &one.zones);
-        // Two entries would compete for one lease, or for the delegation.
+        // Two entries would compete for the delegation, or for the lease record with which linked sites choose who
+        // publishes the parent zone.
         let competes = |other: &&DestinationSettings| {
             let mut theirs = settings.delegated_zones(&other.name).iter();
             other.name != one.name

@@ -60,7 +60,8 @@ pub(super) fn run(
         builder.admin.publisher_views = publisher_views(settings);
         if let Some(manager) = settings.publish.value.manager.clone() {
             let setup = &mut builder.components.setup;
-            // A site without a name cannot have been linked.
+            // If the site was linked before, another site may be publishing, so look for its lease at the providers. A
+            // site without a name cannot have been linked.
             if builder.host.is_some() && !setup.site.name.is_empty() && !setup.site.join {
                 tokio::spawn(check_leases(builder.runtime.clone(), destinations.clone(), manager.clone(), setup));
             }
@@ -113,7 +114,7 @@ async fn add_sources(
     let directory = settings.directory.value.as_deref();
     let kubernetes = uses_kubernetes(settings, has_host(builder))?;
 
-    // Each source gets only its own recovered objects, because it reports any other as deleted.
+    // Each source gets only its own objects from the state directory, because it would report any other as deleted.
     let state = builder.components.setup.state.as_ref();
     let recovered = state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned());
     let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::is_source_of(key)));

@@ -15,7 +15,7 @@ use crate::{
     output::Output,
 };
 
-/// What a command line says about the server.
+/// The flags and settings that select the server.
 #[derive(Clone, Copy)]
 pub(super) struct ServerChoice<'a> {
     pub(super) admin: Option<&'a str>,

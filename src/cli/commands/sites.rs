@@ -1,4 +1,7 @@
-//! `mcdns sites`, and whether a host is linked.
+//! `mcdns sites`, and a check for other commands of whether a host is linked.
+//!
+//! Each linked site writes a *report* of its clusters and configuration to the host of every server. A site is *silent*
+//! if its reports have stopped arriving.
 
 use anyhow::{Result, bail};
 use http::Method;
@@ -21,8 +24,8 @@ use crate::{args, output::Output, settings::Settings};
 pub(super) const ONE_WAY_HELP: &str = "run `mcdns status --context CONTEXT` with the context of that site";
 const GRANT_HELP: &str = "grant list on sites.mcdns.io in the system namespace";
 
-/// Finds out whether a host is linked, for a command that changes it. Roles that predate Sites lack the right to list
-/// them, so that is an error only if the site's report shows a link.
+/// Finds out whether a host is linked, for a command that changes it. RBAC roles from older versions lack the right to
+/// list Site objects, so a refusal is an error only if the site's report shows a link.
 pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Settings, output: Output) -> Result<Linkage> {
     let linkage = OrderStore::new(client, namespace).linkage().await?;
     if linkage == Linkage::Unknown {

@@ -1,5 +1,9 @@
 //! `mcdns unlink`: removes a site from its link. If the site is a server, its configuration and its coordinator role
 //! first move to another server.
+//!
+//! Each host has a Site object for every site that it is linked with, and the *epoch* in that object identifies one
+//! link. Sites exchange their configuration in *reports* (SiteReports), so the last report of the leaving site provides
+//! its configuration even if the site is unreachable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -292,7 +296,8 @@ impl UnlinkCommand<'_> {
         }
         let sites = &states[0];
 
-        // The term is also renewed for a coordinator that stays, because only the leaving site may have stored it.
+        // The site with the highest term number is the coordinator. A coordinator that stays gets a new term too,
+        // because its current one may be stored only at the leaving site.
         let staying = sites.roster.coordinator().map(|site| &**site).filter(|site| *site != name.as_str());
         let coordinator = staying.unwrap_or(&successor.name);
         if !self.arguments.dry_run {
@@ -339,8 +344,8 @@ impl UnlinkCommand<'_> {
                 }
             }
         }
-        // Wait for the tombstones too, which running servers adopt automatically. Without its tombstone, a superseded
-        // Drain would apply again.
+        // A tombstone in a report says that a copy of a Drain has been superseded, and without it that copy would apply
+        // again. Running servers adopt tombstones automatically, so wait for those too.
         let mut tombstones = sole_tombstones(name, &newest_reports(states));
         let deadline = Instant::now() + self.arguments.timeout;
         while !self.arguments.dry_run && copied.len() + tombstones.len() > 0 {

@@ -1,7 +1,8 @@
 //! Periodic checks that the leader runs on its own installation: the delegations, the DNS Service, and whether linked
 //! sites serve the same failover tiers.
 //!
-//! The results are findings and two fields of the site's report. They affect neither answers nor readiness.
+//! The results are findings. Linked sites are also told whether this site's name server is broken, and which tiers it
+//! serves. The results affect neither answers nor readiness.
 
 mod own_addresses;
 mod service;

@@ -21,8 +21,8 @@ pub(super) type Answers = BTreeMap<IpAddr, bool>;
 pub(super) struct SiteAddresses {
     advertised: BTreeSet<IpAddr>,
     other_sites: BTreeSet<IpAddr>,
-    /// The number of silent server sites that advertise no address. Each may account for one name server that does not
-    /// answer.
+    /// The number of linked servers that are out of contact (*silent*) and advertise no address. Each may account for
+    /// one name server that does not answer.
     silent_sites: usize,
 }
 

@@ -55,7 +55,8 @@ impl DnsService {
         }
     }
 
-    /// A difference is an error only if the name server does not answer, because a proxy may be in between.
+    /// Compares the Service's addresses with the name server's. A difference is an error only if the name server does
+    /// not answer, because a proxy may be in between.
     pub(super) fn compare(&self, server: &OwnServer<'_>) -> Option<Diagnostic> {
         let finding = match &self.exposure {
             Err(error) => Diagnostic::new(Reason::DnsServiceNotChecked, format!("not checked: {error:#}"))

@@ -1,4 +1,5 @@
-//! Combines the checks of the host cluster with those of a server.
+//! Collects the checklist of `mcdns status`. The command itself checks the Pods, CRDs and leader in the host cluster,
+//! and gets the other checks from a server's *overview* (`/api/v1/overview`).
 
 use anyhow::Result;
 use http::Method;
@@ -16,7 +17,7 @@ use crate::commands::{
 /// The name of the check that shows the leader's verdict on the namespaces, when the queried replica is not the leader.
 const LEADER_NAMESPACES: &str = "namespaces at the leader";
 
-/// What the report is limited to.
+/// The flags that limit what the command shows.
 #[derive(Clone, Copy)]
 pub(super) struct Filter<'a> {
     pub(super) view: Option<&'a str>,

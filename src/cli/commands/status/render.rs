@@ -1,4 +1,4 @@
-//! Formats the outages, the checklist and the clusters as text.
+//! Formats the output of `mcdns status` as text: the outages, the checklist and the clusters.
 
 use mcdns_admin::{
     internal::clock_time,

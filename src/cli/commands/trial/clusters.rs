@@ -42,7 +42,7 @@ impl Clusters {
         self.contexts.members.iter().find(|(name, _)| self.report.members.get(name).is_some_and(is_readable))
     }
 
-    /// Returns the sources of which any cluster has a route.
+    /// Returns the sources, such as Istio, for which some cluster has a route object.
     pub(super) fn route_sources(&self) -> Vec<SourceKind> {
         let kinds = || self.report.members.values().flat_map(|cluster| &cluster.kinds);
         let has_objects = |resource| kinds().any(|kind| kind.objects > 0 && is_watch_of(kind, resource));

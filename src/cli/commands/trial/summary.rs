@@ -71,7 +71,8 @@ impl Started<'_> {
         }
     }
 
-    /// Returns the hosts and global names in the zone that have addresses, the shortest first, and how many have none.
+    /// Returns the zone's names that have addresses, the shortest first, and how many have none. Only the host names of
+    /// Ingresses and routes, and the global names of Services, count.
     fn names(&self) -> (Vec<OwnerName>, usize) {
         let engine = self.state.engine().inspect();
         let mut claimed = BTreeSet::new();
@@ -90,7 +91,7 @@ impl Started<'_> {
         name == self.zone || name.is_below(self.zone)
     }
 
-    /// Names the zones of the hosts that are not served, in case `--zone` is misspelt.
+    /// Lists the zones of the host names that are not served, in case `--zone` is misspelt.
     fn other_zones(&self) -> Option<String> {
         let mut hosts = zones::hosts(self.state.engine());
         hosts.retain(|host| !self.is_in_zone(host));

@@ -1,4 +1,4 @@
-//! Lists the zones that the hosts in the clusters belong to.
+//! Suggests zones for `mcdns try` when `--zone` is missing. A *host* here is a host name of an Ingress or a route.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,8 @@ use crate::{
     settings::Settings,
 };
 
-/// Prints the zones of the hosts in `first`, and the command that serves the largest.
+/// Prints the zones of the hosts in `first`, the objects that were read at start-up, and the command that serves the
+/// largest.
 pub(super) fn print(first: SourceEvent, contexts: &Contexts, settings: &Settings, output: Output) -> Result<Outcome> {
     let mut engine = Engine::new(Options::default()).with_discovery(settings.discovery_options());
     for change in first.changes {
