@@ -1,4 +1,8 @@
 //! Applies the annotations of mcdns and of external-dns, and reports those that have no effect.
+//!
+//! Both happen while an *adapter* runs: the function that derives DNS names and their addresses from one object. `View`
+//! is the context of such a run, not a split-horizon view. An *export* is what one object contributes to a record in
+//! one cluster, mainly its addresses and its count of ready endpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +49,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns the Service or Ingress that a ServiceExport or a binding stands for.
+    /// Returns the Service or Ingress that a ServiceExport or a Karmada ResourceBinding stands for.
     fn object_of_workload(&mut self) -> Option<&'a Object> {
         let workload = self.output.exports.first()?.0.workload()?;
         let (kind, scope) = match (self.key.kind, workload.kind) {
@@ -92,7 +96,8 @@ impl<'a> View<'a> {
         found.map(|(_, meaning)| *meaning)
     }
 
-    /// Returns whether the hosts in the spec apply, and the annotated hosts that apply. `key` chooses between them.
+    /// Returns whether the host names in the spec apply, and the annotated host names that apply. The annotation `key`,
+    /// such as `ingress-hostname-source`, chooses between them.
     pub(super) fn host_sources(&mut self, annotations: &Annotations, key: &str) -> (bool, BTreeSet<String>) {
         let choices = [("defined-hosts-only", (true, false)), ("annotation-only", (false, true))];
         let (uses_spec, uses_annotation) = self.choice(annotations, key, choices).unwrap_or((true, true));

@@ -1,4 +1,8 @@
-//! Counts the endpoints behind the hosts of a route, at a cost that grows with the sum of its hosts and rules.
+//! Counts the endpoints behind each host name (*host*) of a route, so that a cluster without ready ones can leave the
+//! answer.
+//!
+//! A route has an ordered list of rules, and each rule forwards some hosts to backend Services. `RuleTable` indexes the
+//! rules by host, so the cost grows with the sum of the hosts and the rules, not with their product.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +22,7 @@ const MAX_LISTED: usize = 32;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Backends {
     pub(super) services: BTreeMap<NamespacedName, EndpointCount>,
-    /// The endpoints of the Services that are not listed; `None` if no Service needs to be ready.
+    /// The endpoints of the Services that did not fit into `services`; `None` if no Service needs to be ready.
     unlisted: Option<EndpointCount>,
     /// Whether the rules can serve requests without a counted endpoint, as with an `ExternalName` Service.
     pub(super) has_others: bool,
@@ -77,7 +81,7 @@ pub(super) struct RuleTable {
 #[derive(Default)]
 struct Matched {
     backends: Backends,
-    /// Whether no request reaches later rules.
+    /// Whether a rule takes all requests for these hosts, so that later rules do not count.
     is_closed: bool,
 }
 

@@ -1,4 +1,9 @@
-//! The adapters of Services and Ingresses, for the sources `labels` and `annotations`.
+//! Derives DNS names and their addresses from Services and Ingresses, for the sources `labels` and `annotations`.
+//!
+//! An *export* is what one object contributes to a record in one cluster, mainly its addresses and its count of ready
+//! endpoints. A *host* is a host name here, and the *three-level names* of a Service are its global, region and
+//! availability-zone names. `View` gives access to other objects and collects the results; it is not a split-horizon
+//! view.
 
 mod annotated;
 mod nodes;
@@ -97,7 +102,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     let load_balancer = Shared::from(if is_kept { load_balancer.clone() } else { Vec::new() });
     let export =
         |source, addresses| Export { field: "spec.rules[].host", ..Export::new(source, cluster.clone(), addresses) };
-    // Where both sources give a host, the annotations apply.
+    // If both sources give the same host, the export of the source `annotations` replaces that of `labels`.
     let mut exports = BTreeMap::new();
     if is_labelled {
         exports.extend(hosts.iter().map(|host| (host.clone(), export(SourceKind::Labels, load_balancer.clone()))));
@@ -201,7 +206,8 @@ fn report_kept_by_default(view: &mut View<'_>, cluster: &ClusterName, ingress: &
     }
 }
 
-/// Reports a Service whose type gives it no address outside its cluster. A load balancer may still get one.
+/// Reports a Service whose type gives it no address outside its cluster. A Service of type `LoadBalancer` is not
+/// reported, because it may still get one.
 fn report_no_address(view: &mut View<'_>, kind: ServiceType, help: &str) {
     let service = match kind {
         ServiceType::LoadBalancer => return,

@@ -1,4 +1,8 @@
-//! The claims for DNS names and the placements that adapters produce. These values borrow from the stored objects.
+//! Describes, in the same form for every source, which DNS names a workload asks for and which clusters it is meant to
+//! run in.
+//!
+//! The request for names is a *claim*. If several claims ask for one name, the name is *contested*, and one of them
+//! wins it. These values borrow from the stored objects.
 
 use std::sync::Arc;
 
@@ -9,11 +13,12 @@ use mcdns_model::{ClusterSelection, ObjectRef, Origin, Timestamp, steering::Term
 pub(crate) struct NameClaim<'a> {
     pub(crate) source: ObjectRef,
     pub(crate) origin: Option<&'a Origin>,
-    /// The namespace that zones must admit.
+    /// The namespace that asks for the names. The Domains of their zones must allow it.
     pub(crate) namespace: &'a str,
     /// The oldest claim wins a contested name.
     pub(crate) created: Option<Timestamp>,
-    /// Whether the claim gives way to the lead record of a shared host, regardless of their ages.
+    /// Whether several records serve the host name together, and another of them claims it for all. This claim then
+    /// gives way to that record's, regardless of their ages.
     pub(crate) follows: bool,
     /// Whether the source object only answers ACME challenges, so that the claim gives way to any other object.
     pub(crate) is_challenge: bool,
@@ -22,17 +27,18 @@ pub(crate) struct NameClaim<'a> {
     pub(crate) names_field: &'static str,
     /// TTL in seconds, not yet validated; 0 selects the default.
     pub(crate) ttl: i64,
-    /// How the names are admitted and contested.
+    /// The rules for this kind of claim: that of a record object, or of a discovered workload.
     pub(crate) rules: &'static ClaimRules,
 }
 
-/// How the names of a claim are admitted and contested.
+/// Which names a kind of claim may have, and how it competes with other claims.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the rules are independent")]
 pub(crate) struct ClaimRules {
-    /// Whether the claim loses a name to every claim that does not yield, regardless of their ages.
+    /// Whether the claim loses a name to every claim without this flag, regardless of their ages. Discovered workloads
+    /// yield to record objects in this way.
     pub(crate) yields: bool,
-    /// Whether the claim's hosts must be in the zone of a Domain.
+    /// Whether the claim's host names must be in the zone of a Domain.
     pub(crate) needs_domain: bool,
     /// Whether the claim can share a name with a record of the same namespace that answers with all the claim's
     /// addresses.

@@ -1,4 +1,7 @@
-//! The adapter of ErieCanal and FSM, in which a service is reached through the gateway of each cluster that exports it.
+//! Derives DNS names and their addresses from the ServiceExports, ServiceImports and GlobalTrafficPolicy objects of
+//! ErieCanal and FSM (Flomesh Service Mesh).
+//!
+//! In these systems, a service is reached through the gateway of each cluster that exports it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -48,7 +51,8 @@ fn export(view: &mut View<'_>, member: &ClusterName, path: Option<&str>) {
     report_path(view, member, path, "spec.rules[].path");
 }
 
-/// An import has no readiness, so it only stands in for a ServiceExport that is not read.
+/// Adds the gateway of an exporting cluster that a ServiceImport lists. A ServiceImport has no readiness, so it only
+/// stands in for a ServiceExport that is not read.
 fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     let workload = view.workload(WorkloadKind::Service);
     let is_member = view.cluster(cluster).is_some_and(|fact| fact.inventory != Some(Inventory::Flomesh));
@@ -60,13 +64,13 @@ fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     let field = "spec.ports[].endpoints[]";
     let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
     let export = Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host)).into());
-    // The unread ServiceExport of a member may be confined to views.
+    // The unread ServiceExport of a member may be confined to some views. An empty list marks its views as unknown.
     view.export(&workload, Export { views: is_member.then(ViewNames::default), ..export });
     report_path(view, cluster, target.path.as_deref(), field);
 }
 
-/// Removes from the output of an import the clusters whose own exports are known here. The site that reported the
-/// import may not know those exports.
+/// Removes the clusters whose own ServiceExports are known here from the result for a ServiceImport. That result may
+/// come from a linked site that does not know them.
 pub(super) fn drop_known_exporters(output: &mut Output, model: &Model) {
     let Output { exports, objects, dependencies, .. } = output;
     dependencies.extend(exports.iter().map(|(_, export)| Dependency::Cluster(export.cluster.clone())));

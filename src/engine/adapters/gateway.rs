@@ -1,7 +1,7 @@
-//! The adapter of the Gateway API.
+//! Derives DNS names and their addresses from the routes of the Gateway API.
 //!
-//! A route gets the hosts that it shares with the listeners of each parent that has accepted it, and the addresses of
-//! those parents' Gateways.
+//! A route gets the host names (*hosts*) that it shares with the listeners of each parent, a Gateway or a ListenerSet,
+//! that has accepted it, and the addresses of those parents' Gateways.
 
 mod history;
 mod parents;

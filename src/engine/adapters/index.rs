@@ -1,4 +1,11 @@
-//! Runs the adapters that a change concerns, and keeps the discovered records of the model up to date.
+//! Keeps the discovered records up to date without examining every object after each change.
+//!
+//! An *adapter* is the function that derives DNS names and their addresses from one kind of object, such as an
+//! HTTPRoute. It may read other objects, such as the route's Gateway. This module remembers what each run has read, and
+//! after a change runs only the adapters that depend on it. It stores their *exports* in the model: the addresses and
+//! endpoint counts that each object contributes to a record in one cluster.
+//!
+//! A site's *report* has the same results, in one *entry* for each object, for servers that cannot read the objects.
 
 mod findings;
 mod remote;
@@ -46,7 +53,8 @@ pub(crate) struct Discovery {
     stale: BTreeMap<ObjectKey, ObjectKey>,
     /// This site's latest report.
     report: Arc<SiteReport>,
-    /// The report's entries that stand in for objects, for the lists that are taken from the report.
+    /// The report's entries that stand in for objects, for the kinds and clusters that this server takes from the
+    /// report.
     substitutes: BTreeMap<ObjectKey, Arc<Entry>>,
     /// The entries of other sites, the preferred one first.
     remote: BTreeMap<ObjectKey, Vec<RemoteEntry>>,
@@ -93,7 +101,8 @@ impl Discovery {
         self.derived.iter().flat_map(|(key, one)| one.findings.iter().map(move |one| one.clone().with_subject(key)))
     }
 
-    /// Adds to each new fact what it must keep from the one in the model.
+    /// Adds to each new version of an object what it must keep from the stored one, such as addresses that its status
+    /// has just lost.
     pub(crate) fn carry_over(observations: &mut [Observation], model: &Model, now: Option<Timestamp>) {
         for Observation { key, object } in observations {
             if let Some(object) = object
@@ -111,7 +120,7 @@ impl Discovery {
             || self.readers.contains_key(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()))
     }
 
-    /// Returns the parent of a fact in the model.
+    /// Returns the name that a stored object is grouped under, such as the Service of an EndpointSlice.
     pub(crate) fn parent_of(key: &ObjectKey, model: &Model) -> Option<Arc<str>> {
         parent(model.resource_at(key)?.1)
     }
@@ -148,7 +157,7 @@ impl Discovery {
         self.stale.insert(key.clone(), key.clone());
     }
 
-    /// Notes a change of a cluster's inventory entry.
+    /// Notes a change of the object that lists a cluster, such as its KubeFedCluster.
     pub(crate) fn note_cluster(&mut self, key: &ObjectKey) {
         self.invalidate(&Dependency::Cluster(key.name.clone()), key);
     }
@@ -159,7 +168,8 @@ impl Discovery {
         }
     }
 
-    /// Runs the adapters that are stale or due. Returns the records that may have changed, each with the cause.
+    /// Runs the adapters whose inputs have changed, or whose deadline has passed. Returns the records that may have
+    /// changed, each with the cause.
     pub(crate) fn refresh(
         &mut self,
         model: &mut Model,
@@ -211,7 +221,7 @@ impl Discovery {
         changed
     }
 
-    /// Marks every adapter with a deadline as stale, because the clock or the grace period has changed.
+    /// Marks every adapter with a deadline to run again, because the clock or the grace period has changed.
     pub(crate) fn review_deadlines(&mut self) {
         self.stale.extend(self.deadlines.iter().map(|(_, key)| (key.clone(), key.clone())));
     }

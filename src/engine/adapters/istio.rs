@@ -1,7 +1,7 @@
-//! The adapter of Istio.
+//! Derives DNS names and their addresses from the VirtualService objects of Istio.
 //!
-//! Istio writes no addresses into its objects. A host of a VirtualService gets the addresses of each Gateway that
-//! serves it, and a Gateway gets the addresses of the Services that select its Pods.
+//! Istio writes no addresses into its objects. A host name (*host*) of a VirtualService gets the addresses of each
+//! Gateway that serves it, and a Gateway gets the addresses of the Services that select its Pods.
 
 mod parent;
 
@@ -53,7 +53,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
     for host in if targets.is_some() { wanted } else { narrow_wildcards(wanted, &parents) } {
         let serving = parents.iter().zip(&tables).filter(|(parent, _)| parent.serves(&host));
         let mut serving: Vec<_> = serving.map(|(parent, table)| (parent, table.of(&host))).collect();
-        // A Gateway that nothing exposes claims no host, so that another object can publish it.
+        // If no Service, Ingress or target exposes its Gateways, the route does not ask for the host, so that another
+        // object can publish it.
         if serving.iter().any(|(parent, _)| parent.is_exposed) {
             if !object.allows_unready && !serving.iter().all(|(_, backends)| backends.is_down()) {
                 serving.retain(|(_, backends)| !backends.is_down());
@@ -77,7 +78,9 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
     view.export_route(SourceKind::Istio, object, FIELD, hosts);
 }
 
-/// Replaces each wildcard that no Gateway serves as a whole with the hosts of the Gateways below it.
+/// Replaces each wildcard that no Gateway serves as a whole with the Gateways' hosts that it covers.
+///
+/// For example, `*.example.com` becomes `www.example.com` if the Gateway lists only that host.
 fn narrow_wildcards(wanted: BTreeSet<String>, parents: &[Parent<'_>]) -> BTreeSet<String> {
     let narrow = |host: String| {
         let suffix = host.strip_prefix('*').filter(|_| !parents.iter().any(|parent| parent.serves(&host)));

@@ -1,8 +1,14 @@
-//! The adapter of Karmada.
+//! Derives DNS names and their addresses from the objects of Karmada's control plane.
+//!
+//! Karmada copies a *template*, such as a Service, to member clusters. The template's *binding* (ResourceBinding) lists
+//! those clusters, its *placement*, and the status in each. In this file, *workload* also has Karmada's sense: a
+//! Deployment or a `StatefulSet`. An *export* is what one object contributes to a record in one cluster, mainly its
+//! addresses and its count of ready endpoints.
 //!
 //! The binding of a Service or an Ingress gives its placement and its addresses. Its `health` says only that an address
-//! exists, so readiness comes from the slices in the member or, where those cannot be read, from the ready replicas in
-//! the bindings of the workloads that the Service selects. An Ingress host is as ready as the Services behind it.
+//! exists, so readiness comes from the EndpointSlices in the member or, where those cannot be read, from the ready
+//! replicas in the bindings of the workloads that the Service selects. An Ingress host is as ready as the Services
+//! behind it.
 
 use std::sync::{Arc, LazyLock};
 
@@ -16,7 +22,7 @@ use mcdns_model::{
 use super::view::View;
 use crate::store::stale_kinds;
 
-/// The parent of all templates of workloads in a namespace.
+/// The empty name, under which all workload templates of a namespace are indexed, so that one lookup finds them.
 static ALL_WORKLOADS: LazyLock<Arc<str>> = LazyLock::new(Arc::default);
 /// The kinds of workloads whose replicas are counted.
 const WORKLOADS: [ResourceKind; 2] = [ResourceKind::KarmadaDeployment, ResourceKind::KarmadaStatefulSet];
@@ -59,7 +65,7 @@ pub(super) fn derive(view: &mut View<'_>, fact: &KarmadaFact) {
     }
 }
 
-/// Applies Karmada's placement to the exports of an adapter, whatever their source. Ready replicas stand in for slices
+/// Applies Karmada's placement to the exports of one object, whatever their source. Ready replicas stand in for slices
 /// that are unread or stale.
 pub(super) fn restrict(view: &mut View<'_>) {
     let mut exports = std::mem::take(&mut view.output.exports);
@@ -161,8 +167,8 @@ impl<'a> Bound<'a> {
         (sum.ready > 0 || !(counts.is_empty() || counts.contains(&None))).then_some(sum)
     }
 
-    /// Whether the template is placed in a cluster, but none of the workloads behind it is. The Pods of a workload
-    /// outlive its eviction task, so the task alone does not show that they are leaving.
+    /// Whether the template is placed in a cluster, but none of the workloads behind it is. Karmada's eviction task for
+    /// a workload can end before its Pods do, so this checks the placement and not the task.
     fn lacks_workloads(&self, cluster: &ClusterName) -> bool {
         let is_elsewhere = |Backend { workloads, .. }: &Backend<'_>| {
             !workloads.is_empty() && !workloads.iter().any(|binding| binding.placed.contains(cluster))

@@ -1,4 +1,7 @@
-//! The adapter of KubeFed.
+//! Derives DNS names and their addresses from record objects and the other objects of KubeFed.
+//!
+//! A *claim* is the names that a record asks for, and an *export* is its addresses and endpoint count in one member. A
+//! *placement* is the clusters that it is meant to run in.
 //!
 //! | Objects | Result |
 //! |---|---|
@@ -42,7 +45,8 @@ pub(super) struct Objects<'a> {
     placement: Option<&'a Object>,
     status: Option<&'a Object>,
     members: Members<'a>,
-    /// What reports say in place of `members`.
+    /// What sites have reported about the members that this server does not read itself. It replaces their part of
+    /// `members`.
     backends: &'a BTreeMap<ClusterName, Arc<Backend>>,
 }
 
@@ -144,7 +148,7 @@ impl<'a> Objects<'a> {
         Some(Export { endpoints, allows_unready, ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..]) })
     }
 
-    /// Counts the ready endpoints behind each host of an ingress record, and adds their Services to `services`.
+    /// Counts the ready endpoints behind each host name of an IngressDNSRecord, and adds their Services to `services`.
     pub(super) fn ready_by_host(
         self,
         model: &Model,
@@ -217,7 +221,7 @@ impl<'a> Objects<'a> {
         }
     }
 
-    /// The members that hold any of the objects.
+    /// The members that have any of the objects.
     pub(super) fn clusters(self) -> BTreeSet<&'a ClusterName> {
         match self.members {
             Members::Services(shards) => shards.keys().chain(self.backends.keys()).collect(),

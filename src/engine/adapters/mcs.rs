@@ -1,4 +1,7 @@
-//! The adapters of the MCS API.
+//! Derives DNS names from the objects of the Multi-Cluster Services (MCS) API.
+//!
+//! A ServiceExport gives its Service global, region and availability-zone names. A ServiceImport gives records in the
+//! zone of `sources.clusterSet`.
 
 mod imported;
 mod zone;

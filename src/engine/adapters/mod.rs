@@ -1,4 +1,8 @@
-//! Turns the resources of each system into claims for names, and into the exports of one workload in one cluster.
+//! Turns the objects of each supported system, such as KubeFed or Istio, into one common form, so that later stages
+//! treat all sources alike.
+//!
+//! The code for one system is an *adapter*. It produces *claims*, the DNS names that a workload asks for, and
+//! *exports*, the workload's addresses and endpoint count in one cluster.
 //!
 //! ```text
 //!   record objects, Services, Ingresses ──► kubefed ─────── on demand ──┐
@@ -93,7 +97,8 @@ fn carry_over(new: &Resource, previous: &Resource, now: Option<Timestamp>) -> Op
     }
 }
 
-/// Returns the name under which [`View::children`](view::View::children) finds a resource, in its own namespace.
+/// Returns the name under which [`View::children`](view::View::children) finds a resource, in its own namespace. For
+/// example, an EndpointSlice is found under the name of its Service.
 fn parent(fact: &Resource) -> Option<std::sync::Arc<str>> {
     match fact {
         Resource::Karmada(fact) => karmada::parent(fact).cloned(),

@@ -1,4 +1,7 @@
-//! The adapter of Nacos. A service is the workload `Service TARGET-NAMESPACE/LABEL`.
+//! Derives DNS names and their addresses from the services in a Nacos registry.
+//!
+//! A Nacos service is treated like a Kubernetes Service. Its namespace is the `targetNamespace` that the settings give
+//! its group, and its name is the Nacos name converted to a DNS label.
 
 use std::collections::BTreeMap;
 

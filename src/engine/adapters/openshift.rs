@@ -1,4 +1,6 @@
-//! The adapter of OpenShift. Each host of a Route leads to the first router that has admitted it and has an address.
+//! Derives DNS names and their addresses from OpenShift Routes.
+//!
+//! Each host name (*host*) of a Route leads to the first router that has admitted it and has an address.
 
 use mcdns_model::{
     NamespacedName, Timestamp,
@@ -25,13 +27,15 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
         choose(view, route, &mut routers);
     }
     let mut template = Served { backends: view.count(&route.backends), ..Served::default() };
-    // The Routes that share a host can list their routers in different orders.
+    // The Routes that share a host can list their routers in different orders. Noting all routers shows that such
+    // Routes are behind the same load balancers.
     template.forwarding.load_balancers.extend(targets(admitting().flat_map(|router| &router.target)));
-    // The Routes that are generated from one Ingress have different names in each cluster.
+    // The Routes that are generated from one Ingress have different names in each cluster. Their Ingress serves as a
+    // common Gateway, so that they share the host.
     let ingress =
         route.ingress.iter().map(|name| NamespacedName::new(&view.key.namespace, &format!("openshift:{name}")));
     template.forwarding.gateways.extend(ingress);
-    // One export for each router: the engine uses the first that has addresses in a view.
+    // Each router is offered as an alternative, and the engine uses the first that has addresses in a view.
     let mut hosts = Vec::new();
     for router in routers {
         let mut names = annotated.clone();
@@ -48,7 +52,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
     view.export_route(SourceKind::OpenShiftRoutes, object, "spec.host", hosts);
 }
 
-/// Keeps only the annotated router, or else reports the choice among several.
+/// Keeps only the router that the Route's annotation names. Without that annotation, reports if the routers have
+/// different addresses.
 fn choose(view: &mut View<'_>, route: &OpenShiftRoute, routers: &mut Vec<&RouterVerdict>) {
     let Some(&first) = routers.first() else { return };
     if let Some(wanted) = &route.router {

@@ -1,6 +1,11 @@
-//! Checks the proxy behind each address of a route or an Ingress, however that address was found.
+//! Checks whether the proxy behind each address of a route or an Ingress has ready Pods.
 //!
-//! Services can share an address, as all load balancers of k3s do. So a proxy also needs one of the route's ports.
+//! A cluster cannot serve a route if its ingress controller or gateway is down, even if the backends are ready. The
+//! proxy is found through the Service that has the address. The result is added to the route's *exports*, which have
+//! its addresses for one host name in one cluster.
+//!
+//! Services can share an address, as all load balancers of k3s do. So a Service counts as the proxy only if it also has
+//! one of the route's ports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,12 +21,12 @@ use mcdns_model::{
 
 use super::{references::Reference, view::View};
 
-/// What one run of an adapter has found out about proxies.
+/// A cache of the proxies that were found while one object is processed.
 #[derive(Default)]
 pub(super) struct KnownProxies {
     /// The results of [`View::proxy_at`], by its arguments.
     by_address: BTreeMap<(Arc<str>, bool, Vec<u32>), Path>,
-    /// The last result of [`View::find_proxies`]. Most hosts of an object have the same one.
+    /// The last result of [`View::find_proxies`]. Most host names of an object have the same one.
     last: Option<(ProxyQuery, Path)>,
 }
 
@@ -84,7 +89,7 @@ impl View<'_> {
             for text in item.texts() {
                 all.is_internal &= look_up(text, is_in_status, &mut found);
             }
-            // An annotated target leads to the addresses in the status.
+            // An annotated target that no Service has is assumed to forward to the addresses in the status.
             if found.hops.is_empty() && !is_in_status {
                 for text in load_balancers.iter().flat_map(LoadBalancerItem::texts) {
                     look_up(text, true, &mut found);

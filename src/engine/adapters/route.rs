@@ -1,4 +1,7 @@
-//! What the adapters of all routes share, so that backends and annotations mean the same for each kind.
+//! The code that all kinds of routes share, so that backends and annotations mean the same for each kind.
+//!
+//! A route of the Gateway API, Istio, OpenShift or Traefik gets one *export* for each host name (*host*): its addresses
+//! and its count of ready endpoints in its cluster.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
-//! Reads the EndpointSlices of Services.
+//! Counts the ready endpoints of Services for discovery, from their EndpointSlices.
+//!
+//! `View` is the context in which names are derived from one object, "the object" below. It is not a split-horizon
+//! view.
 
 use mcdns_model::{
     NamespacedName, Resource, ResourceKind, Scope,

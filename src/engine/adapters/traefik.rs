@@ -1,4 +1,6 @@
-//! The adapter of Traefik. An IngressRoute has no status, so its addresses come from an annotation.
+//! Derives DNS names and their addresses from the IngressRoute objects of Traefik.
+//!
+//! An IngressRoute has no status, so its addresses come from an annotation.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +69,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     view.export_route(SourceKind::Traefik, object, FIELD, served);
 }
 
-/// Collects the rules of the child routes of the adapter's route, at any depth.
+/// Collects the rules of the children of the route that is being processed, at any depth.
 fn children(view: &mut View<'_>) -> RuleTable {
     let mut table = RuleTable::default();
     let mut seen = BTreeSet::from([view.name()]);

@@ -1,4 +1,8 @@
-//! What an adapter reads and produces.
+//! The interface through which an adapter reads objects and returns its results.
+//!
+//! An *adapter* is the function that derives DNS names and their addresses from one kind of object, such as an
+//! HTTPRoute. Every read is recorded, so that the adapter runs again when one of its inputs changes. Its main results
+//! are *exports*: the addresses and endpoint count that the object contributes to a record in one cluster.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -29,14 +33,14 @@ pub(super) enum Dependency {
     ProxySlices(Scope, NamespacedName),
 }
 
-/// The names of facts by their [`Dependency::Children`].
+/// The names of the objects in each [`Dependency::Children`] group, such as the EndpointSlices of one Service.
 pub(super) type Children = BTreeMap<Dependency, SmallSet<Arc<str>>>;
 
 /// The result of one run of an adapter.
 #[derive(Debug, Default)]
 pub(super) struct Output {
     pub(super) exports: Vec<(RecordId, Export)>,
-    /// The object of each export, if other sites have contributed any.
+    /// For each export, the object that it comes from. Empty unless exports of other sites have been merged in.
     pub(super) objects: Vec<Arc<Object>>,
     pub(super) client_policies: Vec<(RecordId, ClusterName, ClientPolicy)>,
     /// Names in the zone of `sources.clusterSet`.
@@ -73,17 +77,17 @@ impl<'a> View<'a> {
         WorkloadRef { kind, name: self.name() }
     }
 
-    /// The member that holds the object.
+    /// The member that the object is in.
     pub(super) fn member(&self) -> Option<&'a ClusterName> {
         if let Scope::Member(cluster) = &self.key.scope { Some(cluster) } else { None }
     }
 
-    /// Reads one fact.
+    /// Reads the content of one object.
     pub(super) fn get(&mut self, kind: ResourceKind, scope: &Scope, name: &NamespacedName) -> Option<&'a Resource> {
         Some(&self.get_object(kind, scope, name)?.resource)
     }
 
-    /// Reads one fact with its metadata.
+    /// Reads one object with its metadata.
     pub(super) fn get_object(
         &mut self,
         kind: ResourceKind,
@@ -94,7 +98,7 @@ impl<'a> View<'a> {
         Some(self.model.resource(kind, scope, name)?.0)
     }
 
-    /// Reads the facts that belong to `parent`, such as the slices of a Service.
+    /// Reads the objects that belong to `parent`, such as the slices of a Service.
     pub(super) fn children(&mut self, kind: ResourceKind, scope: &Scope, parent: &NamespacedName) -> Vec<&'a Resource> {
         let dependency = Dependency::Children(kind, scope.clone(), parent.clone());
         let names = self.children.get(&dependency).into_iter().flatten();
@@ -103,7 +107,7 @@ impl<'a> View<'a> {
         names.filter_map(|name| Some(self.model.resource(kind, scope, &name)?.1)).collect()
     }
 
-    /// Reads all facts of a kind in one cluster. The adapter then runs again whenever any of them changes.
+    /// Reads all objects of a kind in one cluster. The adapter then runs again whenever any of them changes.
     pub(super) fn all(&mut self, kind: ResourceKind, scope: &Scope) -> Vec<(&'a NamespacedName, &'a Resource)> {
         self.output.dependencies.push(Dependency::All(kind, scope.clone()));
         self.model.objects_of_kind(kind, scope).map(|(name, object)| (name, &object.resource)).collect()
@@ -151,7 +155,7 @@ impl<'a> View<'a> {
         slices.iter().map(|slice| slice.ready > 0).max()
     }
 
-    /// Reads the inventory entry of a cluster.
+    /// Reads the object that lists a cluster, such as its KubeFedCluster.
     pub(super) fn cluster(&mut self, name: &ClusterName) -> Option<&'a ClusterFact> {
         self.output.dependencies.push(Dependency::Cluster(name.clone()));
         let entry = self.model.cluster_entry(&self.engine_options.system_namespace, name)?;
@@ -168,12 +172,12 @@ impl<'a> View<'a> {
         is_running
     }
 
-    /// Contributes to the three-level names of a workload.
+    /// Contributes to the global, region and availability-zone names of a workload.
     pub(super) fn export(&mut self, workload: &WorkloadRef, export: Export) {
         self.output.exports.push((RecordId::of_workload(workload, None), export));
     }
 
-    /// Contributes to one host of a workload. The engine validates the host.
+    /// Contributes to one host name of a workload. The engine validates the name later.
     pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, mut export: Export) {
         self.lists.share(&mut export);
         self.output.exports.push((RecordId::of_workload(workload, Some(&normal_host(host))), export));

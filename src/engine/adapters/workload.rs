@@ -1,4 +1,8 @@
-//! The results of the adapters for one record. Later stages see nothing else of its source.
+//! Gives later stages one interface to a record, whether it comes from a record object or from discovery.
+//!
+//! A record has a *claim*, the DNS names that it asks for, and *exports*, its addresses and endpoint count in each
+//! cluster. Discovered exports are *stored* in the model, while those of a record object are derived on demand. A
+//! *shared host* is a host name that several records serve together.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,7 +16,7 @@ use crate::store::{Discovered, Exported, Lookup, SharedHost, ViewedModel};
 
 const DISCOVERED: ClaimRules = ClaimRules {
     yields: true,
-    // Otherwise any namespace of any member could publish any name.
+    // Without the need for a Domain, any namespace of any member could publish any name.
     needs_domain: true,
     // Ingresses and routes often divide the paths of one host among them.
     shares_names: true,
@@ -41,7 +45,7 @@ impl<'a> ViewedModel<'a> {
         objects.map(Adapter::KubeFed).chain(discovered).filter_map(move |adapter| self.admit(adapter))
     }
 
-    /// Returns the shared host that a record is a member of.
+    /// Returns the shared host that a record helps to serve.
     pub(crate) fn shared_host_of(self, id: &RecordId) -> Option<&'a SharedHost> {
         self.shared_hosts.get(id.host()?).filter(|shared| shared.members.contains_key(id))
     }
@@ -140,12 +144,13 @@ impl<'a> Workload<'a> {
         })
     }
 
-    /// Returns the placement. A workload without one is placed everywhere.
+    /// Returns the clusters that the workload is meant to run in; `None` stands for all.
     pub(crate) fn placement(self) -> Option<Placement<'a>> {
         self.objects()?.placement()
     }
 
-    /// Returns the export that counts in a cluster or a pool, with its previous load balancer while that is kept.
+    /// Returns the export that counts in a cluster or a pool. While a new load balancer does not resolve yet, the
+    /// export may still have the previous one.
     pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
         let mut found = self.written_export_in(cluster);
         let kept = self.model.kept_load_balancers;
@@ -255,7 +260,8 @@ impl<'a> Workload<'a> {
         (!exports.is_empty()).then(|| exports.join("; "))
     }
 
-    /// Returns the addresses that the host reports by cluster. They stand in for clusters that are not read.
+    /// Returns the addresses by cluster from a status in the host cluster, such as a FederatedServiceStatus. They stand
+    /// in for clusters that are not read.
     pub(crate) fn reported(self) -> &'a [(ClusterName, Vec<LoadBalancerItem>)] {
         self.objects().map_or(&[], Objects::reported)
     }

@@ -1,4 +1,8 @@
-//! The released methods of the engine.
+//! Methods of `Engine` that earlier versions of mcdns have published, kept so that programs that use them still
+//! compile.
+//!
+//! Such methods and types are called *released* here. Each method calls the successor that its comment names, and
+//! converts arguments and results between the released and the current types. New code calls the successor.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,7 +49,7 @@ impl Engine {
         self.unsettled_names()
     }
 
-    /// Returns the names that may get addresses once a resolver answers.
+    /// Returns the names that may get addresses once the host name of a load balancer has been resolved.
     pub fn unsettled_names(&self) -> Arc<WaitingNames> {
         let names: BTreeSet<OwnerName> = self.released_view().unresolved_names().expand().collect();
         let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();

@@ -1,4 +1,7 @@
-//! The released types and methods that have successors. Only the `compat` modules of other crates use them.
+//! Types and methods that earlier versions of mcdns have published, and that have successors now.
+//!
+//! They are kept so that programs that use them still compile. Within mcdns, only the `compat` modules of other crates
+//! use them.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,7 @@
-//! The released interface of the store.
+//! The store of observed objects, with the types that earlier versions of mcdns have published. It is kept for
+//! compatibility.
+//!
+//! `Model` wraps the current store. An *observation* is the new version of one object, or its deletion.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,7 +12,7 @@ use mcdns_model::{
 
 use crate::store;
 
-/// All facts that a record depends on by its name; `S` is what one member holds for it.
+/// The objects that a record depends on because they have its namespace and name. `S` is the part in one member.
 #[derive(Debug, Clone)]
 pub struct RecordFacts<S> {
     /// The ServiceDNSRecord or IngressDNSRecord.
@@ -19,7 +22,7 @@ pub struct RecordFacts<S> {
     /// Load balancers as the host knows them: the FederatedServiceStatus, or for an ingress the record's own status, on
     /// a server that observes no member.
     pub status: Option<Arc<Object>>,
-    /// What the members hold.
+    /// The objects in each member.
     pub shards: BTreeMap<ClusterName, S>,
 }
 
@@ -29,7 +32,7 @@ pub type ServiceFacts = RecordFacts<ServiceShard>;
 /// Facts of an ingress record: the Ingress in each member.
 pub type IngressFacts = RecordFacts<Arc<Object>>;
 
-/// What one member holds of a service.
+/// The objects of a service in one member.
 #[derive(Debug, Clone, Default)]
 pub struct ServiceShard {
     /// The Service.
@@ -45,11 +48,11 @@ pub struct ServiceShard {
 pub enum Touched {
     /// A Domain: zones may come, go or change.
     Domain(NamespacedName),
-    /// A cluster's condition, locality, labels or observation.
+    /// A cluster's condition, locality or labels, or whether its objects are read.
     Cluster(ClusterName),
     /// One record, or an object that it depends on.
     Record(RecordKey),
-    /// Foreign RRsets, or an [`Extension`](mcdns_model::compat::Extension).
+    /// A DNSEndpoint, or an [`Extension`](mcdns_model::compat::Extension).
     Foreign(NamespacedName),
     /// The addresses of a host name.
     HostName(Arc<str>),
@@ -66,7 +69,7 @@ impl<S> Default for RecordFacts<S> {
 pub struct Model(store::Model);
 
 impl Model {
-    /// Applies one observation, and returns what it touches; `None` if it changes nothing.
+    /// Applies one observation, and returns what must be recomputed; `None` if it changes nothing.
     pub fn apply(&mut self, observation: &Observation) -> Option<Touched> {
         let key = &observation.key;
         Some(match self.0.apply(&observation.into())? {

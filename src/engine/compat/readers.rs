@@ -1,4 +1,7 @@
-//! The released methods that read the engine. Each delegates to the part of the engine that implements it.
+//! Read-only methods of `Engine` that earlier versions of mcdns have published, kept so that programs that use them
+//! still compile.
+//!
+//! Each delegates to the part of the engine that implements it now. New code calls that part directly.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +34,8 @@ use crate::{
 };
 
 impl Engine {
-    /// Returns what the released methods read: the union of all addresses, even if split-horizon views are configured.
+    /// Returns what the methods in `compat` read: the union of all addresses, even if split-horizon views are
+    /// configured.
     pub(super) fn released_view(&self) -> ServedView<'_> {
         ServedView(self.inspect())
     }

@@ -1,4 +1,7 @@
-//! The released forms of what the engine returns.
+//! The engine's results in the form that earlier versions of mcdns have published, with conversions from and to the
+//! current types.
+//!
+//! They are kept so that programs that use them still compile.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +19,7 @@ use mcdns_model::{
 
 use crate::{Causes, Holds, NameChange, NameSet, RecordCondition, TrafficEvent, ZoneDigests};
 
-/// The result of applying observations.
+/// The result of applying *observations*: new versions of objects, and deletions.
 #[derive(Debug, Default)]
 pub struct Update {
     /// What changes in the answers; already applied to [`Engine::snapshot`](crate::Engine::snapshot).
@@ -51,13 +54,13 @@ pub struct ClusterState {
     pub object: Arc<Object>,
     /// Its health, as the host reports it.
     pub health: Health,
-    /// How steering treats its targets.
+    /// Whether its targets are used in answers: normally, only for a grace period, or not at all.
     pub standing: Participation,
     /// Whether the cluster is taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Where it is.
     pub locality: Locality,
-    /// True if the member cluster itself is observed.
+    /// Whether the objects in the member have been read.
     pub observed: bool,
 }
 
@@ -70,7 +73,7 @@ pub struct TrafficChanges {
     pub policies: BTreeSet<NamespacedName>,
     /// Drains whose [`Engine::drain_report`](crate::Engine::drain_report) may differ.
     pub drains: BTreeSet<Arc<str>>,
-    /// The latest change of active tiers of each record, in this server's view.
+    /// The latest change of active tiers of each record, according to this server's health checks.
     pub events: BTreeMap<RecordKey, TrafficEvent>,
     /// Whether the networks or the location of a member may differ.
     pub networks: bool,
@@ -89,7 +92,7 @@ pub struct DrainReport {
     pub status: Option<DrainStatus>,
     /// The conditions `Accepted` and `Drained`.
     pub conditions: Vec<RecordCondition>,
-    /// The records that are in the cluster.
+    /// The records that are in the drained cluster, each with the effect of the drain on it.
     pub records: Vec<(RecordKey, DrainEffect)>,
 }
 
@@ -100,13 +103,13 @@ pub struct PolicyReport {
     pub policy: Arc<TrafficPolicy>,
     /// Its object, for the generation, the UID and the origin.
     pub object: Arc<Object>,
-    /// This server's views of the records that it governs.
+    /// The health of the records that the policy governs, according to this server.
     pub status: PolicyStatus,
     /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`.
     pub conditions: Vec<RecordCondition>,
 }
 
-/// Names that may have addresses once a resolver answers.
+/// Names that may have addresses once the host name of a load balancer has been resolved.
 #[derive(Debug, Default)]
 pub struct WaitingNames {
     /// All of them.

@@ -1,4 +1,6 @@
-//! The released form of a simulation.
+//! Simulations of failures and drains, with the types and methods that earlier versions of mcdns have published.
+//!
+//! They are kept so that programs that use them still compile, and convert the results of the current simulator.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -67,7 +69,7 @@ impl From<crate::Simulation> for Simulation {
 }
 
 impl Simulator {
-    /// Returns what a scenario does. Only a failure can name an unknown location.
+    /// Returns what a scenario does. The only error is a `Scenario::Fail` that names an unknown cluster or region.
     pub fn run(self, scenario: &Scenario) -> Result<Simulation, UnknownLocation> {
         self.simulate(scenario, Duration::ZERO).map(Into::into)
     }

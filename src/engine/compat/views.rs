@@ -1,4 +1,5 @@
-//! The arguments with which released functions select a view.
+//! Lets functions from earlier versions of mcdns accept either a whole engine or one of its views, so that their
+//! callers still compile.
 
 use std::ops::Deref;
 

@@ -1,5 +1,7 @@
 //! Keeps the last load balancer addresses for the grace period when the status of an object becomes empty.
 //!
+//! An *observation* is a new version of an object, as a source has read it. One with an empty status is postponed.
+//!
 //! This applies to a discovered Service, a Karmada binding, and the Ingress of an IngressDNSRecord. Controllers clear
 //! the status when they restart, and when they replace a load balancer.
 //!
@@ -16,7 +18,7 @@ use mcdns_model::{
 use super::Facts;
 use crate::adapters::status_cleared;
 
-/// The postponed observations, each with the time when the status became empty.
+/// The new versions of objects that wait for the grace period to end, each with the time when its status became empty.
 pub(super) type ClearedStatuses = BTreeMap<ObjectKey, (Timestamp, Observation)>;
 
 impl Facts {

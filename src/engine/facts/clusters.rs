@@ -1,4 +1,7 @@
 //! The health and locality of each cluster, and the regions and availability zones that the clusters are in.
+//!
+//! A cluster's *inventory entry* is the object that lists it: a KubeFedCluster, or its equivalent in a system such as
+//! Karmada or Argo CD.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -22,13 +25,13 @@ pub struct ClusterState {
     pub object: Arc<Object>,
     /// Its health, as the host reports it.
     pub health: Health,
-    /// How steering treats its targets.
+    /// Whether its targets are used in answers: normally, only for a grace period, or not at all.
     pub participation: Participation,
     /// Taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Its region and availability zones.
     pub locality: Locality,
-    /// True if the member cluster itself is observed.
+    /// Whether the objects in the member have been read, by this server or by one whose report it uses.
     pub observed: bool,
     /// The linked site whose data is used for this cluster, if any.
     pub site: Option<SiteName>,
@@ -61,7 +64,8 @@ impl ClusterState {
         }
     }
 
-    /// Whether a placement includes this cluster. A workload without a placement is placed everywhere.
+    /// Whether a placement, the set of clusters that a workload is meant to run in, includes this cluster. A workload
+    /// without a placement is placed everywhere.
     pub(crate) fn is_placed(&self, name: &str, placement: Option<&Placement<'_>>) -> bool {
         placement.is_none_or(|placement| placement.clusters.includes(name, &self.fact().labels))
     }

@@ -59,7 +59,8 @@ impl Facts {
         (fact.inventory.is_none() && object.origin.is_none()).then_some(fact.cordoned)
     }
 
-    /// Restores local cordons before the first observation, so that no answer is ever computed without them.
+    /// Restores the cordons requested at this replica before any object is read, so that no answer is ever computed
+    /// without them.
     pub(crate) fn preset_cordons(&mut self, cordons: BTreeMap<ClusterName, bool>) {
         self.clusters.asked_cordons = cordons;
     }

@@ -1,4 +1,7 @@
 //! Tracks which ServiceImports of `sources.clusterSet` have been read, and which have changed.
+//!
+//! With that setting, mcdns serves a zone of the Multi-Cluster Services API. Clients in a member get the names of that
+//! member's ServiceImports, and all other clients get those of the *default cluster*, which the setting names.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,7 +42,7 @@ impl Facts {
         std::mem::replace(&mut self.has_default_imports, is_read) != is_read
     }
 
-    /// Takes the changes of imports since the last update.
+    /// Takes the changes of imports since the last update. With `all`, every name counts as changed.
     pub(crate) fn take_changed_imports(&mut self, all: bool, views: &[Arc<View>]) -> ChangedImports {
         if all {
             self.discovery.imports.change_all();

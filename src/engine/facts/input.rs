@@ -1,4 +1,8 @@
-//! Applies observations, settings and the time to the facts, and returns what must be recomputed.
+//! Applies changed objects, settings and the time to `Facts`, the engine's inputs, and returns what must be recomputed.
+//!
+//! An *observation* is the new version of one object, or its deletion. It *touches* whatever must be recomputed because
+//! of it, such as a record or a cluster. An *adapter* is the function that derives DNS names and their addresses from
+//! one kind of object, such as an HTTPRoute.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -98,7 +102,7 @@ impl Facts {
         changed
     }
 
-    /// Marks items for recomputation in the next step.
+    /// Marks records, clusters or Domains for recomputation with the next batch of observations.
     pub(crate) fn stage(&mut self, touched: impl IntoIterator<Item = Touched>) {
         self.staged.extend(touched);
     }
@@ -138,7 +142,7 @@ impl Facts {
         self.clusters.last_localities = last_localities;
     }
 
-    /// Takes the objects whose entries in the site report may have changed.
+    /// Takes the objects for which this site may have to report something new to its replicas and to linked sites.
     pub(crate) fn take_changed_exporters(&mut self) -> BTreeSet<ObjectKey> {
         std::mem::take(&mut self.discovery.changed_exporters)
     }

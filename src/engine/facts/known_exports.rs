@@ -1,7 +1,8 @@
-//! Decides in which clusters the ServiceExports of ErieCanal and FSM are known.
+//! Decides in which clusters all ServiceExports of ErieCanal and FSM (Flomesh Service Mesh) are known.
 //!
-//! If a Service is deleted before its export, the imports in other clusters list it for ever. Imports therefore count
-//! only for clusters whose exports are not known.
+//! In these systems, a ServiceExport in one cluster produces a ServiceImport in the others, and mcdns can learn the
+//! exporting cluster's address from either. But if a Service is deleted before its ServiceExport, the ServiceImports
+//! list it for ever. They therefore count only for exporting clusters whose ServiceExports are not known.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use super::Facts;
 use crate::store::Touched;
 
 impl Facts {
-    /// Whether this site knows all exports of one of its clusters, and the gateway that serves them.
+    /// Whether this site knows all ServiceExports of one of its clusters, and the gateway that serves them.
     pub(super) fn knows_own_exports(&self, name: &ClusterName) -> bool {
         let model = &self.model;
         let reported = &self.model.reported;
@@ -34,14 +35,15 @@ impl Facts {
             _ if cluster.inventory == Some(Inventory::Flomesh) || cluster.is_partly_read => false,
             Some(ListState::Current) => true,
             Some(ListState::Unread) => false,
-            // A list that was added after the start is stale even if it has never been read.
+            // A watch that was added after the start counts as stale even if it has never listed its objects, so the
+            // site's stored report decides.
             Some(ListState::Stale) | None => in_report.unwrap_or(true),
         };
         is_listed && member.observed && model.contains(&ObjectKey::host(ResourceKind::FlomeshGateway, "", name))
     }
 
-    /// Updates `known_exports` for the touched clusters. The exports of a cluster count as known if the site whose data
-    /// is used for that cluster knows them.
+    /// Updates `known_exports` for the clusters that have changed. The ServiceExports of a cluster count as known if
+    /// the site whose data is used for that cluster knows them.
     pub(super) fn review_known_exports(&mut self, touched: &BTreeSet<Touched>) {
         for one in touched {
             let Touched::Cluster(name) = one else { continue };

@@ -1,4 +1,7 @@
-//! The engine's inputs: stored objects, the exports that adapters derive from them, clusters, and site reports.
+//! `Facts` has the engine's inputs: the stored objects, the workloads discovered in them, the state of each cluster,
+//! and what sites have reported.
+//!
+//! This file defines the type and its lookups, and `input.rs` changes it.
 
 mod cleared;
 mod clusters;
@@ -50,7 +53,8 @@ pub struct Facts {
     has_default_imports: bool,
     /// The time of the last input; `None` without a clock.
     now: Option<Timestamp>,
-    /// What inputs other than observations have touched since the last step.
+    /// What must be recomputed with the next batch of objects because another input has changed, such as a site's
+    /// report.
     staged: BTreeSet<Touched>,
     /// The size of the large indexes when they were last repacked.
     packed_size: usize,
@@ -76,7 +80,7 @@ impl Facts {
     /// Copies the objects and cordons for a simulation: those that `records` need, or all.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
         let mut model = records.map_or_else(|| self.model.clone(), |records| self.model.subset(records));
-        // A simulation changes the entries of clusters, so they must not come from a report.
+        // A simulation edits the objects that describe clusters, so those from reports are turned into local objects.
         let namespace = &self.options.system_namespace;
         let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
         model.clusters = self.model.cluster_entries(namespace).into_iter().map(entry).collect();
@@ -171,7 +175,7 @@ impl Facts {
         }
     }
 
-    /// Returns an attached or a discovered resource of the host as last observed.
+    /// Returns a resource of the host that modifies others, such as a TrafficPolicy, or that is read for discovery.
     pub fn host_resource(&self, kind: ResourceKind, name: &NamespacedName) -> Option<&Resource> {
         Some(self.model.resource(kind, &Scope::Host, name)?.1)
     }
@@ -197,7 +201,8 @@ impl Facts {
         })
     }
 
-    /// Returns the discovered workloads that are known only by their DNSEndpoints, because no member was read.
+    /// Returns the discovered workloads that are known only by the DNSEndpoints that mcdns wrote for them earlier,
+    /// because no member was read.
     pub fn unread_workloads(&self) -> impl Iterator<Item = WorkloadRef> {
         self.model.stand_ins().map(|(workload, _)| workload)
     }

@@ -1,4 +1,9 @@
-//! Adds the clusters of linked sites to the facts. The caller decides which site's data is used for each cluster.
+//! Adds the clusters of linked sites to the engine's inputs. The caller decides which site's data is used for each
+//! cluster.
+//!
+//! Each site writes a *report* of what it has read, with an *entry* for each cluster and for each object that
+//! contributes addresses. An *inventory* is a source of clusters, such as the KubeFedClusters or Karmada. A *list* is
+//! all objects of one kind in one cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +25,7 @@ use crate::{
 /// The data that this site has about one of its own clusters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnReading {
-    /// The cluster's inventory entry, in the form that the site report has.
+    /// The object that lists the cluster, such as its KubeFedCluster, in the form that the site report has.
     pub object: Arc<Object>,
     /// Whether its Services have ever been listed.
     pub is_observed: bool,
@@ -29,8 +34,8 @@ pub struct OwnReading {
 }
 
 impl Facts {
-    /// Sets what other sites contribute, and the entries that have changed. That takes effect with the next
-    /// observations.
+    /// Sets what other sites contribute, and the entries that have changed. That takes effect with the next batch of
+    /// changed objects.
     pub(crate) fn set_remote(
         &mut self,
         remote: Remote,
@@ -60,7 +65,7 @@ impl Facts {
             self.invalidate_own_entries(|key| key.kind == ResourceKind::NacosService);
         }
         if before.servers != remote.servers {
-            // Touching any Domain rebuilds all zones, so a placeholder name is enough.
+            // Marking any Domain as changed rebuilds all zones, so a placeholder name is enough.
             self.staged.insert(Touched::Domain(NamespacedName::new("", "")));
         }
 

@@ -1,4 +1,10 @@
-//! Builds the entries of the site report, and uses the report in place of lists that this server has not read.
+//! Builds the content of this site's report, and uses the stored report in place of objects that this server has not
+//! read.
+//!
+//! The leader stores what it has read of the members in a *report*, for the servers and commands that cannot read them,
+//! such as a replica that starts while a member is down. The report has an *entry* for each cluster, and for each
+//! object that contributes addresses. A *list* is all objects of one kind in one cluster, and a server takes each list
+//! either from its own reading or from the report. An *inventory* is a list of clusters, such as the KubeFedClusters.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,7 +18,8 @@ use super::Facts;
 use crate::store::Touched;
 
 impl Facts {
-    /// Sets which lists are taken from the report. That takes effect with the next observations, in one update.
+    /// Sets which lists are taken from the report. That takes effect with the next batch of changed objects, in one
+    /// update.
     pub(crate) fn substitute(&mut self, Substitution { report, lists, unknown, states, link }: Substitution) {
         let was_own = self.own_record_lists();
         let namespace = self.options.system_namespace.clone();
@@ -49,7 +56,7 @@ impl Facts {
         lists.filter(|list| !self.model.reported.lists.contains(list)).cloned().collect()
     }
 
-    /// Marks the matching objects of this site as stale, so that the next update recomputes and reports them.
+    /// Makes the next update recompute and report the matching objects of this site.
     pub(super) fn invalidate_own_entries(&mut self, is_wanted: impl Fn(&ObjectKey) -> bool) {
         let keys = self.discovery.exporters().cloned().chain(self.model.own_entry_keys());
         for key in keys.filter(is_wanted).collect::<Vec<_>>() {
@@ -71,7 +78,8 @@ impl Facts {
         !self.model.reported.clusters.is_empty()
     }
 
-    /// Returns the Domain of the three-level names of workloads; empty if there is none.
+    /// Returns the Domain in which discovered Services get their global, region and availability-zone names; empty if
+    /// there is none.
     pub fn discovery_domain(&self) -> &Arc<str> {
         self.discovery.domain()
     }
@@ -103,7 +111,8 @@ impl Facts {
         })
     }
 
-    /// Converts the inventory entry of one of this site's clusters to its form in the report.
+    /// Converts the object that lists one of this site's clusters, such as its KubeFedCluster, to its form in the
+    /// report.
     pub(super) fn as_reported(&self, name: &ClusterName, object: &Arc<Object>) -> Arc<Object> {
         let Resource::Cluster(fact) = &object.resource else { return Arc::clone(object) };
         let state = self.clusters.states.get(name).filter(|state| state.site.is_none());

@@ -1,7 +1,7 @@
-//! Applies a patch, or as much as possible of one that is refused.
+//! Applies a *patch*, a set of changes to zones, to the *snapshot* that queries are answered from.
 //!
-//! A refused patch is a bug in the engine. It must affect only the faulty name, so the rest of the patch is applied one
-//! name at a time.
+//! If the snapshot refuses a patch as invalid, that is a bug in the engine. The bug must affect only the faulty name,
+//! so the rest of the patch is applied one name at a time.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
-//! Runs each step in the union and in every view.
+//! Computes the names of every split-horizon view, by running each operation in all layers.
+//!
+//! A *layer* has the computed records and names of one view, and the *union* is the layer with the addresses of all
+//! views. A *step* applies one batch of changes: it recomputes the affected records, builds (*composes*) the content of
+//! their names, and patches each layer's snapshot, from which queries are answered.
 
 mod denied;
 mod holders;
@@ -51,7 +55,7 @@ pub(crate) struct Layers {
     holder_inputs: HolderInputs,
     exported_holders: NameHolders,
     exported_former_holders: FormerNameHolders,
-    /// The revision of the guard's holds in the last step.
+    /// The revision of the deletion guard's holds in the last step.
     holds_revision: u64,
     denying_edits: DenyingEdits,
 }
@@ -82,7 +86,7 @@ impl Layers {
         &self.union
     }
 
-    /// Whether any record depends on another name.
+    /// Whether any record has a target that mcdns itself serves.
     pub(crate) fn has_own_targets(&self) -> bool {
         !self.union.scope.own_targets.is_empty()
     }
@@ -117,7 +121,7 @@ impl Layers {
         self.all().flat_map(move |layer| layer.host_users.of(host))
     }
 
-    /// Returns the records that were computed as held, and whose objects have now returned.
+    /// Returns the records whose deletion was held when they were last computed, and whose objects have now returned.
     pub(crate) fn returned_records(&self, accepted: &[Observation], guard: GuardReader<'_>) -> Vec<RecordId> {
         let present = accepted.iter().filter(|one| one.object.is_some() && one.key.scope == Scope::Host);
         let was_held = |key: &RecordId| self.union.records.get(key).is_some_and(|state| state.claimant.is_held());
@@ -126,7 +130,8 @@ impl Layers {
     }
 
     /// Returns the earliest deadline in any layer. A deadline ends a wait for a resolver, the grace period of a
-    /// replaced load balancer, a former holder's right to return, or the finding about an edit of a Domain.
+    /// replaced load balancer, a namespace's right to take back a name that it has lost, or the finding about an edit
+    /// of a Domain.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.views
             .iter()
@@ -155,7 +160,7 @@ impl Layers {
         self.all_mut().for_each(|layer| layer.waits.shift(|time| time.0 = time.0.saturating_add(millis)));
         self.all_mut().for_each(|layer| layer.scope.replacements.shift(millis));
         self.denying_edits.shift(millis);
-        // Servers share the deadlines of former holders, so those are checked instead of moved.
+        // Servers share the deadlines for taking names back, so those are checked instead of moved.
         self.mark_recorded_due();
     }
 
@@ -199,7 +204,7 @@ impl Layers {
         self.dynamic.index(&self.union.scope.context(facts, traffic));
     }
 
-    /// Recomputes the records that depend on `touched` and `clusters`.
+    /// Recomputes the records that depend on the changed objects in `touched`, or on `clusters`.
     pub(crate) fn recompute(
         &mut self,
         facts: &Facts,

@@ -1,11 +1,13 @@
-//! Joins two routes or Ingresses for one host, where the *outer* one forwards to the proxy of the *inner* one.
+//! Joins two routes or Ingresses for one host name (*host*), where the *outer* one forwards to the proxy of the *inner*
+//! one.
 //!
 //! For example, an Ingress on a cloud load balancer may forward to the Service of a gateway, which has an HTTPRoute for
 //! the same host.
 //!
 //! The inner route gets the addresses of the outer route, so that both [share the host](super::sharing). The inner
-//! route's backends then count in place of the proxy's Pods. Only exports are read, so this also works for reported
-//! clusters.
+//! route's backends then count in place of the proxy's Pods. Only *exports* are read and changed: the addresses and
+//! backends that each route has in each cluster. So this also works for clusters that are known only from a site's
+//! report.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,7 +49,8 @@ impl Context<'_> {
             for cluster in inner.1.clusters.keys() {
                 let Some(own) = inner.1.in_cluster(cluster).map(|one| &one.export) else { continue };
                 let Some(path) = own.forwarding.as_ref().map(|one| &one.path) else { continue };
-                // A chain in another cluster also applies if the Service is deleted here, or an older release read it.
+                // The proxy may be unknown in this cluster, because its Service is deleted or an older version of mcdns
+                // has reported the route. A chain that was found in another cluster then applies here too.
                 let is_unknown = path.proxies.is_empty() && own.target_annotation.is_none();
                 let is_internal = path.is_internal && own.views.is_none();
                 let fronts = links.iter().filter(|link| is_unknown || is_linked(link, own));
@@ -69,7 +72,7 @@ impl Context<'_> {
                     }
                 } else if is_internal {
                     edit(&mut joined, inner, cluster, |export| export.is_placed = false);
-                    // An outer route in another view must still share the host, or the inner one would contest it.
+                    // An outer route in another view must still share the host, or the two routes would compete for it.
                     for &&(outer, proxy) in links.iter().filter(|link| is_linked(link, own)) {
                         edit(&mut joined, outer, cluster, |export| {
                             export.is_placed &= !self.model.excludes(cluster, &export.addresses);
@@ -125,7 +128,7 @@ fn edit<'a>(
     }
 }
 
-/// Gives an inner export the addresses and hops of the outer one.
+/// Gives an inner export the addresses of the outer one, and the state of the proxies on the way.
 fn take_addresses(inner: &mut Export, outer: &Export, proxy: &NamespacedName) {
     let Some((own, front)) = inner.forwarding.as_mut().map(Arc::make_mut).zip(outer.forwarding.as_ref()) else {
         return;

@@ -1,11 +1,14 @@
-//! Indexes the claims of records on names, and decides which record gets each name.
+//! Decides which record gets a name that several ask for. A record's request for a name is a *claim*, and this file
+//! indexes all claims by name.
 //!
-//! Any record wins against an ACME challenge. Next, an existing record wins against one whose deletion is held, and a
-//! record object wins against a discovered record. Then the oldest `creationTimestamp` wins (a missing one counts as
-//! youngest), and namespace, name and kind break ties. The lead of a [shared host](super::sharing) competes for all its
-//! members.
+//! Any record wins against one that only answers ACME challenges. Next, an existing record wins against one whose
+//! deletion is held, and a record object wins against a discovered record. Then the oldest `creationTimestamp` wins (a
+//! missing one counts as youngest), and namespace, name and kind break ties.
 //!
-//! If the name has a [holder](super::holders), only the records of that namespace compete.
+//! Several records can serve one host name together, as a [shared host](super::sharing). One of them, the *lead*, then
+//! competes for all.
+//!
+//! If a namespace already keeps the name as its [holder](super::holders), only the records of that namespace compete.
 //!
 //! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
 //! A record object that matches nothing in any member leaves its names to a discovered record of its namespace.
@@ -43,14 +46,15 @@ pub(crate) struct Claimant {
     record: RecordId,
     /// The namespace that holds the shared host, if this record is its lead.
     host_owner: Option<Arc<str>>,
-    /// Whether the record has service names. If so, a name that it claims individually is treated as a CNAME.
+    /// Whether the record has global, region and availability-zone names. If so, a name that it claims outside its
+    /// family, such as that of `dnsPrefix`, is treated as a CNAME.
     pub(super) has_levels: bool,
     pub(crate) presence: Presence,
     /// Whether this is a record object that matches nothing in any member.
     pub(crate) is_unmatched: bool,
 }
 
-/// The claims of all records in a layer.
+/// The claims of all records in one view.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     single: NameMap<SmallSet<Claimant>>,

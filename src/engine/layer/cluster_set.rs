@@ -1,8 +1,9 @@
 //! Builds the zone of `sources.clusterSet`, which serves the ServiceImports of the Multi-Cluster Services API.
 //!
-//! The imports of the default cluster are ordinary zone content, so serials, transfers and publishers need nothing
-//! special. Those of every other cluster become one of the zone's [`Views`]. The zone exists only once the default
-//! cluster has been read: an empty one would deny every name, and secondaries would transfer it.
+//! Each cluster has its own ServiceImports, and its clients get those. The imports of the *default cluster*, which the
+//! setting names, are ordinary zone content, so serials, transfers and publishers need nothing special. Those of every
+//! other cluster become one of the zone's [`Views`]. The zone exists only once the default cluster has been read: an
+//! empty one would deny every name, and secondaries would transfer it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -19,7 +20,7 @@ use crate::{
     traffic::Traffic,
 };
 
-/// The version of the DNS specification, as TXT data.
+/// The version of the Multi-Cluster Services DNS specification, as TXT data.
 const VERSION: &[u8] = b"\x051.0.0";
 
 const VERSION_TTL: Ttl = 28_800;
@@ -120,8 +121,9 @@ impl Context<'_> {
         (is_in_view && self.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
     }
 
-    /// Removes the records of withdrawn and cordoned exporting clusters, if a cluster in a better state has records in
-    /// this view. Nobody updates the EndpointSlices of a lost cluster, so they still show ready endpoints.
+    /// Removes the records of exporting clusters that are cordoned or unready beyond their grace period, if a cluster
+    /// in a better state has records in this view. Nobody updates the EndpointSlices of a lost cluster, so they still
+    /// show ready endpoints.
     fn of_best_exporters(
         &self,
         import: &Import,

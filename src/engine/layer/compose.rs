@@ -1,8 +1,8 @@
-//! Builds the content of one owner name from all sources that claim it.
+//! Builds the content of one DNS name from everything that asks for (*claims*) it.
 //!
-//! A name is shared by type, in [`Slot`]s. In order of precedence, these are filled by static records, the zone itself
-//! (NS, addresses of its servers, delegations), the record that gets the name, foreign DNSEndpoints, and dynamic
-//! updates.
+//! Different record types at one name can have different owners, so a name is divided into [`Slot`]s. In order of
+//! precedence, these are filled by static records, the zone itself (NS, addresses of its servers, delegations), the
+//! record that gets the name, DNSEndpoints that mcdns did not write, and dynamic updates.
 
 use std::fmt;
 
@@ -62,7 +62,7 @@ impl SlotOwner<'_> {
         }
     }
 
-    /// Returns the reason to report for an entry that conflicts with this owner.
+    /// Returns the reason to report for an entry of a DNSEndpoint that conflicts with this owner.
     pub(super) fn reason(self) -> Reason {
         if matches!(self, Self::Zone) { Reason::NameReserved } else { Reason::NameClaimed }
     }
@@ -157,7 +157,7 @@ impl<'a> LayerReader<'a> {
         }
     }
 
-    /// Builds the entry of `name` in the zone with index `zone`; `None` if the name has no entry there.
+    /// Builds what the zone with index `zone` stores at `name`; `None` if it stores nothing there.
     pub(crate) fn compose(&self, zone: usize, name: &OwnerName) -> Option<Entry> {
         let zone_index = zone;
         let zone = &self.context.zones.list[zone];
@@ -214,7 +214,7 @@ impl<'a> LayerReader<'a> {
         !self.is_reserved(name) && self.winner(name).is_some_and(|winner| winner.claimant() == claimant)
     }
 
-    /// Whether `name` is a level that would fall back to the level above if it had no entry of its own.
+    /// Whether `name` is a level that would fall back to the level above if the zone stored nothing for it.
     fn would_fall_back(&self, name: &OwnerName, winner: &Winner<'_>) -> bool {
         if matches!(winner, Winner::Family(_)) {
             return false;

@@ -1,4 +1,4 @@
-//! Computes one record: the names that it claims, the content that it wants at each, and its errors.
+//! Computes one record: the names that it asks for (*claims*), the content that it wants at each, and its errors.
 //!
 //! Nothing here looks at other records; who gets a name that several want is decided in [`compose`](super::compose).
 //! The names of a service record (KubeFed, with `first` = `externalName` or the record's name):
@@ -99,10 +99,11 @@ pub(crate) struct ComputedRecord {
     pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
     pub(crate) domain: Option<OwnerName>,
-    /// The global name of an accepted service record, with its apex. While an edit of its Domain's zone is held, it
-    /// has one in each zone.
+    /// The global name of an accepted service record, with its apex. While the deletion guard holds a change of its
+    /// Domain's zone, it has one in the old zone and one in the new.
     pub(super) globals: Vec<(OwnerName, OwnerName)>,
-    /// The TTL of the implied CNAMEs at empty levels, if the record claims a family and its levels fall back.
+    /// The TTL of the CNAME from a level without addresses to the level above. It is set only if the zone derives these
+    /// CNAMEs from the global name, instead of storing each.
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) ttl: Ttl,
     /// The TTL before a drain has lowered it.
@@ -134,7 +135,8 @@ impl ComputedRecord {
     }
 
     /// Whether the record matches anything in a member, healthy or not, or has an external target. A Service without
-    /// endpoints does not count, because a new label reaches its EndpointSlices later than the Service itself.
+    /// endpoints does not count: when it gets the label that mcdns selects by, its EndpointSlices get that label only
+    /// later.
     pub(super) fn has_backends(&self) -> bool {
         let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
         self.traffic.clusters.iter().any(|one| !is_empty(one.choice))
@@ -211,7 +213,7 @@ impl Context<'_> {
         self.compute_evaluated(workload, claim, self.evaluator().evaluate(key, workload, claim, all_clusters).into())
     }
 
-    /// Like `compute_claim`, for a record that has already been evaluated.
+    /// Like `compute_claim`, for a record whose pools have already been chosen.
     pub(super) fn compute_evaluated(
         &self,
         workload: Workload<'_>,

@@ -1,8 +1,10 @@
 //! Finds the namespaces that compete for a name.
 //!
-//! Records compete, and so do the DNSEndpoints of tenants. If any of them wants addresses at the name, entries whose
-//! types can coexist with addresses are ignored, so that a TXT record cannot reserve a host name. ACME challenges do
-//! not compete.
+//! Records compete, and so do the DNSEndpoints of tenants, which are those outside the system namespace and not from
+//! the webhook. If any of them wants addresses at the name, the entries of DNSEndpoints whose types can coexist with
+//! addresses are ignored, so that a TXT record cannot reserve a host name. ACME challenges do not compete.
+//!
+//! The *holder* of a name is the namespace that already has it, and keeps it against the others.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -43,8 +45,8 @@ impl<'a> Contest<'a> {
         self.records.first().map(|one| one.claims_for()).or_else(|| self.endpoint_namespaces().next())
     }
 
-    /// Returns the one among `namespaces` whose object ranks first by kind and age. This ignores which record leads a
-    /// shared host, because the lead itself depends on the holder.
+    /// Returns the one among `namespaces` whose object ranks first by kind and age. If several records serve the name
+    /// together, this ignores which of them claims it for all, because that choice itself depends on the holder.
     pub(super) fn first_of(&self, context: &Context<'_>, namespaces: &[&Arc<str>]) -> Option<&'a Arc<str>> {
         let records = self.records.iter().filter(|one| namespaces.contains(&one.namespace()));
         let first = records.min_by_key(|one| {

@@ -1,4 +1,7 @@
-//! Reports the served names that an edit of a Domain has denied, as an error of the installation.
+//! Reports the names that were served until an edit of a Domain denied them, as an error of the installation.
+//!
+//! For example, removing a namespace from `allowedNamespaces` denies its names. Names are compared in each *layer*, the
+//! computed names of one view.
 //!
 //! The error lasts an hour. It omits a name while the Domain admits that name again, or another namespace serves it. An
 //! edit that the deletion guard holds denies nothing. Releasing or undoing a held edit does not count as an edit.
@@ -46,7 +49,7 @@ struct DenyingEdit {
     /// `None` if the edit has created the Domain.
     previous: Option<DomainVersion>,
     until: Timestamp,
-    /// Shared with the last saved copy, so that the names are neither copied nor compared in each step.
+    /// Shared with the last saved copy, so that the names are neither copied nor compared after each change.
     names: Arc<Vec<ServedName>>,
 }
 

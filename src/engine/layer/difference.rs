@@ -1,4 +1,7 @@
-//! Composes the names that may differ, and compares them with the snapshot.
+//! Updates the *snapshot*, the zones that queries are answered from, after records have been recomputed.
+//!
+//! This file *composes* each name that may have changed, which builds its content from all sources. It compares the
+//! result with the snapshot, and applies only the differences.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +70,7 @@ impl Layer {
     }
 }
 
-/// Whether a copy of the entry costs more than looking for an equal one.
+/// Whether the content of a name is so large that keeping a copy costs more than looking for an equal one to share.
 fn has_many_records(entry: &Entry) -> bool {
     entry.rrsets.iter().any(|rrset| rrset.data().len() >= 8)
 }

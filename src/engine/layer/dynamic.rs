@@ -18,7 +18,7 @@ pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
 #[derive(Debug, Default)]
 pub(crate) struct DynamicZones {
     pub(super) zones: BTreeMap<OwnerName, Arc<DynamicRecords>>,
-    /// The names that have the form of a level name, by the global name of that level.
+    /// The names that look like a region or availability-zone name of a service, by that service's global name.
     level_names: NameMap<Vec<OwnerName>>,
     /// By zone, the names that begin with an underscore: they describe the name above (RFC 8552).
     attributes: BTreeMap<OwnerName, BTreeSet<OwnerName>>,

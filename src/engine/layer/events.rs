@@ -1,4 +1,7 @@
-//! Attributes each changed name to the observation that caused the change.
+//! Attributes each changed name to its cause, for the log and for the publishers, which count deletions by cause.
+//!
+//! An *observation* is the new version of one object, or its deletion. The engine applies one batch of observations in
+//! each *step*.
 //!
 //! A batch contains whatever changed within a moment: while a person deletes records, a cluster may report its Nodes.
 //! So the names of a record get the observation that affected that record, and only the other names get the cause of
@@ -26,7 +29,7 @@ pub(crate) struct BatchEvents {
     others: Arc<str>,
 }
 
-/// Collects [`BatchEvents`] while the layer still has the results of the previous step.
+/// Collects [`BatchEvents`] while `layer` still has the records and names of the previous step.
 pub(crate) struct EventCollector<'a> {
     layer: &'a Layer,
     events: BatchEvents,
@@ -37,7 +40,7 @@ impl<'a> EventCollector<'a> {
         Self { layer, events: BatchEvents::default() }
     }
 
-    /// Notes what an observation has touched.
+    /// Notes an observation as the cause for what it has changed.
     pub(crate) fn note(&mut self, observation: &Observation, touched: &Touched) {
         match touched {
             // In the first step every record is new, so no causes are collected.
@@ -52,7 +55,7 @@ impl<'a> EventCollector<'a> {
         }
     }
 
-    /// Adds the records that adapters have changed, each with the object that caused that.
+    /// Adds the records that discovery has changed, each with the object that caused that.
     pub(crate) fn finish(
         mut self,
         derived: BTreeMap<RecordId, ObjectKey>,
@@ -95,8 +98,8 @@ impl<'a> EventCollector<'a> {
 }
 
 impl BatchEvents {
-    /// Returns the causes of the changes in each served layer. Names whose records had no event changed because of
-    /// `clusters`, if there are any.
+    /// Returns the causes of the changes in each view. Names whose records had no event changed because of `clusters`,
+    /// if there are any.
     pub(crate) fn into_causes<'a>(
         self,
         clusters: &[ClusterName],

@@ -93,8 +93,8 @@ impl Context<'_> {
         (findings.into(), why)
     }
 
-    /// Returns the only finding of a discovered host that is in the zone of no Domain. Members often have many hosts
-    /// that mcdns is not meant to publish.
+    /// Returns the only finding of a discovered host name that is in the zone of no Domain. Members often have many
+    /// host names that mcdns is not meant to publish.
     fn outside_domains(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Option<Diagnostic> {
         let (Names::Hosts([host]), [omitted], true) = (claim.names, &computed.omitted[..], claim.rules.needs_domain)
         else {
@@ -106,7 +106,7 @@ impl Context<'_> {
         })
     }
 
-    /// Whether a host is valid, and in the zone of no Domain.
+    /// Whether a host name is valid, and in the zone of no Domain.
     pub(crate) fn is_outside_domains(&self, host: &str) -> bool {
         let zone = OwnerName::parse_host(host, true).map(|name| self.zones.zone_of(&name));
         zone.is_ok_and(|zone| zone.is_none_or(|index| self.zones.list[index].domains.is_empty()))

@@ -1,10 +1,14 @@
 //! Lets a namespace take a name back within an hour after losing it to a waiting namespace.
 //!
+//! The namespace that keeps a name against others is its *holder*. When the holder stops asking for the name (*leaves*)
+//! while another namespace waits, the name gets an *entry* with this former holder and a deadline.
+//!
 //! A prune by Argo CD or Flux deletes an object and recreates it seconds later. The deletion may also be an intended
 //! handover, so the waiting (*interim*) namespace gets the name at once, but with a short TTL.
 //!
-//! Each server starts the hour when it sees the holder leave, and adopts the deadlines of its leader and of other sites.
-//! An entry stays after the holder has returned, so that it outlasts every report that still names the interim namespace.
+//! Each server starts the hour when it sees the holder leave, and adopts the deadlines of its leader and of other
+//! sites. An entry stays after the holder has returned, so that it outlasts every report of another site that still
+//! names the interim namespace as the holder.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,7 +23,7 @@ const RETURN_SECONDS: i64 = 3600;
 /// How long an entry stays at least after its holder has returned.
 const PROPAGATION_SECONDS: i64 = 300;
 
-/// The former holders of one layer.
+/// The former holders of the names in one view.
 #[derive(Debug, Default)]
 pub(super) struct FormerHolders {
     entries: BTreeMap<OwnerName, FormerHolder>,
@@ -51,7 +55,7 @@ impl FormerHolders {
         before.as_ref() != entry
     }
 
-    /// Returns the names whose entries have ended. The caller must decide them again.
+    /// Returns the names whose entries have ended. The caller must decide their holders again.
     pub(super) fn take_ended(&mut self, now: Option<Timestamp>) -> Vec<OwnerName> {
         if self.next_deadline.is_none_or(|deadline| now.is_some_and(|now| now < deadline)) {
             return Vec::new();

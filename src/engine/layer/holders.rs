@@ -1,14 +1,18 @@
-//! Keeps a name with its namespace, the *holder*, until none of that namespace's objects claims it.
+//! Keeps a name with its namespace, the *holder*, until none of that namespace's objects asks for (*claims*) it.
 //!
 //! A server records a holder when another namespace begins to claim a name that it has served from complete data. It
 //! also adopts the holders that its leader and other sites have recorded. Without a recorded holder, kind and age decide.
 //!
-//! Replicas follow their leader. If sites disagree, each adopts the first of their holders by kind and age, so they
-//! converge. While data is incomplete, no holder is forgotten.
+//! Replicas follow their leader. If sites disagree, each chooses among their holders the one whose object ranks first
+//! by kind and age, so they converge. While data is incomplete, no holder is forgotten.
 //!
 //! Two rules take precedence over the recorded holders: a [former holder](super::former_holders) that returns gets its
-//! name back, and a holder with a [suspended claim](super::suspended) keeps its name. Neither rule applies while a
-//! linked server runs an mcdns version without them, because the servers would then disagree.
+//! name back, and a holder whose object has an error, and so only a [suspended claim](super::suspended), keeps its
+//! name. Neither rule applies while a linked server runs an mcdns version without them, because the servers would then
+//! disagree.
+//!
+//! Each *layer*, the computed names of one view, has its own holders. They are decided again in each *step*, which
+//! applies one batch of changes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -70,7 +74,7 @@ pub(super) struct Holders {
     pub(super) suspended: SuspendedClaims,
     /// The names whose holder has only a suspended claim.
     unanswered: BTreeSet<OwnerName>,
-    /// `recorded` or `former` has changed since it was last exported.
+    /// `recorded` or `former` has changed since it was last collected for the state directory and the other servers.
     pub(super) has_changed: bool,
     /// The names that have moved to another namespace since the data was last complete.
     pub(super) unconfirmed: BTreeSet<OwnerName>,
@@ -275,7 +279,7 @@ impl Layer {
         let reported = inputs.reported.iter().filter_map(|site| competing(site.get(view, name)));
         let mut candidates: Vec<_> = reported.chain(of_site).collect();
         if candidates.is_empty() {
-            // A new or renamed view starts with the holders of the union.
+            // A new or renamed view starts with the holders that were decided for all views together.
             candidates.extend(own.or_else(|| competing(step.union_holders?.get(name))));
         }
         if candidates.is_empty() && recorded.is_some() && step.is_complete() {

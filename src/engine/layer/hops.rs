@@ -1,4 +1,9 @@
-//! Follows the requests for a host through several objects, and describes the hops in findings and explanations.
+//! Follows the requests for a host name (*host*) from its addresses to its backends, and describes the way in findings
+//! and explanations.
+//!
+//! A *hop* is something that requests pass on that way, such as a gateway's proxy, or a target that mcdns itself
+//! serves. An address is *blocked* if a hop behind it is down. An *export* is what one object contributes to a record
+//! in one cluster, mainly its addresses and its count of ready endpoints.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -17,8 +22,11 @@ use crate::{
     traffic::ClusterResult,
 };
 
-/// Sets the path of a shared host's `export` in one cluster. `behind` has the exports that its addresses lead to, and
-/// `routes` has all exports with backends for the host in that cluster.
+/// Sets the hops and the blocked addresses of `export`, which stands for several objects that serve one host together
+/// in one cluster.
+///
+/// `behind` has the exports that its addresses lead to, and `routes` has all exports with backends for the host in that
+/// cluster.
 pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Export]) {
     let mut path = Path::default();
     let mut working = BTreeSet::new();

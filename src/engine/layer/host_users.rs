@@ -1,4 +1,7 @@
 //! Indexes records by the host names among their targets.
+//!
+//! If a load balancer has a host name instead of an address, a resolver must look it up. The index says which names to
+//! look up, and which records (*users*) to recompute when an answer changes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,5 @@
-//! Tracks the targets of records while a resource list of some member is unknown: no site has read or reported it.
+//! Tracks the targets of records while a *list*, the objects of one kind in one member, is unknown: no site has read or
+//! reported it.
 //!
 //! A published name may then mix addresses of the unknown member, which must stay, with known addresses, which must be
 //! removed when they fail. So the engine remembers every target that it has seen for a record. Once one fails or
@@ -16,7 +17,8 @@ use mcdns_model::{
 use super::{Context, compute::ComputedRecord};
 use crate::small::SmallMap;
 
-/// The names and targets that each record has had since a list became unknown, by DNSEndpoint name.
+/// The names and targets that each record has had since a list became unknown, by the name of the DNSEndpoint that
+/// mcdns writes for the record.
 #[derive(Debug, Default)]
 pub(crate) struct KnownTargets(BTreeMap<String, SmallMap<RecordId, RecordTargets>>);
 
@@ -92,9 +94,9 @@ impl KnownTargets {
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
     }
 
-    /// Whether a record can be published without the unread members, because they are withdrawn and another cluster
-    /// serves it. Their addresses might still pass a health check, so a record with a health check also waits until one
-    /// of its known targets has failed or disappeared.
+    /// Whether a record can be published without the unread members, because they are unready beyond their grace period
+    /// and another cluster serves it. Their addresses might still pass a health check, so a record with a health check
+    /// also waits until one of its known targets has failed or disappeared.
     pub(super) fn can_ignore_unknown_members(
         &self,
         context: &Context<'_>,

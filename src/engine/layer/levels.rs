@@ -1,4 +1,7 @@
 //! The global, region and availability-zone names of a service, and how they relate.
+//!
+//! A region or availability-zone name has one or two more labels in front of the apex than its global name. For
+//! example, `web.shop.prod.svc.eu.example.com` is a level of `web.shop.prod.svc.example.com`.
 
 use mcdns_dns::OwnerName;
 
@@ -67,7 +70,7 @@ impl Context<'_> {
         names
     }
 
-    /// Returns all names that the record claims, including every level name.
+    /// Returns all names that the record asks for, including every level name.
     pub(super) fn all_names_of(&self, computed: &ComputedRecord) -> NameSet {
         let mut names: NameSet = computed.claims.iter().map(|claim| claim.name.clone()).collect();
         for (_, service) in computed.levels() {

@@ -1,4 +1,7 @@
-//! Tells the deletion guard which names the previous step had.
+//! Tells the deletion guard which names existed before the current batch of changes.
+//!
+//! The guard holds a deletion, or an edit of a Domain, that would remove most names. It runs before names are
+//! recomputed, and counts the loss with these methods.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{EndpointId, RecordId};
@@ -30,8 +33,8 @@ impl PreviousNames for Layer {
         let old = DomainInfo::of(old);
         let new = DomainInfo::of(new);
         let mut loss = NameLoss::default();
-        // `namespace` is `None` for objects that admission does not apply to. `moves` is true for the service names of
-        // this Domain, which move when its zone changes.
+        // `namespace` is `None` for objects that the Domain's rules on namespaces do not apply to. `moves` is true for
+        // the global, region and availability-zone names of Services in this Domain, which move when its zone changes.
         let mut count = |name: &OwnerName, namespace: Option<&str>, moves: bool| {
             let admits = |domain| namespace.is_none_or(|namespace| zones.admits_alone(domain, namespace, name));
             let mut above = zones.with_domains_above(name).peekable();
@@ -48,7 +51,8 @@ impl PreviousNames for Layer {
         for (key, state) in &self.records {
             let template = model.workload(key).and_then(|workload| workload.claim()?.names.template());
             let moves = template.is_some_and(|template| *template.domain_ref == old.name);
-            // The service names of another Domain in the same zone depend only on this one's rules.
+            // The service names of another Domain in the same zone depend on the edited Domain's rules, but not on its
+            // zone, so they do not count if the zone changes.
             if template.is_none() || moves || old.apex == new.apex {
                 state.claims.iter().for_each(|claim| count(&claim.name, Some(&key.name.namespace), moves));
             }

@@ -1,7 +1,11 @@
-//! Turns records into names: who gets each name, what it contains, and how the snapshot changes.
+//! Turns records into names: who gets each name, what it contains, and how the snapshot changes. The *snapshot* has the
+//! zones that queries are answered from.
 //!
 //! Each of `serve.views` has a [`Layer`]. One more layer, the *union*, has the addresses of all views, and is the only
-//! one if there are no views. The same code computes all layers.
+//! one if there are no views. The same code computes all layers, in one *step* for each batch of changes.
+//!
+//! A record *claims* the names that it asks for. A name is *contested* if several claim it, and its *holder* is the
+//! namespace that keeps it.
 //!
 //! | File | Job |
 //! |---|---|
@@ -117,11 +121,12 @@ struct Layer {
     cluster_views: Option<Arc<Views>>,
     /// Collects [`Update::resettled`](crate::Update::resettled) for the next update.
     names_to_republish: NameSet,
-    /// Records that wait for a resolver, and a cache of their names.
+    /// Records that wait for a load balancer's host name to be resolved or for a member to be read, and a cache of
+    /// their names.
     waiting: BTreeSet<RecordId>,
     waiting_names: OnceLock<Arc<NameSet>>,
     waits: ResolverWaits,
-    /// The state of the unknown lists when the records were last computed.
+    /// A summary of the objects that no site had read when the records were last computed.
     unknown: UnknownSummary,
     known_targets: KnownTargets,
     /// The former targets of each record. It is empty in all layers but the union.
@@ -138,7 +143,7 @@ struct LayerScope {
     zones: Zones,
     /// The namespace that currently keeps each contested name.
     holders: ViewHolders,
-    /// The names that an absent former holder may take back.
+    /// The names that a namespace has recently lost by deleting its object, and may still take back.
     interim_names: BTreeSet<OwnerName>,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
     own_targets: OwnTargets,
@@ -167,7 +172,7 @@ pub(crate) struct LayerReader<'a> {
     dynamic: &'a DynamicZones,
 }
 
-/// The names to compose again.
+/// The names whose content must be built again.
 #[derive(Debug, Clone)]
 pub(crate) enum AffectedNames {
     All,

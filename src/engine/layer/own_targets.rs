@@ -1,5 +1,8 @@
-//! Defines the *own targets*: load balancer host names that this layer serves itself, so that no resolver is asked for
-//! them.
+//! Defines the *own targets*: load balancer host names that mcdns itself serves, so that no resolver is asked for them.
+//!
+//! For example, a route may have the target `gateway.example.com`, which is the name of a discovered Service. The
+//! target's *definition* is what it stands for: that Service's load balancer in each cluster. Each *layer*, the
+//! computed names of one view, has its own definitions.
 //!
 //! A record with such a target is computed after the others, and again whenever the definition changes.
 //!
@@ -122,7 +125,7 @@ fn reachable<'a>(next: &'a BTreeMap<Arc<str>, Hosts>, start: &str) -> BTreeSet<&
 }
 
 impl LayerReader<'_> {
-    /// Returns the clusters where one of these records has exports, but none in this view.
+    /// Returns the clusters where one of these records has objects, but none that counts in this view.
     fn hidden_clusters(&self, records: &[RecordId]) -> BTreeSet<ClusterName> {
         let model = self.model();
         let all = records.iter().filter_map(|key| model.discovered.get(key));
@@ -155,7 +158,8 @@ impl LayerReader<'_> {
         for one in &computed.traffic.clusters {
             if self.context.names_of(&computed, one.name()).contains(name) {
                 target.clusters.extend(local_part(workload, &computed, one));
-                // The users of the name must wait for the resolver too.
+                // Pass on unresolved host names, so that the records with this name as their target wait for the
+                // resolver too.
                 let unread = one.load_balancer.targets.iter().filter(|target| {
                     (one.choice == Choice::NoAddress || computed.wanted.is_empty()) && self.model().is_unread(target)
                 });

@@ -1,4 +1,7 @@
-//! Whether a record has addresses in a view.
+//! Determines whether a record has addresses in a view.
+//!
+//! For example, a public and a private Ingress of one namespace may ask for the same name. In each view, the one that
+//! has addresses there gets it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -10,10 +13,12 @@ use crate::{
     store::{IfDown, Lookup, host_names},
 };
 
-/// Whether a record has addresses in a view. Within one namespace, the earlier variant wins a contested name.
+/// Whether a record has addresses in a view. Within one namespace, a name that several records ask for goes to the one
+/// with the earlier variant.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Presence {
-    /// The record has an address in the view, healthy or not. In the union, every record counts as present.
+    /// The record has an address in the view, healthy or not. Without a view, as when all views are computed together,
+    /// every record counts as present.
     #[default]
     Present,
     /// The record has an unresolved host name, which may yield an address in the view.

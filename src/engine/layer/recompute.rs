@@ -1,4 +1,11 @@
 //! Recomputes the records that a change affects, and collects the names that may differ.
+//!
+//! This happens in each *step*, which applies one batch of changes, and in each layer. A *layer* has the computed
+//! records and names of one view, and the *union* is the layer with the addresses of all views.
+//!
+//! A record *claims* the names that it asks for. If several namespaces ask for a name, its *holder* is the one that
+//! keeps it. An *own target* is a load balancer host name that mcdns itself serves, so a record that has one is
+//! computed after the record that defines it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -122,7 +129,7 @@ impl Layer {
         self.note_owners(step, &claims, &before);
     }
 
-    /// Recomputes the records and DNSEndpoints that depend on `touched` and `clusters`.
+    /// Recomputes the records and DNSEndpoints that depend on the changed objects in `touched`, or on `clusters`.
     pub(super) fn recompute(
         &mut self,
         step: &mut StepInputs<'_>,
@@ -330,8 +337,9 @@ impl Layer {
             Target::Address(_) => None,
         });
         let hosts = hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect();
-        // Only the namespace that holds a shared host may leave it to another of its records, so a guest always counts
-        // as present.
+        // A record without an address in the view leaves its name to another record of its namespace. At a host name
+        // that several records serve together, only the holder's records may do so. So a record of another namespace, a
+        // *guest*, always counts as present.
         let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
         let presence = if is_guest { Presence::Present } else { computed.presence };
         let claimant = Claimant::new(key, &claim, step.guard.ranks_last(key), presence, computed.has_backends());
@@ -346,7 +354,8 @@ impl Layer {
         let usage = RecordUsage::of(&computed);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();
-        // A region often has the same addresses as its availability zones, and a host the same as its siblings.
+        // A region often has the same addresses as its availability zones, and a host name the same as the others of
+        // its object.
         for content in wanted.values_mut() {
             self.siblings.contents.share(content);
         }
@@ -411,7 +420,7 @@ impl Layer {
         claim.family.then(levels).into_iter().flatten().chain([&claim.name])
     }
 
-    /// Notes the names whose entry can depend on this state of a record.
+    /// Notes the names whose content can depend on this state of a record.
     fn note_affected(&self, dynamic: &DynamicZones, state: &RecordState, affected: &mut AffectedClaims) {
         affected.names.extend(state.names().cloned());
         for claim in &state.claims {
@@ -437,8 +446,8 @@ impl Layer {
         }
     }
 
-    /// Returns the records with the shared claims, and notes their names where a claim has changed. Each claim and
-    /// each record is visited once, however many recomputed records share it.
+    /// Returns the records that claim a name in `affected.shared`, and notes their names where a claim has changed.
+    /// Each claim and each record is visited once, however many recomputed records share it.
     fn take_competitors(&self, affected: &mut AffectedClaims) -> BTreeSet<RecordId> {
         let mut competitors: BTreeMap<RecordId, bool> = BTreeMap::new();
         for (name, has_changed) in std::mem::take(&mut affected.shared) {

@@ -1,4 +1,7 @@
-//! The state that a layer keeps for each record between steps.
+//! What the engine keeps of each computed record in a view, until a change makes it compute the record again.
+//!
+//! A record *claims* the names that it asks for, and *wants* some content at each. It gets a name only if no other
+//! record takes precedence.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,17 +16,17 @@ use super::{
 };
 use crate::{adapters::ClaimRules, traffic::RecordTraffic};
 
-/// The parts of a computed record that other records and later steps need.
+/// The parts of a computed record that other records and later changes need.
 #[derive(Debug)]
 pub(crate) struct RecordState {
     pub(crate) claimant: Claimant,
-    /// The global names of a service; empty for a record with hosts. A service has several only while an edit of its
-    /// Domain's zone is held.
+    /// The global names of a service; empty for a record with host names. A service has several only while the deletion
+    /// guard holds a change of its Domain's zone.
     pub(crate) globals: Box<[OwnerName]>,
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) claims: Vec<Claim>,
-    /// The content that the record wants at each name, sorted by name. A view shares the allocation with the union if
-    /// both are equal.
+    /// The content that the record wants at each name, sorted by name. If the result for all views together is equal,
+    /// both share one allocation.
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(crate) unresolved: Option<Box<UnresolvedNames>>,
@@ -56,7 +59,8 @@ impl RecordState {
         Some(&self.wanted[index].1)
     }
 
-    /// Names at which the record wants anything, in the zone's content or in this server's answers.
+    /// Names at which the record wants anything, in the zone's content or in the answers that this server chooses per
+    /// query.
     pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
         let steered = self.traffic.iter().flat_map(|traffic| traffic.steered.keys());
         self.wanted.iter().map(|(name, _)| name).chain(steered.filter(|name| self.wanted(name).is_none()))

@@ -3,8 +3,9 @@
 //! After the grace period, the old load balancer stays only while no other cluster can serve. It is always dropped once
 //! it has no addresses itself.
 //!
-//! Each server has its own resolver, and so decides for itself; site reports have the load balancers as written. A
-//! server that never saw the old load balancer treats the names as [unresolved](super::unresolved).
+//! Each server has its own resolver, and so decides for itself; sites report to each other the load balancers as the
+//! objects have them, not the kept ones. A server that never saw the old load balancer treats the names as
+//! [unresolved](super::unresolved).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -27,7 +28,7 @@ type ByCluster = Arc<[(ClusterName, Box<[LoadBalancerItem]>)]>;
 /// The kept load balancers in their stored form, each with the name of its view.
 pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadBalancer>)>;
 
-/// The load balancers that the records of one layer have used.
+/// The load balancers that the records of one view have used.
 #[derive(Debug, Default)]
 pub(super) struct Replacements {
     /// The load balancers that had addresses when their record was last computed.
@@ -96,7 +97,8 @@ impl LayerScope {
                 continue;
             }
             let successors: Vec<Arc<str>> = host_names(&written).collect();
-            // If the target is an own target, the record that defines it keeps the old load balancer.
+            // If the target is a name that mcdns itself serves, the record that has that name keeps the old load
+            // balancer.
             if !followed.is_empty() || successors.iter().any(|host| self.target_loops.contains(host)) {
                 continue;
             }

@@ -1,7 +1,10 @@
-//! Decides how the Services, Ingresses and routes that ask for one host serve it together.
+//! Decides how the Services, Ingresses and routes that ask for one host name (*host*) serve it together.
 //!
-//! The namespace that has the host is its *holder*, and the objects of other namespaces are *guests*. Each rule is one
-//! function, and they apply in this order:
+//! The namespace that has the host is its *holder*, and the objects of other namespaces are *guests*. The objects that
+//! serve the host are its *members*, and one of them, the *lead*, asks for the name on behalf of all. Their *exports*,
+//! the addresses and endpoint counts in each cluster, are replaced with combined ones.
+//!
+//! Each rule is one function, and they apply in this order:
 //!
 //! | Step | Rule |
 //! |---|---|
@@ -167,7 +170,7 @@ impl Context<'_> {
         }
     }
 
-    /// Returns the holder's next route or Ingress that can serve, if `shared` can serve nowhere.
+    /// Returns the holder's next route or Ingress that can serve, if the objects in `shared` can serve in no cluster.
     ///
     /// A Service never replaces another object and is never replaced, because it may expose another protocol, such as a
     /// database.

@@ -1,7 +1,9 @@
-//! Lets the hosts of one object share their evaluation and their addresses.
+//! Lets the host names (*hosts*) of one object share their addresses and their *evaluation*, the decision on which
+//! pools answer.
 //!
-//! An Ingress has a record for each host, and usually all have the same addresses. Evaluating those once keeps the cost
-//! of the object near its size. A policy or a drain is evaluated for each host, and only equal results are shared.
+//! An Ingress has a record for each host, and usually all have the same addresses. They are evaluated once, so the cost
+//! grows with the sum of the hosts and the addresses, not with their product. A policy or a drain is evaluated for each
+//! host, and only equal results are shared.
 
 use mcdns_model::{
     LoadBalancerItem, RecordId,
@@ -67,7 +69,8 @@ fn has_same_inputs(context: &Context<'_>, one: &RecordId, other: &RecordId) -> b
         })
 }
 
-/// Compares two exports, except for the names of their backend Services, which differ between most hosts.
+/// Compares what two hosts have in one cluster, except for the names of their backend Services, which differ between
+/// most hosts.
 fn is_evaluated_alike<'a>(mut one: Export<&'a [LoadBalancerItem]>, mut other: Export<&'a [LoadBalancerItem]>) -> bool {
     let path_of = |export: &mut Export<_>| export.forwarding.take().map(|forwarding| forwarding.path.blocked.clone());
     path_of(&mut one) == path_of(&mut other) && one == other

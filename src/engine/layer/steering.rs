@@ -1,4 +1,8 @@
-//! Applies the traffic decision about a record to its names.
+//! Turns the decision on which pools of a record answer into the answers at each of its names.
+//!
+//! The *zone's content* is the fixed records that transfers and publishers get. A record with a policy or a drain also
+//! has *steered* answers, from which this server chooses for each query, for example by weight or proximity. The
+//! *snapshot*, from which queries are answered, has both.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -75,8 +79,8 @@ impl Context<'_> {
     }
 
     /// Returns this server's answers at the names of a record. Each shares its allocation with equal answers that are
-    /// already served, or with `recent` ones: a region often has the same as its availability zones, and a host as its
-    /// siblings.
+    /// already served, or with `recent` ones: a region often has the same as its availability zones, and a host name as
+    /// the others of its object.
     fn steered_names(
         &self,
         computed: &ComputedRecord,
@@ -89,7 +93,8 @@ impl Context<'_> {
             let by_rule = evaluation.rule_answers(&coverage, computed.ttl);
             let general = match evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name)) {
                 Some(general) => general,
-                // The zone's content would answer for all clients, including those that must stay with their rule.
+                // The zone's content would answer for all clients, including those that a client rule with
+                // `whenDown: Stay` must keep away from other pools.
                 None if by_rule.is_some() => evaluation.steered_as_published(&coverage, computed.ttl)?,
                 None => return None,
             };
@@ -107,8 +112,9 @@ impl Context<'_> {
         steered.collect()
     }
 
-    /// Returns the traffic state to keep for a record with a policy or a drain. A record that is not in force probes
-    /// nothing and blocks no drain. `served` is the layer's snapshot, if clients get answers from it.
+    /// Returns the traffic state to keep for a record with a policy or a drain. A record that is refused, for example
+    /// for a missing Domain, probes nothing and blocks no drain. `served` is the snapshot, unless it is that of all
+    /// views together, which no client gets.
     pub(super) fn record_traffic(
         &self,
         key: &RecordId,
@@ -121,7 +127,8 @@ impl Context<'_> {
         if !is_active || !evaluation.is_steered {
             return None;
         }
-        // Only the lead of a shared host has its policy, and so knows where the traffic can go.
+        // If several records serve one host name together, only the policy of one, the lead, applies. So only the lead
+        // knows where a drain can move the traffic.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
         let drains = if leads && served.is_some() { &evaluation.drains[..] } else { &[] };
         let host_claims = if computed.has_levels { &[][..] } else { &computed.claims[..] };

@@ -1,6 +1,7 @@
-//! Indexes the names that objects ask for, but cannot claim because of an error such as a misspelt view.
+//! Indexes the names that objects ask for but cannot have because of an error, such as a misspelt view.
 //!
-//! Such a *suspended* claim gets no name and no answer. It only lets a [holder](super::holders) keep a name that it had.
+//! Such a request, a *suspended claim*, gets no name and no answer. It only lets the [holder](super::holders), the
+//! namespace that already has the name, keep it. A typo therefore does not hand the name to another namespace.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +17,7 @@ use mcdns_model::{
 use super::{Context, Layer, compute::MAX_TTL, foreign::ForeignEndpoints, recompute::StepInputs};
 use crate::adapters::{NameClaim, Workload};
 
-/// The suspended claims of one layer.
+/// The suspended claims of one view.
 #[derive(Debug, Default)]
 pub(super) struct SuspendedClaims {
     by_requester: BTreeMap<Requester, Vec<OwnerName>>,
@@ -134,7 +135,7 @@ impl Context<'_> {
         if !has_invalid_view && invalid.is_empty() {
             return Vec::new();
         }
-        // Other types reserve no host name.
+        // Only A, AAAA and CNAME entries keep a host name for their namespace.
         let hosts = entries.iter().filter(|entry| ["A", "AAAA", "CNAME"].contains(&&*entry.rrset.record_type));
         let names = hosts.filter_map(|entry| entry.rrset.owner.parse::<OwnerName>().ok());
         let suspended = names.filter(|name| has_invalid_view || invalid.contains(name));

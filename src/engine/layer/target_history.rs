@@ -1,5 +1,8 @@
-//! Remembers the former targets of records. A publisher that has missed an edit may replace these targets at the
-//! provider, but not targets that it does not know.
+//! Remembers the former targets of records, so that a publisher can tell outdated targets at a provider from unknown
+//! ones.
+//!
+//! A publisher that has missed an edit may replace a record's former targets at the provider, but not targets that it
+//! does not know.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +26,7 @@ const MAX_FORMER: usize = 64;
 pub(crate) struct TargetHistory {
     by_record: BTreeMap<RecordId, Arc<[Target]>>,
     recent: Recent<Arc<[Target]>>,
-    /// The last update, which usually applies to the next host of the same object too.
+    /// The last update, which usually applies to the next host name of the same object too.
     last: Option<Update>,
 }
 

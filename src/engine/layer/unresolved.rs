@@ -11,10 +11,11 @@
 //!
 //! A record without any address also waits after a negative answer, which is normal for a new load balancer.
 //!
-//! The same applies to all names of every workload while no site has read or reported one of the resource lists for
-//! discovery. See [`super::known_targets`] for the exceptions.
+//! All names of every workload are also unresolved while no site has read or reported one of the *lists* for discovery,
+//! such as the Services of one member. See [`super::known_targets`] for the exceptions.
 //!
-//! A withdrawn or cordoned cluster is meant to disappear, so its host names delay nothing.
+//! A cluster that is cordoned, or unready beyond its grace period, is meant to disappear, so its host names delay
+//! nothing.
 //!
 //! Some host names never resolve, such as one that only its own cluster knows. Publishers must still learn that another
 //! cluster is gone. So a record stops waiting once [`MIN_WAIT_SECONDS`] have passed *and* one of its other addresses
@@ -52,8 +53,8 @@ pub(crate) struct UnresolvedNames {
     why: Arc<str>,
     /// The names whose contents could change with the answers.
     pub(crate) names: NameSet,
-    /// Whether the resolver has answered negatively for all awaited host names. With a typo that lasts forever, so
-    /// neither readiness nor a drain waits for such names.
+    /// Whether the resolver has answered negatively for all awaited host names. If a host name is misspelt, that lasts
+    /// forever, so neither the server's readiness nor a drain waits for such names.
     pub(crate) is_negative: bool,
     /// The addresses of Ready clusters that are known.
     known: BTreeSet<IpAddr>,

@@ -1,5 +1,8 @@
-//! Converts the Services, Ingresses and members that record objects depend on to entries of the site report, and stores
-//! such entries from reports.
+//! Converts what record objects need from members to and from the entries of a site's report.
+//!
+//! A record object takes its addresses from the Service or Ingress of the same name in each member. A linked site
+//! cannot read this site's members, so this site writes a *report* with an *entry* for each such Service and Ingress,
+//! and for each member.
 
 use std::sync::Arc;
 
@@ -119,8 +122,10 @@ impl Touched {
         if let Self::Record(record) = self { Some(record) } else { None }
     }
 
-    /// Returns the key of the report entry that may have changed, given that an observation of `object` returned
-    /// `self`.
+    /// Returns the key of the report entry that may have changed with `object`. `self` is what storing `object`
+    /// returned.
+    ///
+    /// For example, a changed EndpointSlice affects the entry of its Service.
     pub(crate) fn entry_of(&self, object: &ObjectKey) -> Option<ObjectKey> {
         let Scope::Member(cluster) = &object.scope else { return None };
         match (self, object.kind) {

@@ -1,4 +1,7 @@
 //! The fields of a Domain that decide its names.
+//!
+//! The deletion guard compares these fields before and after an edit. If the edit would remove most names, it keeps the
+//! earlier version in effect too.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -8,7 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Model;
 
-/// The zone and the admission rules of a Domain at one time. Its JSON is stored, and is part of a checksum.
+/// The zone of a Domain at one time, and its rules on which namespaces may have which names.
+///
+/// Its JSON form is stored with a hold, and is part of the checksum that releases the hold.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct DomainVersion {

@@ -1,4 +1,8 @@
-//! The exports that the adapters have derived for workloads.
+//! Stores what discovery has found for each record.
+//!
+//! An *export* is what one object contributes to a record in one cluster, mainly its addresses and its count of ready
+//! endpoints. A *host* is a host name here. Several records can serve one host together, such as two Ingresses that
+//! divide its paths.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,9 +21,9 @@ pub(crate) struct Exported {
 /// A discovered record: all exports for one workload and host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Discovered {
-    /// The Domain of three-level names.
+    /// The Domain in which a Service gets its global, region and availability-zone names.
     pub(crate) domain: Arc<str>,
-    /// The host; `None` for three-level names.
+    /// The host; `None` for the global, region and availability-zone names of a Service.
     pub(crate) host: Option<String>,
     /// The exports in each cluster, sorted by source and object. No list is empty.
     pub(crate) clusters: SmallMap<ClusterName, Vec<Exported>>,
@@ -28,7 +32,7 @@ pub(crate) struct Discovered {
 /// The Services, Ingresses and routes that serve one host together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SharedHost {
-    /// The member record that claims the name for all members, and whose policy applies.
+    /// The one record in `members` that claims the name for all of them, and whose policy applies.
     pub(crate) lead: RecordId,
     /// The namespace that holds the host. No other namespace supplies addresses.
     pub(crate) namespace: Arc<str>,
@@ -37,18 +41,18 @@ pub(crate) struct SharedHost {
     /// The records that share the host. Each has the clusters in which it has ready addresses that the host does not
     /// use.
     pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
-    /// One export for each cluster, which replaces those of the members.
+    /// One export for each cluster, which replaces those of the records in `members`.
     pub(crate) pooled: Discovered,
 }
 
-/// Why a shared host lacks the addresses that one of its members has in a cluster.
+/// Why a shared host lacks the addresses that one of its records has in a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum UnusedAddresses {
-    /// The member is not in the namespace that has the host.
+    /// The record is not in the namespace that has the host.
     OfGuest,
     /// An older object has another load balancer there.
     Conflicting,
-    /// The member's addresses are private, and the host has public ones.
+    /// The record's addresses are private, and the host has public ones.
     Private,
     /// An older object with the same policy has another load balancer there, as during a move.
     Standby,
@@ -75,8 +79,8 @@ impl Discovered {
         self.exports().map(|one| one.export.ttl).filter(|ttl| *ttl != 0).min().unwrap_or(0)
     }
 
-    /// Returns the export that applies in a cluster. An export that is not placed there takes precedence; after that,
-    /// the first one with addresses does.
+    /// Returns the export that applies in a cluster. An export that keeps the cluster out of the record (`is_placed` is
+    /// false) takes precedence; after that, the first one with addresses does.
     pub(crate) fn in_cluster(&self, cluster: &ClusterName) -> Option<&Exported> {
         let exports = self.clusters.get(cluster)?.iter();
         exports.min_by_key(|Exported { export, .. }| (export.is_placed, export.addresses.is_empty()))
@@ -84,7 +88,7 @@ impl Discovered {
 
     pub(crate) fn insert(&mut self, exported: Exported) {
         let exports = self.clusters.get_or_insert_with(exported.export.cluster.clone(), Vec::new);
-        // An import has no readiness, so the cluster's own export precedes it.
+        // A ServiceImport of ErieCanal or FSM has no readiness, so the cluster's own ServiceExport precedes it.
         let rank = |one: &Exported| (one.export.source, one.key.kind == ResourceKind::FlomeshImport);
         let position = exports.partition_point(|other| (rank(other), &other.key) <= (rank(&exported), &exported.key));
         exports.reserve_exact(1);

@@ -1,5 +1,5 @@
-//! Tells absent objects from unread ones. An object is absent only if its resource list has been read completely;
-//! otherwise nothing is known about it.
+//! Tells absent objects from unread ones. An object is absent only if its *list*, all objects of its kind in its
+//! cluster, has been read completely; otherwise nothing is known about it.
 
 use mcdns_model::{ClusterFact, ClusterName, HostAddressesFact, ObjectKey, ResourceKind};
 
@@ -21,7 +21,8 @@ impl Model {
     pub(crate) fn is_listed(&self, cluster: &ClusterName, kind: ResourceKind) -> bool {
         let member = self.members.get(cluster);
         match kind {
-            // Imports have watches of their own. A member in a directory, which has an origin, is read all at once.
+            // ServiceImports have watches of their own. A member from a federation directory (`origin` is set) is read
+            // all at once.
             ResourceKind::ServiceImport | ResourceKind::ImportedSlice => {
                 member.is_some_and(|member| member.origin.is_some())
                     || self.contains(&ObjectKey::imports_listed(cluster))

@@ -3,6 +3,10 @@
 //! [`Model::apply`] stores one observation and returns what must be recomputed; nothing is computed here. Objects that
 //! belong to one record are kept together ([`RecordFacts`]), so that one lookup finds the record of a changed object,
 //! however many objects there are.
+//!
+//! An *observation* is the new version of one object, or its deletion. Two groups of kinds are stored only by kind,
+//! cluster and name: *attached* resources, such as a TrafficPolicy, which modify other objects, and *discovered* ones,
+//! such as an HTTPRoute, which are read to discover names.
 
 mod backends;
 mod domains;
@@ -51,7 +55,7 @@ pub(crate) struct RecordFacts<S> {
     pub(crate) status: Option<Arc<Object>>,
     /// The objects in each member.
     pub(crate) shards: SmallMap<ClusterName, S>,
-    /// The entries of site reports, which are used in place of `shards`.
+    /// What a site has reported about the objects in a member. It is used in place of that member's part of `shards`.
     pub(crate) backends: BTreeMap<ClusterName, Arc<Backend>>,
 }
 
@@ -86,13 +90,14 @@ pub(crate) struct Model {
     pub(crate) host_addresses: BTreeMap<Arc<str>, HostAddressesFact>,
     /// The attached and the discovered resources, by kind and cluster.
     resources: BTreeMap<(ResourceKind, Scope), BTreeMap<NamespacedName, Arc<Object>>>,
-    /// Derived from `resources` by the [adapters](crate::adapters).
+    /// The discovered records with their addresses, which the [adapters](crate::adapters) derive from `resources`.
     pub(crate) discovered: BTreeMap<RecordId, Discovered>,
-    /// Derived by the adapters, by the cluster of the clients.
+    /// The policies that apply only to the clients in one cluster, by record and cluster. They are derived from
+    /// `resources` too.
     pub(crate) client_policies: BTreeMap<RecordId, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
     /// The clusters whose ServiceExports of ErieCanal or FSM are all known.
     pub(crate) known_exports: BTreeSet<ClusterName>,
-    /// What is taken from the site's report.
+    /// What this server takes from the reports of its own and of linked sites, instead of reading it itself.
     pub(crate) reported: reported::Reported,
     /// Service of each EndpointSlice, to find where it was when its label changes.
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
@@ -103,7 +108,7 @@ pub(crate) struct Model {
 pub(crate) enum Touched {
     /// A Domain: zones may come, go or change.
     Domain(NamespacedName),
-    /// A cluster's condition, locality, labels or observation.
+    /// A cluster's condition, locality or labels, or whether its objects are read.
     Cluster(ClusterName),
     /// The networks of Nodes and Pods, which only locate clients.
     Networks,
@@ -131,7 +136,7 @@ impl<S> RecordFacts<S> {
 }
 
 impl Model {
-    /// Applies one observation, and returns what it touches; none if it changes nothing.
+    /// Applies one observation, and returns what must be recomputed; none if it changes nothing.
     pub(crate) fn apply(&mut self, observation: &Observation) -> Option<Touched> {
         let Observation { key, object } = observation;
         let object = object.as_ref();
@@ -278,7 +283,8 @@ impl Model {
         }
     }
 
-    /// Returns the object that users know a cluster by: its entry in another inventory, or else its KubeFedCluster.
+    /// Returns the object that users know a cluster by: the one that lists it in a system such as Karmada or Argo CD,
+    /// or else its KubeFedCluster.
     pub(crate) fn cluster_subject(&self, key: ObjectKey) -> ObjectKey {
         let remote = || self.reported.remote.clusters.get(&key.name).map(|cluster| &cluster.object);
         let reported = || {

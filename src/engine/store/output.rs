@@ -73,7 +73,10 @@ impl Model {
         self.host_object(&record.object_key()?)?.is_remote().then_some(record)
     }
 
-    /// Returns the workloads that are known only by their DNSEndpoints, each with its entries.
+    /// Returns the workloads that are known only by the DNSEndpoints that mcdns wrote for them earlier, each with its
+    /// `spec.endpoints`.
+    ///
+    /// As an exception, such a DNSEndpoint is input: it stands in for its workload while no member has been read.
     pub(crate) fn stand_ins(&self) -> impl Iterator<Item = (WorkloadRef, &[EndpointEntry])> {
         self.foreign.iter().filter_map(|(id, object)| match (id.family, &object.resource) {
             (EndpointFamily::StandIn, Resource::DnsEndpoint(entries)) => {

@@ -1,4 +1,8 @@
 //! The data that linked sites contribute to the engine.
+//!
+//! Each site sends the others a *report* of what it has read, with an *entry* for each object that contributes
+//! addresses. If several namespaces ask for one DNS name, the *holder* is the one that keeps it. A *former holder* has
+//! just lost a name, and may take it back.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,13 +24,13 @@ pub struct Remote {
     pub clusters: BTreeMap<ClusterName, RemoteCluster>,
     /// This site's clusters for which its own data is not used. This site still reports them.
     pub displaced: BTreeSet<ClusterName>,
-    /// This site's registries for which its data is stale, and is replaced by that of another server.
+    /// This site's Nacos registries for which its data is stale, and is replaced by that of another server.
     pub displaced_registries: Vec<Registry>,
     /// The clusters that are cordoned at any site that reads them.
     pub cordoned: BTreeSet<ClusterName>,
     /// The clusters that a Karmada Remedy takes traffic away from, at any site that reads them.
     pub under_traffic_control: BTreeSet<ClusterName>,
-    /// The lists of other sites that may hold published names, and are not known.
+    /// The objects at other sites that may have published names but are not known, such as the Services of one member.
     pub unknown: BTreeSet<UnknownList>,
     /// The name servers of all sites.
     pub servers: SiteServers,
@@ -43,7 +47,7 @@ pub struct Remote {
 pub struct RemoteCluster {
     /// The site that reads the cluster.
     pub site: SiteName,
-    /// The cluster's inventory entry.
+    /// The object that lists the cluster, such as its KubeFedCluster.
     pub object: Arc<Object>,
 }
 
@@ -54,9 +58,10 @@ pub struct RemoteEntry {
     pub site: SiteName,
     /// The entry.
     pub entry: Arc<Entry>,
-    /// For an agent, the time that replaces the creation time in each export.
+    /// For an agent: the times that replace the reported creation time in conflicts over names, one for each of the
+    /// entry's `exports`.
     pub ages: Vec<Timestamp>,
-    /// Whether the entry is host-scoped and may be out of date.
+    /// Whether the entry is about an object of that site's host cluster, and may be out of date.
     pub is_stale: bool,
 }
 

@@ -1,4 +1,9 @@
-//! The clusters in the site's report, and the lists that are taken from it.
+//! Tracks which data comes from a site's report instead of this server's own reading, and merges the clusters of both.
+//!
+//! The leader of each site stores what it has read in a *report*, for the servers that cannot read it themselves. A
+//! *list* is all objects of one kind in one cluster, and is taken from a report as a whole or not at all. A cluster's
+//! *inventory entry* is the object that lists it, such as its KubeFedCluster. A cluster of this site is *displaced* if
+//! another site's data about it is used instead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,17 +18,17 @@ use mcdns_model::{
 
 use super::{Model, Remote};
 
-/// What the model takes from the report, apart from exports.
+/// What the model takes from reports, apart from the addresses of workloads.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reported {
     pub(crate) clusters: BTreeMap<ClusterName, Arc<Object>>,
-    /// The lists whose entries replace the objects in the model.
+    /// The lists for which this site's report replaces the objects in the model.
     pub(crate) lists: BTreeSet<ListId>,
     /// The lists that are neither read nor reported.
     pub(crate) unknown: BTreeSet<UnknownList>,
     /// The state of each list that this site reports.
     pub(crate) states: BTreeMap<ListId, ListState>,
-    /// This site's own link.
+    /// This site's role and limits among the linked sites; `None` if it is not linked.
     pub(crate) link: Option<Link>,
     /// The members whose Services a report has.
     pub(crate) members: BTreeMap<ClusterName, Networks>,
@@ -112,8 +117,10 @@ impl Model {
     }
 }
 
-/// Adds the locality to an entry that has none. An inventory without a status also gets the start of an outage, so that
-/// a new replica does not begin the grace period again.
+/// Completes a cluster's inventory entry with the reported locality, if the entry has none.
+///
+/// An entry other than a KubeFedCluster, such as a Secret of Argo CD, may have no status. Such an entry also gets the
+/// reported start of an outage, so that a new replica does not begin the grace period again.
 fn completed(own: &Object, reported: &Object) -> Option<Arc<Object>> {
     let (Resource::Cluster(fact), Resource::Cluster(reported)) = (&own.resource, &reported.resource) else {
         return None;

@@ -1,4 +1,7 @@
 //! Filters the model by a split-horizon view, so that only the objects and addresses of that view are visible.
+//!
+//! The *model* is the store of all objects. An *export* is what one object contributes to a record in one cluster,
+//! mainly its addresses and its count of ready endpoints.
 
 use std::{collections::BTreeMap, net::IpAddr, ops::Deref, sync::Arc};
 
@@ -32,7 +35,7 @@ pub(crate) struct ViewedModel<'a> {
     model: &'a Model,
     /// `None` for the union, which has all objects and addresses.
     pub(crate) view: Option<&'a View>,
-    /// Derived from the exports in the view, by host.
+    /// The host names that several objects serve together in the view.
     pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
     pub(crate) own_targets: &'a OwnTargets,
     pub(crate) kept_load_balancers: &'a KeptLoadBalancers,
@@ -49,8 +52,10 @@ impl<'a> ViewedModel<'a> {
         Self { model, view, shared_hosts, own_targets, kept_load_balancers }
     }
 
-    /// Replaces the own targets in the load balancer of a cluster, and leaves out an internal ALB behind an NLB. A view
-    /// that selects addresses keeps the ALB while it has none of the NLB.
+    /// Replaces the targets that mcdns itself serves with what they stand for in a cluster.
+    ///
+    /// Also leaves out an internal AWS Application Load Balancer (ALB) behind a Network Load Balancer (NLB). A view
+    /// that selects addresses keeps the ALB as long as no address of the NLB is in the view.
     pub(crate) fn resolve<'i>(
         &self,
         cluster: &ClusterName,
@@ -66,7 +71,7 @@ impl<'a> ViewedModel<'a> {
         resolved
     }
 
-    /// Whether an object with this annotation is in the view.
+    /// Whether an object with this value of the annotation `mcdns.io/view` is in the view.
     pub(crate) fn admits(&self, views: Option<&ViewNames>) -> bool {
         self.view.is_none_or(|view| view.admits(views))
     }
@@ -156,7 +161,8 @@ impl<'a> ViewedModel<'a> {
 }
 
 /// Returns the NLB of a pair of `NAME.elb.REGION.DOMAIN` and the ALB `internal-NAME.REGION.elb.DOMAIN`. The AWS Load
-/// Balancer Controller reports both with `enable-frontend-nlb`, but a binding or a report lacks that annotation.
+/// Balancer Controller reports both with `enable-frontend-nlb`, but neither a Karmada binding nor a site's report
+/// includes that annotation, so the pair is recognized by its names.
 fn frontend_nlb(items: &[LoadBalancerItem]) -> Option<&LoadBalancerItem> {
     let [one, other] = items else { return None };
     [(one, other), (other, one)].into_iter().find_map(|(nlb, alb)| {
@@ -166,7 +172,7 @@ fn frontend_nlb(items: &[LoadBalancerItem]) -> Option<&LoadBalancerItem> {
     })
 }
 
-/// The target is a reference, so that what is read from the model outlives this value.
+/// `Deref::Target` is a reference, so that what is read from the model outlives this value.
 impl<'a> Deref for ViewedModel<'a> {
     type Target = &'a Model;
 

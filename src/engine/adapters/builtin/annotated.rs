@@ -1,4 +1,7 @@
 //! The names and addresses of a Service with annotations of external-dns.
+//!
+//! A *host* is a host name from the annotation `hostname` or `internal-hostname`. To *export* addresses at a host is to
+//! add them to that name as this cluster's pool. The addresses depend on the type of the Service, as in external-dns.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,7 +42,8 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
     view.report_ignored(annotations, &keys);
     view.report_mislabelled(&details.labels);
     if public.is_empty() && internal.is_empty() {
-        // Controllers copy the annotations of a Gateway to its Service, so only a labelled Service is reported.
+        // Controllers copy the annotations of a Gateway to its Service, so annotations without a host are reported only
+        // on a Service that has the label `mcdns.io/publish`.
         if !service.is_labelled {
             return;
         }

@@ -1,4 +1,4 @@
-//! Chooses the nodes whose addresses stand for a Service.
+//! Chooses the nodes whose addresses are published for a `NodePort` Service with annotations of external-dns.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -20,7 +20,8 @@ pub(super) enum Access {
 /// The nodes that a `NodePort` Service publishes.
 pub(super) struct PublishedNodes {
     pub(super) addresses: Vec<LoadBalancerItem>,
-    /// Whether the nodes only keep the name in existence, so that any other cluster is preferred.
+    /// Whether these nodes only stand in to keep the name in existence. The cluster then counts as not ready, so any
+    /// ready cluster is preferred.
     pub(super) is_fallback: bool,
 }
 

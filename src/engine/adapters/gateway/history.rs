@@ -1,4 +1,8 @@
-//! What the objects of the Gateway API keep from their previous versions, because status lags edits and can vanish.
+//! Carries data over from the previous version of a Gateway, a ListenerSet or a route.
+//!
+//! A controller updates the status only some time after an edit, and may clear it. Until then the status is *behind*
+//! the spec, and names must not disappear because of that. An *attachment* is a parent that has accepted a route, with
+//! the host names and backends that the route had then.
 
 use mcdns_model::{
     Timestamp,

@@ -1,4 +1,5 @@
-//! The listeners and addresses that a parent gives to a route.
+//! Finds the listeners and addresses that a route of the Gateway API gets from one parent, which is a Gateway or a
+//! ListenerSet.
 
 use std::collections::BTreeMap;
 

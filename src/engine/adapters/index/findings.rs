@@ -1,5 +1,7 @@
-//! Selects the findings of adapters that concern this installation. Members usually also have many hosts that mcdns
-//! does not serve.
+//! Selects the findings of discovery that concern this installation.
+//!
+//! Members usually also have many Ingresses and routes for *foreign* host names, which are in the zone of no Domain.
+//! This file leaves out the findings about those objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +15,7 @@ use super::{Dependency, Discovery};
 use crate::store::Model;
 
 impl Discovery {
-    /// Returns the findings of all adapters, except for objects whose hosts are all foreign.
+    /// Returns the findings about all discovered objects, except those whose host names are all foreign.
     pub(crate) fn relevant_findings(&self, model: &Model, is_foreign: impl Fn(&str) -> bool) -> Vec<Diagnostic> {
         let mut findings = Vec::from_iter(self.selector_finding(model));
         for (key, derived) in self.derived.iter().filter(|(_, derived)| !derived.findings.is_empty()) {
@@ -23,7 +25,8 @@ impl Discovery {
             let routes = if is_gateway { routes } else { None };
             let mut hosts = routes.into_iter().flatten().chain([key]).flat_map(|key| self.hosts(key, model)).peekable();
             let is_ours = hosts.peek().is_none() || !hosts.all(|host| is_foreign(&host));
-            // Three-level names are always ours, but the annotations of external-dns are about hosts.
+            // A Service's global, region and availability-zone names are never foreign. But a finding about an ignored
+            // annotation of external-dns concerns only the annotated host names.
             let has_levels = derived.records.iter().any(|(record, _)| record.host().is_none());
             let is_relevant = |one: &&Diagnostic| {
                 is_ours
@@ -35,7 +38,7 @@ impl Discovery {
         findings
     }
 
-    /// Returns the hosts that an object has or asks for.
+    /// Returns the host names that an object has or asks for.
     fn hosts(&self, key: &ObjectKey, model: &Model) -> BTreeSet<String> {
         let records = self.derived.get(key).into_iter().flat_map(|derived| &derived.records);
         let mut hosts: BTreeSet<String> = records.filter_map(|(record, _)| Some(record.host()?.to_string())).collect();

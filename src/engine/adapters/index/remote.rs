@@ -1,4 +1,9 @@
-//! Merges the entries of other sites with the results of the adapters.
+//! Merges what linked sites report about an object with what this site has derived from the object itself.
+//!
+//! Each site's report has one *entry* for each object that contributes to records. The entry of a discovered object
+//! lists its *exports*: the addresses and endpoint counts that it contributes to each record and pool. Several sites
+//! can report the same object, for example if both read its cluster. This site's data is *displaced* if another site's
+//! is used instead.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -28,7 +33,7 @@ impl Discovery {
         self.mark_stale(key);
     }
 
-    /// Marks an object or an entry as stale, so that the next update processes it again.
+    /// Makes the next update process an object and its entries again.
     pub(crate) fn mark_stale(&mut self, key: ObjectKey) {
         if key.kind.is_for_records() {
             self.stale_backends.insert(key);
@@ -51,7 +56,10 @@ impl Discovery {
         self.remote.get(key)?.iter().find(has_pool).map(|one| &one.site)
     }
 
-    /// Stores the changed entries for record objects in the model. Returns their keys, and what each touches.
+    /// Stores the changed entries of members, and of the Services and Ingresses that record objects use, in the model.
+    ///
+    /// Returns their keys, each with the record or cluster to recompute. Another site's entry takes precedence over a
+    /// *substitute*: the entry in this site's own report, which a server uses while it has not read the object itself.
     pub(crate) fn refresh_backends(&mut self, model: &mut Model) -> Vec<(ObjectKey, Touched)> {
         let mut all = Vec::new();
         for key in &std::mem::take(&mut self.stale_backends) {
@@ -70,7 +78,8 @@ impl Discovery {
     }
 
     /// Combines this site's result for an object with the entries of other sites. Each pool is taken from one site
-    /// only. Current entries take precedence over stale ones; among equally current entries, this site's comes first.
+    /// only. Current entries take precedence over those that may be out of date; among equally current entries, this
+    /// site's comes first.
     pub(super) fn merge(
         &mut self,
         key: &ObjectKey,

@@ -1,4 +1,9 @@
-//! Turns the results of adapters into entries of the report, and uses entries in place of adapters.
+//! Converts between the results of discovery and the entries of this site's report.
+//!
+//! The leader stores a *report* for the servers that cannot read the members, such as a replica that starts during an
+//! outage. It has an *entry* with the names and addresses that were derived from each object. A server takes a *list*,
+//! all objects of one kind in one cluster, either from its own reading or from the report. A report is stored in
+//! pieces, called *shards*.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +21,7 @@ use super::{Discovery, Output};
 use crate::store::Model;
 
 impl Discovery {
-    /// The Domain of three-level names.
+    /// The Domain in which discovered Services get their global, region and availability-zone names.
     pub(crate) fn domain(&self) -> &Arc<str> {
         if self.domain.is_empty() { &self.options.domain } else { &self.domain }
     }
@@ -79,7 +84,7 @@ impl Discovery {
         self.substitutes.contains_key(key)
     }
 
-    /// Returns what the report has in place of an object and of the result of its adapter.
+    /// Returns what the report has in place of an object and of the results derived from it.
     pub(super) fn substitute(&self, key: &ObjectKey) -> Option<(Arc<Object>, Output)> {
         let Entry::Exporter(exporter) = &**self.substitutes.get(key)? else { return None };
         let Exporter { created, exports, client_policies } = exporter.clone();

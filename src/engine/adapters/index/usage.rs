@@ -1,4 +1,8 @@
-//! Which facts the discovered names rely on, for the deletion guard.
+//! Tells the deletion guard which objects the discovered names rely on.
+//!
+//! An object *gives names* if DNS names are derived from it, as from an HTTPRoute. It *uses* the objects that were read
+//! to derive them, such as its Gateway. Some objects are read as a group, the *children* of one parent: for example,
+//! the EndpointSlices of a Service.
 
 use std::sync::Arc;
 
@@ -25,17 +29,17 @@ impl Discovery {
         }
     }
 
-    /// The records that an object exports, each with its cluster.
+    /// The records that an object contributes addresses to, each with its cluster.
     pub(crate) fn records_of(&self, key: &ObjectKey) -> &[(RecordId, ClusterName)] {
         self.derived.get(key).map_or(&[], |derived| &derived.records)
     }
 
-    /// The objects that give names and have read this one by its name.
+    /// The objects that give names and use `key`, which they look up by its name.
     pub(crate) fn users_by_name(&self, key: &ObjectKey) -> impl Iterator<Item = &ObjectKey> + use<'_> {
         self.users(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()))
     }
 
-    /// The objects that give names and have read the children of `parent`, of which `key` is one.
+    /// The objects that give names and use the children of `parent`, of which `key` is one.
     pub(crate) fn users_by_parent(
         &self,
         key: &ObjectKey,
@@ -44,7 +48,7 @@ impl Discovery {
         self.users(&children_dependency(key, parent))
     }
 
-    /// The objects that give names and have read all objects of a kind.
+    /// The objects that give names and use all objects of a kind.
     pub(crate) fn users_of_all(&self, kind: ResourceKind, scope: &Scope) -> impl Iterator<Item = &ObjectKey> + use<'_> {
         self.users(&Dependency::All(kind, scope.clone()))
     }
@@ -59,7 +63,7 @@ impl Discovery {
         parent(&object.resource)
     }
 
-    /// The objects that the adapter of `key` has read.
+    /// The objects that were read to derive the names of `key`.
     pub(crate) fn inputs(&self, key: &ObjectKey, model: &Model) -> Vec<ObjectKey> {
         let dependencies = self.derived.get(key).into_iter().flat_map(|derived| &derived.dependencies);
         let keys = |dependency: &Dependency| match dependency {

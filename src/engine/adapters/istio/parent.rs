@@ -1,4 +1,8 @@
-//! The hosts, load balancers and Pods of a Gateway of Istio.
+//! Finds the host names (*hosts*), addresses and proxy Pods of an Istio Gateway that a VirtualService (the *route*)
+//! refers to.
+//!
+//! A Gateway has no addresses itself. They come from an annotated target, from an Ingress that its annotation names, or
+//! from the Services that select its Pods. A Service is *exposed* if it can be reached from outside the cluster.
 
 use std::collections::BTreeSet;
 
@@ -110,14 +114,14 @@ impl<'a> Parent<'a> {
         [None, Some(self.namespace.to_owned())].into_iter().flat_map(of_namespace).map(|(_, pattern)| pattern)
     }
 
-    /// Adds the Gateway's addresses and hops to a host. Returns the addresses through which requests reach a ready
-    /// proxy.
+    /// Adds the Gateway's addresses to a host, with the state of its load balancers and proxies. Returns the addresses
+    /// through which requests reach a ready proxy.
     pub(super) fn add_to(&self, served: &mut Served<'a>, host: &str) -> Vec<LoadBalancerItem> {
         let addresses = self.targets.as_ref().unwrap_or(&self.load_balancers);
         served.addresses.extend(addresses.iter().cloned());
         served.target_annotation = self.target_annotation.or(served.target_annotation);
         served.forwarding.load_balancers.extend(self.load_balancers.iter().cloned());
-        // A Gateway of the Gateway API can have the same name, and other proxies.
+        // The prefix tells this Gateway from one of the Gateway API, which can have the same name but other proxies.
         let NamespacedName { namespace, name } = self.name;
         served.forwarding.gateways.insert(NamespacedName::new(namespace, &format!("istio:{name}")));
         served.forwarding.path.add(&self.proxy);

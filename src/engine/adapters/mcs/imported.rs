@@ -1,11 +1,16 @@
-//! The DNS names that the `ServiceImport` objects of each cluster produce.
+//! Stores the DNS records that the ServiceImports (*imports*) of each cluster produce, and tracks which names have
+//! changed.
+//!
+//! Each cluster has its own imports, so its clients have their own view of the zone. The *exporters* of an import are
+//! the clusters that supply its endpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_model::{ClusterName, NamespacedName, ObjectKey, ResourceKind, Scope};
 
-/// The record data at one name by exporting cluster. Slices that name no cluster have the empty name.
+/// The record data at one name by exporting cluster. Data from EndpointSlices that name no cluster is under the empty
+/// key.
 pub(super) type Exporters = BTreeMap<ClusterName, BTreeSet<Box<[u8]>>>;
 
 /// The records of one `ServiceImport`, whatever the state of its exporters.
@@ -40,7 +45,7 @@ pub(crate) struct Imports {
 }
 
 impl Imports {
-    /// Stores the result of an object's adapter. Objects that are not about imports are ignored.
+    /// Stores the records that were derived from an object. Objects that are not about imports are ignored.
     pub(in crate::adapters) fn replace(&mut self, key: &ObjectKey, new: Import) {
         let (Scope::Member(cluster), kind @ (ResourceKind::ServiceImport | ResourceKind::ImportsListed)) =
             (&key.scope, key.kind)

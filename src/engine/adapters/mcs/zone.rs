@@ -1,4 +1,5 @@
-//! The records of one `ServiceImport`, by the DNS specification of the MCS API (KEP-1645).
+//! Builds the DNS records of one `ServiceImport`, by the DNS specification of the Multi-Cluster Services (MCS) API
+//! (KEP-1645).
 //!
 //! ```text
 //!                    service.namespace.svc.zone   A, AAAA, and SRV for every port
@@ -45,8 +46,8 @@ pub(super) fn cluster_set_ip(view: &mut View<'_>, addresses: &[IpAddr], ports: &
     service.finish(view);
 }
 
-/// Lighthouse assigns no `ClusterSetIP` by default. Its DNS server answers with the cluster IP of a ready exporter,
-/// preferably the local one, and with the ports that all exporters have.
+/// Lighthouse, the MCS implementation of Submariner, assigns no `ClusterSetIP` by default. Its DNS server answers with
+/// the cluster IP of a ready exporting cluster, preferably the local one, and with the ports that all exporters have.
 fn cluster_ips(view: &mut View<'_>, mut service: Service) {
     let name = service.name.clone();
     let import = view.name();
@@ -146,7 +147,7 @@ fn address_label(address: IpAddr) -> String {
 }
 
 impl Service {
-    /// Starts collecting the records of the adapter's import; `None` if it can have none.
+    /// Starts collecting the records of the ServiceImport that is being processed; `None` if it can have none.
     fn of(view: &mut View<'_>) -> Option<Self> {
         let zone = &view.options.cluster_set.as_ref()?.zone;
         let import = view.name();
@@ -168,7 +169,8 @@ impl Service {
         name
     }
 
-    /// Adds a record. With an `exporter`, it is served only while that cluster is among the best at the name.
+    /// Adds a record. With an `exporter`, it is left out while that cluster is down or cordoned and another exporting
+    /// cluster at the name is in a better state.
     fn add(&mut self, owner: OwnerName, record_type: RecordType, data: Box<[u8]>, exporter: Option<&ClusterName>) {
         if let Some(exporter) = exporter {
             self.shared.entry(owner.clone()).or_default().entry(exporter.clone()).or_default().insert(data.clone());
@@ -195,8 +197,8 @@ impl Service {
         }
     }
 
-    /// Adds the records to the adapter's output. An RRset that does not fit into a DNS message keeps its first records,
-    /// in canonical order.
+    /// Adds the records to `view.output`. An RRset that does not fit into a DNS message keeps its first records, in
+    /// canonical order.
     fn finish(self, view: &mut View<'_>) {
         if self.lacks_names {
             let message = format!("names below {} are omitted: they, or one of their labels, are too long", self.name);

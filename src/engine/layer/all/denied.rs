@@ -1,4 +1,8 @@
-//! Tracks, across all served layers, the names that an edit of a Domain stops admitting.
+//! Finds the names that an edit of a Domain takes away, so that a finding can list them.
+//!
+//! An edit, for example of `allowedNamespaces`, *denies* a name if the name was served before and is no longer allowed.
+//! This file compares the names before and after the *rebuild*, which computes all zones and records again. It does so
+//! in each *layer*, the computed names of one view.
 
 use mcdns_model::{Timestamp, check::Diagnostic};
 
@@ -13,7 +17,7 @@ use crate::{
     traffic::Traffic,
 };
 
-/// The edits of a step, and the names that were served before it.
+/// The edits in one batch of changes, and the names that were served before it.
 #[derive(Debug)]
 pub(crate) struct PendingEdits {
     edits: Vec<DomainEdit>,

@@ -1,4 +1,9 @@
-//! Exchanges the holders of all layers with the state directory, replicas and linked sites.
+//! Exchanges the holders of names with the state directory, other replicas and linked sites, so that all servers agree.
+//!
+//! If several namespaces ask for a name, its *holder* is the one that keeps it. A *former holder* has just lost a name,
+//! and may take it back. Each *layer*, the computed names of one view, decides and records its own holders. After each
+//! batch of changes (*step*), those of all layers are *exported* into one value of limited size, which is stored and
+//! sent to the other servers.
 
 use std::{
     collections::BTreeSet,
@@ -54,7 +59,7 @@ impl Layers {
         findings
     }
 
-    /// Whether every name still belongs to the namespace that had it when the data was last complete.
+    /// Whether every name still belongs to the namespace that had it when this server last knew all objects.
     pub(crate) fn are_owners_confirmed(&self) -> bool {
         self.holder_inputs.was_complete && self.all().all(|layer| layer.holders.unconfirmed.is_empty())
     }
@@ -85,7 +90,7 @@ impl Layers {
         }
     }
 
-    /// Sets the role, and returns whether it has changed.
+    /// Sets whether this server has complete data, and whether it is the leader. Returns whether that has changed.
     pub(crate) fn set_holder_role(&mut self, role: HolderRole) -> bool {
         if role != HolderRole::Incomplete {
             self.holder_inputs.was_complete = true;
@@ -123,8 +128,8 @@ impl Layers {
         }
     }
 
-    /// Marks all holders for a new decision if the deletion guard has begun or ended a hold. Such a change marks no
-    /// DNSEndpoint as touched, so it would otherwise be missed.
+    /// Marks all holders for a new decision if the deletion guard has begun or ended a hold. A DNSEndpoint whose
+    /// deletion is held does not change itself, so its lower precedence would otherwise be missed.
     pub(super) fn follow_holds(&mut self, guard: GuardReader<'_>) {
         if replace(&mut self.holds_revision, guard.holds_revision()) != self.holds_revision {
             self.mark_recorded_due();

@@ -1,7 +1,11 @@
-//! Combines the entries that DNSEndpoints have for one name.
+//! Combines the *entries*, the items of `spec.endpoints`, that DNSEndpoints have for one name.
 //!
 //! As in external-dns, different types coexist, and entries with the same type, set identifier and TTL are merged. If
-//! entries contradict each other, those of the name's holder win, and then the oldest DNSEndpoint.
+//! entries contradict each other, those of the namespace that already has the name win, and then the oldest
+//! DNSEndpoint.
+//!
+//! A *slot* is the part of a name that has one owner: the whole name for a CNAME, A and AAAA together, or one other
+//! type. A *set* is the entries with one type and one `setIdentifier`.
 
 use std::collections::BTreeMap;
 
@@ -47,8 +51,8 @@ pub(super) enum EntryNote<'a> {
 }
 
 /// Merges `entries`, which are in order of precedence, and rejects those that conflict with a `taken` slot. An RRset is
-/// served only if it `fits` into a message. `is_rival` is true for a tenant's DNSEndpoint outside the namespace that
-/// holds the name.
+/// served only if it `fits` into a message. `is_rival` is true for a DNSEndpoint in an application namespace other than
+/// the one that has the name.
 pub(super) fn merge<'a>(
     fits: impl Fn(&Rrset) -> bool,
     entries: impl Iterator<Item = &'a DeclaredEntry>,

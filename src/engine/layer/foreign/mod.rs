@@ -1,7 +1,12 @@
-//! Foreign DNSEndpoints: those that mcdns did not write.
+//! Adds the DNS records of *foreign* DNSEndpoints, those that mcdns did not write, to the zones.
 //!
-//! Each object is read and admitted on its own and indexed by name. The entries of a name are merged when the name is
-//! composed, so a batch of objects that share a name merges it once.
+//! An *entry* is one item of `spec.endpoints`. It is *admitted* if it is valid, and its zone allows it. The Domain's
+//! rules on namespaces apply only to *tenants*: the DNSEndpoints that are neither in the system namespace nor from the
+//! webhook.
+//!
+//! Each object is read on its own and indexed by name. The entries of a name are merged only when its content is built,
+//! so a batch of objects that share a name merges it once. A *slot* is the part of a name that has one owner, such as
+//! its addresses or its TXT records.
 
 mod merge;
 mod report;
@@ -29,7 +34,7 @@ pub(crate) struct ForeignEndpoints {
     objects: BTreeMap<EndpointId, IndexedEndpoint>,
     /// In order of precedence. Most names have one entry, for which a tree would waste a node.
     by_name: NameMap<Vec<DeclaredEntry>>,
-    /// The names that have the form of a level name, by the global name of that level.
+    /// The names that look like a region or availability-zone name of a service, by that service's global name.
     level_names: NameMap<BTreeSet<OwnerName>>,
 }
 
@@ -62,8 +67,8 @@ impl DeclaredEntry {
 }
 
 impl ForeignEndpoints {
-    /// Reads the DNSEndpoint `key` again. Adds the names that it had or has to `names`, and those that had routed
-    /// entries to `routed`.
+    /// Reads the DNSEndpoint `key` again. Adds the names that it had or has to `names`, and those that had entries with
+    /// routing properties, such as weights, to `routed`.
     pub(super) fn update(
         &mut self,
         context: Context<'_>,

@@ -1,4 +1,4 @@
-//! Findings and explanations for DNSEndpoints.
+//! Findings and explanations for the DNSEndpoints that mcdns did not write. An *entry* is one item of `spec.endpoints`.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -81,7 +81,8 @@ impl LayerReader<'_> {
             }
             Some(locate(finding, &declared.object, object, declared.index))
         };
-        // An ownership record repeats the properties of the record that it marks.
+        // A TXT ownership record of external-dns repeats the properties of the record that it marks, and would repeat
+        // its findings.
         let is_repeated = |(declared, note): &(&DeclaredEntry, EntryNote<'_>)| {
             matches!(note, EntryNote::Standby(_) | EntryNote::Ignored(_))
                 && self.context.is_webhook_txt(&declared.object, &declared.entry)

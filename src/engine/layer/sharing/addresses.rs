@@ -1,4 +1,8 @@
-//! Chooses the load balancers of a shared host, among the objects of its holder.
+//! Chooses the load balancers of a host name (*host*) that several Services, Ingresses or routes ask for.
+//!
+//! Only the objects of the *holder*, the namespace that has the host, supply addresses. One of them is chosen as the
+//! *first supplier*, usually the oldest, and others may *join* it. An *offer* is one object's load balancer and
+//! backends in one cluster.
 //!
 //! | Step | Rule |
 //! |---|---|
@@ -135,7 +139,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         (!addresses.is_empty()).then(|| LoadBalancer { offer, addresses: addresses.into() })
     }
 
-    /// Returns the clusters in which a member is ready at addresses that the host lacks, each with the reason.
+    /// Returns the clusters in which `member`, one of the objects that share the host, is ready at addresses that the
+    /// host lacks, each with the reason.
     pub(super) fn unused_addresses(
         &self,
         member: &Candidate<'_>,

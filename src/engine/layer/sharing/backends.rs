@@ -1,4 +1,7 @@
-//! Decides whose Pods count behind the load balancers of a shared host.
+//! Decides whose Pods count behind the load balancers of a host name (*host*) that several objects serve together.
+//!
+//! The *holder* is the namespace that has the host, and the objects of other namespaces are *guests*. An *offer* or
+//! *export* is a load balancer with its backends in one cluster.
 //!
 //! | Step | Rule |
 //! |---|---|
@@ -116,8 +119,8 @@ impl<'h, 'a> Backends<'h, 'a> {
         pooled.into_values().collect()
     }
 
-    /// Returns the routes that decide whether a proxy in series leads to a ready backend. A guest's route also counts
-    /// if the holder has none behind that proxy.
+    /// Returns the routes that decide whether a proxy behind another proxy leads to a ready backend. A guest's route
+    /// also counts if the holder has none behind that proxy.
     fn inner_routes<'r>(&self, routes: &[Route<'r>], cluster: &ClusterName) -> Vec<&'r Export> {
         fn proxies(export: &Export) -> impl Iterator<Item = &NamespacedName> {
             export.forwarding.iter().flat_map(|forwarding| &forwarding.path.proxies)

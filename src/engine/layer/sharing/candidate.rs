@@ -1,4 +1,8 @@
-//! Describes one object that asks for a shared host, in the terms that the sharing rules use.
+//! Describes one Service, Ingress or route that asks for the same host name (*host*) as others, for the rules that
+//! decide how they share it.
+//!
+//! An *export* is what one object contributes to a record in one cluster, mainly its addresses and its count of ready
+//! endpoints.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +20,7 @@ use crate::{
     store::{Discovered, Exported, IfDown, ViewedModel},
 };
 
-/// An admitted object that asks for the host, across all clusters.
+/// An object that asks for the host and that the Domain allows to have it, across all clusters.
 pub(super) struct Candidate<'a> {
     pub(super) id: &'a RecordId,
     pub(super) discovered: &'a Discovered,
@@ -96,17 +100,17 @@ impl<'a> Candidate<'a> {
         self.offers.get(cluster)
     }
 
-    /// Returns the Gateways that have accepted it in any cluster.
+    /// Returns the Gateways that have accepted the candidate in any cluster.
     pub(super) fn gateways(&self) -> BTreeSet<&'a NamespacedName> {
         self.offers().flat_map(|offer| &offer.export().forwarding).flat_map(|one| &one.gateways).collect()
     }
 
-    /// Returns the families in which it has an address in any cluster.
+    /// Returns the families in which the candidate has an address in any cluster.
     pub(super) fn families(&self) -> Families {
         self.offers().map(|offer| offer.addresses.families).collect()
     }
 
-    /// Returns the families in which it has a public address in any cluster.
+    /// Returns the families in which the candidate has a public address in any cluster.
     pub(super) fn public_families(&self) -> Families {
         self.offers().map(|offer| offer.addresses.public).collect()
     }
@@ -115,7 +119,7 @@ impl<'a> Candidate<'a> {
         self.offers().any(|offer| offer.addresses.is_unread || !offer.addresses.public.is_empty())
     }
 
-    /// Whether it has load balancers, but only with host names that have no addresses.
+    /// Whether the candidate has load balancers, but only with host names that have no addresses.
     fn is_unresolved(&self, model: ViewedModel<'_>) -> bool {
         let exports = self.offers().map(Offer::export).filter(|export| !export.addresses.is_empty());
         exports.map(|export| model.has_any(&export.cluster, &export.addresses)).max() == Some(None)

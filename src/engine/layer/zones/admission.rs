@@ -1,6 +1,11 @@
-//! The admission check: which namespaces may claim which names.
+//! The admission check: which namespaces may have (*claim*) which names, according to the Domains.
 //!
-//! Every name that a tenant's object asks for passes [`Zones::admit`], whatever the kind of the object.
+//! Every name that an object in an application namespace asks for passes [`Zones::admit`], whatever the kind of the
+//! object.
+//!
+//! The *service names* of a namespace are the global, region and availability-zone names of its Services, such as
+//! `web.NAMESPACE.DOMAIN.svc.example.com`. A Domain has several *versions* while the deletion guard holds an edit of
+//! it, and it is enough if one of them admits a name.
 
 use std::sync::Arc;
 
@@ -122,7 +127,8 @@ impl DomainInfo {
     fn reserves(&self, name: &OwnerName, namespace: &str, levels: &Levels) -> bool {
         let labels = self.relative(name);
         let covers = |rest: &[&[u8]]| {
-            // The wildcard is at a level, or somewhere in `DOMAIN.svc` above one.
+            // The wildcard's parent is the apex, a region or an availability zone, or one of those with the end of
+            // `DOMAIN.svc` before it, as in `*.svc.eu.example.com`.
             let suffix: Vec<&[u8]> = self.service_labels().collect();
             (0..=suffix.len())
                 .any(|skipped| rest.strip_prefix(&suffix[skipped..]).is_some_and(|rest| is_level(rest, levels)))

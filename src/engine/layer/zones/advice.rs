@@ -33,11 +33,12 @@ impl Zones {
         Some(mistakes::repeated_zone(name, &zone.apex)?.diagnostic(Reason::RepeatedZone, Severity::Warning))
     }
 
-    /// Returns advice on how `namespace` can get a name that `holder` has. It suggests an edit of a Domain only if that
-    /// edit would deny no other name.
+    /// Returns advice on how `namespace` can get a name that the namespace `holder` has. It suggests an edit of a
+    /// Domain only if that edit would deny no other name.
     pub(crate) fn conflict_advice(&self, name: &OwnerName, namespace: &str, holder: &str) -> String {
         let mut governing = self.with_domains_above(name).take(1).flat_map(|zone| &zone.domains);
-        // All Domains of a zone must admit the holder, so an edit of one is enough.
+        // A namespace needs the consent of all Domains of a zone, so an edit of one is enough to take the name from
+        // `holder`.
         match governing.find_map(|domain| domain.assignment(name, namespace, holder)) {
             Some(edit) if !self.is_own_service_name(holder, name) => {
                 format!("use another name, or ask the operators to {edit}")

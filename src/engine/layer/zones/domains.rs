@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl DomainInfo {
-    /// Takes the zone and the rules of a version.
+    /// Takes the zone and the rules that a Domain has or had at one time.
     pub(crate) fn of(version: &DomainVersion) -> Self {
         let DomainVersion { domain: name, zone: apex, allowed_namespaces, rules, .. } = version.clone();
         Self { apex, allowed_namespaces, rules, created: None, name, name_server: None, alternatives: Vec::new() }

@@ -2,6 +2,9 @@
 //!
 //! Zones come from Domains and from the settings. If one zone is below another, the parent gets a delegation with glue.
 //! Domains with the same `domain` share one zone, and the oldest sets its name servers.
+//!
+//! If an edit of a Domain would remove most of its names, the deletion guard keeps the earlier version in effect too.
+//! Such a *held version* may have another zone.
 
 mod admission;
 mod advice;
@@ -95,7 +98,8 @@ pub(crate) struct Zones {
 }
 
 impl Zones {
-    /// Builds all zones. The zone `local` differs from site to site, so other sites are not its name servers.
+    /// Builds all zones. The zone `local`, that of `sources.clusterSet`, differs from site to site, so other sites are
+    /// not its name servers.
     pub(super) fn build(
         model: ViewedModel<'_>,
         options: &Options,
@@ -180,7 +184,8 @@ impl Zones {
         self.by_apex.get(apex).map(|&index| &self.list[index])
     }
 
-    /// Whether a zone's name servers are only defaults, and no parent that mcdns answers for refers to them.
+    /// Whether nobody queries a zone's name servers: they are only defaults, and the clients of the zone and of its
+    /// parent query a provider.
     pub(crate) fn has_unused_servers(&self, zone: &ZoneInfo, is_provider_zone: impl Fn(&OwnerName) -> bool) -> bool {
         let parent = zone.apex.parent().and_then(|above| self.zone_of(&above));
         is_provider_zone(&zone.apex)
@@ -211,7 +216,7 @@ impl Zones {
         })
     }
 
-    /// Names in zones of Domains that static records or name servers hold, so that no record can have them.
+    /// Names in zones of Domains that static records or name servers occupy, so that no record can have them.
     pub(super) fn reserved_names(&self) -> impl Iterator<Item = &OwnerName> {
         let zones = self.list.iter().filter(|zone| !zone.domains.is_empty());
         zones.flat_map(|zone| {
@@ -225,7 +230,7 @@ impl Zones {
         self.by_apex.get(&WireKey(apex)).is_some_and(|&index| !self.list[index].domains.is_empty())
     }
 
-    /// A zone's server may have a name in a child zone. Both zones then hold its addresses, which must be the same.
+    /// A zone's server may have a name in a child zone. Both zones then have its addresses, which must be the same.
     fn align_server_addresses(&mut self) {
         for index in 0..self.list.len() {
             for position in 0..self.list[index].name_servers.len() {
