@@ -7,11 +7,11 @@
 //!   change with very many keys ─► transactions of its own ────┘
 //! ```
 //!
-//! The write of each name is conditional: the owned keys that it was planned from must still exist, and no owned key of
-//! the name may be newer. If a comparison fails or etcd refuses the transaction, the transaction is bisected until the
-//! failing name is found.
+//! Another process may write to etcd between the read of a name and its change. So each write is conditional: the
+//! name's owned keys that were read must still exist, and none may be newer than that read. If a comparison fails or
+//! etcd refuses the transaction, the transaction is bisected until the failing name is found.
 //!
-//! A key is *owned* if its value carries the manager ID of this mcdns installation. `CurrentName` is the stored state of
+//! A key is *owned* if its value carries the ID of this mcdns installation. `CurrentName` is the stored state of
 //! one name: its record sets and who owns them.
 
 use std::{
@@ -82,7 +82,7 @@ impl Etcd {
         }
     }
 
-    /// Returns the writes, the outcomes of changes that cannot be planned, and the CNAMEs that have to move.
+    /// Returns the writes, the outcomes of changes that cannot be planned, and the CNAMEs that must move to other keys.
     fn plan_writes(&self, batch: &Batch) -> (Vec<NameWrite>, BTreeMap<OwnerName, Outcome>, Vec<CnameMove>) {
         let apex = &batch.apex;
         let mut zones = self.state.zones();
@@ -282,8 +282,8 @@ fn plan_write(
     let owner = change.owner();
     let (before, after) = (change.before(), change.after());
     let is_owned = before.is_some_and(|before| before.ownership == Ownership::Ours);
-    // Find the name's existing keys. If they are not what this release would write, the read has listed them in
-    // `marks`. Otherwise both keys and values can be derived from the records.
+    // Find the name's existing keys. If they differ from the keys that mcdns would write now, the last read has listed
+    // them in `before.marks`. Otherwise both keys and values can be derived from the records.
     let (known, existing): (Vec<Pair>, Vec<Vec<u8>>) = match before {
         None => (Vec::new(), Vec::new()),
         Some(before) if !before.marks.is_empty() => (Vec::new(), marked_keys(before)),

@@ -81,7 +81,7 @@ impl Connection {
     }
 
     /// Reads a range at one revision (0 for the latest), and sends each page to `pages` as it arrives. Returns the
-    /// revision and the cluster ID.
+    /// revision and the ID of the etcd cluster.
     pub(crate) async fn read_pages(
         &self,
         range: &Range,

@@ -19,7 +19,7 @@ use mcdns_skydns::Prefix;
 
 use crate::wire::Placement;
 
-/// An index of all names in a zone, owned and foreign.
+/// An index of all names in a zone: those of this mcdns installation (*owned*), and those of other writers.
 #[derive(Debug, Clone)]
 pub(crate) struct NameIndex {
     prefix: Prefix,

@@ -1,6 +1,6 @@
 //! The optional etcd lease that all published keys are attached to, and that the leader keeps alive.
 //!
-//! The lease ID is a hash of the installation's manager ID, the publisher's name and the TTL. All replicas thus use the
+//! The lease ID is a hash of the mcdns installation's ID, the publisher's name and the TTL. All replicas thus use the
 //! same lease, and a new leader renews it without rewriting any key. If no replica renews it within the TTL, etcd
 //! deletes all keys.
 

@@ -1,5 +1,7 @@
 //! Parses etcd keys into the records of each name, and determines who owns them.
 //!
+//! A key is *owned* if its value carries the ID of this mcdns installation, and *unowned* if no owner is known.
+//!
 //! The result for each name is a `CurrentName`: its record sets and their owners. Other providers list TXT ownership
 //! records in `CurrentName::marks`. Here, each `Mark` is instead an etcd key that a change may have to delete.
 
@@ -30,7 +32,7 @@ pub(crate) struct Reader<'a> {
     apex: OwnerName,
     /// Zones below this one, whose names are skipped.
     children: Vec<OwnerName>,
-    /// The lease that keys should be bound to; 0 for none.
+    /// The etcd lease that keys should be attached to; 0 for none.
     lease: i64,
     items: BTreeMap<OwnerName, Vec<ParsedKey>>,
     invalid: Vec<InvalidKey>,
@@ -51,7 +53,8 @@ impl<'a> Reader<'a> {
 
     /// Parses a page of keys.
     pub(crate) fn add_keys(&mut self, keys: Vec<StoredKey>) {
-        // Our own publishing lease is recognised by its key, because its value may be damaged.
+        // Skip publishing leases, which are not DNS records: they say which of several linked sites may write to the
+        // zone. This installation's lease is recognised by its key, because its value may be damaged.
         let own = record_name(&self.codec.manager, &self.apex).and_then(|name| self.codec.prefix.key(&name));
         for stored in
             keys.into_iter().filter(|one| own.as_ref() != Some(&one.key) && !is_publishing_lease(&one.key, &one.value))

@@ -1,4 +1,7 @@
-//! The state that the publisher caches for each zone: its names, the revision last read, and the revisions written.
+//! Caches each zone's names, the etcd revision last read, and the revisions that this process wrote.
+//!
+//! An etcd watch on the zone detects changes by other writers. It starts at the revision last read, and skips the
+//! revisions that this process wrote.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,7 +3,7 @@
 //! ```text
 //!   await a zone read ────► watch from its revision ──► names that another writer changed
 //!          ▲                  │        ▲ disconnect, outage, restart: resume at the last revision
-//!          └── compacted, or another cluster: the zone has to be read
+//!          └── etcd compacted its history, or the endpoints lead to another etcd cluster: read the zone again
 //! ```
 //!
 //! Changes made by this program are recognised by their revisions and not reported.
@@ -61,7 +61,8 @@ impl Etcd {
         let read = self.state.position(&self.codec, apex);
         let watcher = Watcher { etcd: self.clone(), apex: apex.clone(), sender, read, last_zone_read: None };
         let task = AbortOnDrop(tokio::spawn(watcher.run()));
-        // Only the leader holds this stream, so the etcd lease is renewed until the stream is dropped.
+        // Published keys may be attached to an etcd lease, which the leader must keep alive. Only the leader has this
+        // stream, so renew the lease until the stream is dropped.
         let keep_alive = self.lease.keep_alive();
         let next = |(mut receiver, task, keep_alive): (mpsc::Receiver<DriftResult>, AbortOnDrop, _)| async move {
             let drift = receiver.recv().await?;
@@ -161,7 +162,10 @@ impl Watcher {
         self.sender.send(Ok(Drift::Zone)).await.is_ok()
     }
 
-    /// The DNS names that a key may belong to. The value would decide, but etcd sends no value for a deleted key.
+    /// The DNS names that a key may belong to.
+    ///
+    /// `/skydns/org/example/www/1a2b` may be a record of `www.example.org` or of `1a2b.www.example.org`. Only the key's
+    /// value says which, and etcd sends no value for a deleted key.
     fn names_of(&self, key: &[u8]) -> Vec<OwnerName> {
         let Ok(name) = self.etcd.codec.prefix.name(key) else { return Vec::new() };
         if let Some((addresses, servers)) = crate::wire::apex_names(&self.apex)

@@ -66,7 +66,7 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    /// The placement if the name has no parent or descendant with records.
+    /// The placement if neither the name's parent nor any descendant has records.
     pub(crate) const AT_KEY: Self = Self { at: true, below: false };
 }
 
