@@ -1,5 +1,8 @@
 //! Sends a batch of changes in as few DNS UPDATE messages as possible. A server does not say which record it rejects,
 //! so a failed update is bisected until the name is found.
+//!
+//! An `Edit` is the part of an update that changes one name and its TXT ownership records. The *publishing lease* is a
+//! TXT record that lets only one of several linked sites write to the zone.
 
 use std::collections::HashSet;
 
@@ -143,7 +146,7 @@ impl Rfc2136 {
         self.send_fenced(batch, edits, CnameStrategy::default()).await
     }
 
-    /// Sends one update, which fails as a whole if another site holds the lease.
+    /// Sends one update, which fails as a whole if another site holds the publishing lease.
     async fn send_fenced(
         &self,
         batch: &Batch,

@@ -26,8 +26,9 @@ pub(crate) struct ChildZones {
     transfers: u64,
     /// The value of `transfers` when each name was last checked.
     checked: HashMap<OwnerName, u64>,
-    /// Names that no child zone hides, but that the last transfer lacked, usually because the server refuses them. They
-    /// are not checked again until they are written, because every failover would wait for those queries.
+    /// Desired names that no child zone hides, but that the last transfer lacked, usually because the server refuses to
+    /// store them. They are not checked again until they are written, because every failover would wait for those
+    /// queries.
     unwritten: HashSet<OwnerName>,
 }
 
@@ -42,7 +43,7 @@ impl ChildZones {
         self.transfers += 1;
     }
 
-    /// The undelegated zone that hides a name.
+    /// The child zone that answers for `name` although the parent does not delegate to it.
     pub(crate) fn above(&self, name: &OwnerName) -> Option<&OwnerName> {
         self.apexes.difference(&self.cuts).find(|apex| name.is_at_or_below(apex))
     }

@@ -100,8 +100,11 @@ impl Rfc2136 {
         Ok(())
     }
 
-    /// The owner name of the claim: that of the publishing lease, with `-view` appended to the first label. Names with
-    /// the lease's prefix are ignored when mcdns checks whether a delegation would hide records.
+    /// The owner name of the claim.
+    ///
+    /// Linked sites keep their publishing lease in a TXT record of the zone. The claim has that record's name, with
+    /// `-view` appended to the first label. Names with the lease's prefix are ignored when mcdns checks whether a
+    /// delegation would hide records.
     fn claim_name(&self, apex: &OwnerName) -> Option<OwnerName> {
         let lease = record_name(self.registry.manager(), apex)?;
         apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok()

@@ -1,8 +1,9 @@
 //! Publishes to a primary name server by dynamic update (RFC 2136), over TCP with TSIG.
 //!
 //! A zone is read by AXFR. Changes take two UPDATE messages. The first replaces the RRsets and their TXT ownership
-//! records, provided that they and the publishing lease of linked sites are unchanged. The second has only
-//! prerequisites, and verifies the result, because servers ignore some records and still answer NOERROR.
+//! records, provided that they are unchanged. With linked sites, the *publishing lease* must be unchanged too: a TXT
+//! record that says which site may write. The second message has only prerequisites, and verifies the result, because
+//! servers ignore some records and still answer NOERROR.
 //!
 //! This crate is internal to mcdns and has no stable API.
 
