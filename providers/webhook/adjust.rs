@@ -88,7 +88,10 @@ impl Webhook {
     }
 }
 
-/// The sets to send, without the types whose entries contradict each other.
+/// The record sets of a name to send for adjustment.
+///
+/// A type may have several sets with routing, such as weighted sets. If those contradict each other, all sets of the
+/// type are left out. A, AAAA and CNAME count as one type here.
 fn valid_sets(name: &RoutedName) -> Group {
     let plain = name.unrouted();
     let mut sets: Vec<RecordSet> = plain.rrsets.iter().map(RecordSet::of_rrset).collect();

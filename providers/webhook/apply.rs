@@ -415,7 +415,7 @@ impl Webhook {
         let mut state = self.state();
         state.failures = None;
         for change in changes {
-            // Applying only part of a suspect change does not clear the suspicion.
+            // A change stays a suspect until the provider has stored exactly the records that failed.
             if state.suspect_changes.get(change.owner()).is_some_and(|after| after.as_ref() == change.after()) {
                 state.suspect_changes.remove(change.owner());
             }

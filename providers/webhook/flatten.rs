@@ -1,9 +1,10 @@
-//! Implements `flattenFallbacks`. A region or availability zone name (a level) without addresses is normally a CNAME to
-//! a wider level. This module stores a copy of the target's addresses instead, with a TXT record that names the target.
+//! Implements `flattenFallbacks`. A Service's name for a region or availability zone (a level) that has no addresses is
+//! normally a CNAME to a wider level, such as the global name. That CNAME is a *fallback*. This module stores a *copy*
+//! instead: the addresses of the CNAME's target, and a TXT record that names the target.
 //!
 //! Many providers replace addresses by a CNAME in two steps, between which resolvers cache that the name does not
-//! exist. With copies, a failover changes no record type. This wrapper presents each copy to the planner as the CNAME
-//! that it replaces, so planning works the same with and without the setting.
+//! exist. With copies, a failover changes no record type. The *planner* compares desired and stored records. This
+//! wrapper shows it each copy as the original CNAME, so planning works the same with and without the setting.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,7 +37,7 @@ struct Fallback {
 struct Fallbacks(BTreeMap<OwnerName, Fallback>);
 
 impl Fallback {
-    /// Recognises a fallback as a CNAME or as a copy.
+    /// Returns the fallback that `group` represents, whether it is stored as a CNAME or as a copy.
     fn of(apex: &OwnerName, group: &Group) -> Option<Self> {
         let (_, global) = level(apex, group.owner())?;
         let set = group.set(RecordType::CNAME, None).or_else(|| group.set(RecordType::TXT, None))?;
@@ -58,8 +59,8 @@ impl Fallbacks {
         Self(owned.filter_map(|(name, one)| Some((name.clone(), Fallback::of(apex, &one.group)?))).collect())
     }
 
-    /// A name, followed by its chain of fallback targets. The chain ends, because each target is shorter than its
-    /// source.
+    /// A name, followed by its chain of fallback targets. The chain ends, because each target has fewer labels than the
+    /// name that points to it.
     fn chain<'a>(&'a self, name: &'a OwnerName) -> impl Iterator<Item = &'a OwnerName> {
         iter::successors(Some(name), |name| Some(&self.0.get(*name)?.target))
     }

@@ -96,7 +96,8 @@ pub struct Webhook {
     state: Mutex<State>,
     /// Allows one change at a time, so that compared records are still the same when they are changed.
     writing: tokio::sync::Mutex<()>,
-    /// Serializes lease writes with other writes, because a provider may expect one request at a time.
+    /// Allows one `POST /records` at a time, because a provider may expect that. Writes of the publishing lease, the
+    /// TXT record that says which linked site may publish, do not wait for `writing`.
     posting: tokio::sync::Mutex<()>,
 }
 

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Any field may be missing or `null`, field names may be written in another case (before external-dns 0.17 they were
-//! `Create`, `UpdateOld`, …), and unknown fields are skipped. An invalid element affects only its own name, as long as
-//! that can be read.
+//! `Create`, `UpdateOld`, …), and unknown fields are skipped. An invalid endpoint in a list affects only its own DNS
+//! name. If not even its `dnsName` can be read, the whole list is rejected.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -39,7 +39,7 @@ pub(crate) struct Endpoint {
     /// TTL in seconds; unset unless above 0.
     #[serde(rename = "recordTTL", deserialize_with = "nullable", skip_serializing_if = "is_zero")]
     pub(crate) record_ttl: i64,
-    /// Any labels; `owner` names the owner.
+    /// Any labels. `owner` is the ID of the writer: an external-dns owner ID, or the ID of an mcdns installation.
     #[serde(deserialize_with = "nullable", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) labels: BTreeMap<String, String>,
     /// Properties that the provider stores with the set.

@@ -1,7 +1,8 @@
 //! Adds the new records of a name in one call, and removes the old ones in the next.
 //!
-//! When Cloudflare refuses a batch, external-dns repeats its changes record by record, and the deletions first. So a
-//! call must not delete the last old record of a name together with the creation of its replacement.
+//! When Cloudflare refuses a batch, external-dns repeats its changes record by record, starting with the deletions. If
+//! the new record is then refused, the name is left empty. So one call must not both delete the last old record of a
+//! name and create its replacement.
 //!
 //! This needs records that can exist side by side; see [`super::replace`] for the others.
 

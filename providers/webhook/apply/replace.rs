@@ -21,7 +21,7 @@ use crate::Webhook;
 const MAX_RECORDS: usize = 200;
 
 impl Webhook {
-    /// Makes the replacements that the provider accepts, and adds the result to `sent`.
+    /// Makes the replacements that pass the test at a temporary name, and adds the result to `sent`.
     pub(super) async fn replace(
         &self,
         batch: &Batch,

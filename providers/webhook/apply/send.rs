@@ -1,4 +1,7 @@
-//! Sends the edits of a batch in an order in which a refusal leaves the old records in place.
+//! Sends the changed record sets (*edits*) of a batch to the webhook provider.
+//!
+//! A provider may apply only part of a call, for example delete a name's old records and then refuse the new ones. So
+//! the edits are split into several calls, ordered so that a refusal leaves the old records in place.
 
 use mcdns_dns::OwnerName;
 use mcdns_publish::{Batch, PublishError};

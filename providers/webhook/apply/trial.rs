@@ -78,7 +78,7 @@ impl Webhook {
         Ok((!names.is_empty()).then_some(Rejected { names, error }))
     }
 
-    /// Deletes this manager's temporary names in a zone. A refusal is only logged, so that it blocks no change.
+    /// Deletes this installation's temporary names in a zone. A refusal is only logged, so that it blocks no change.
     pub(super) async fn remove_trials(&self, batch: &Batch, snapshot: &Snapshot) -> Result<(), PublishError> {
         let prefix = self.trial_prefix();
         let is_trial = |name: &OwnerName| {
