@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 
-/// Bounds the work for large retry counts; enough to take one millisecond to 49 days.
+/// Bounds the work for large retry counts. This many doublings grow a delay of one millisecond to 49 days.
 const MAX_DOUBLINGS: u32 = 32;
 
 /// A schedule of delays that double up to a limit, with a resolution of one millisecond.
