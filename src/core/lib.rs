@@ -1,4 +1,7 @@
-//! The core of mcdns as a library: it takes observations and returns names, answers and plans, without any I/O.
+//! The core of mcdns as a library, without any I/O.
+//!
+//! The caller passes in *observations*: the latest state of each object that it has read, such as a Service. The
+//! library returns DNS names, answers, and *plans*: the changes that bring a provider's zone up to date.
 //!
 //! ```text
 //!   model::Observation ──► records::Engine ──┬─► answer::Snapshot
@@ -6,7 +9,8 @@
 //!                                            └─► plan::WantedName ──► plan::Plan
 //! ```
 //!
-//! This crate is the released interface, and only re-exports items of internal crates. The program does not use it.
+//! This crate keeps the public API that earlier versions of mcdns published, and only re-exports items of internal
+//! crates. The program does not use it.
 
 #![allow(deprecated, reason = "the released types that have successors are part of the interface")]
 
@@ -83,16 +87,16 @@ pub mod dns {
     }
 }
 
-/// The readiness of clusters, and the grace period.
+/// The readiness of member clusters, and whether each takes part in answers.
 pub mod health {
-    /// The released name of [`Participation`].
+    /// The former name of [`Participation`], kept for compatibility.
     pub use mcdns_model::health::Participation as Standing;
     pub use mcdns_model::health::{
         Health, Monitor, Participation, ProbeOutcome, Thresholds, Verdict, VerdictCondition,
     };
 }
 
-/// What sources observe.
+/// The objects that the engine takes as input, such as Services, Domains and clusters.
 pub mod model {
     pub use mcdns_engine::compat::{IngressFacts, Model, RecordFacts, ServiceFacts, ServiceShard, Touched};
     pub use mcdns_model::{
@@ -111,7 +115,7 @@ pub mod model {
 /// The changes that publishers apply.
 pub mod plan {
     pub use mcdns_model::steering::ClusterTarget;
-    /// The released name of [`CurrentName`].
+    /// The former name of [`CurrentName`], kept for compatibility.
     pub use mcdns_plan::CurrentName as Standing;
     pub use mcdns_plan::{
         Beside, Change, Content, CurrentName, CurrentZone, Desired, Group, Guard, GuardOptions, HeldChanges, HeldWhy,
