@@ -1,4 +1,5 @@
-//! Errors, and what they say about the member that returned them.
+//! The errors of requests to etcd, classified so that the client knows whether to try another server of the etcd
+//! cluster (a *member*) or to authenticate again.
 
 use std::path::PathBuf;
 
@@ -70,8 +71,8 @@ impl Error {
     pub fn is_unauthenticated(&self) -> bool {
         match self {
             Self::Status { code: UNAUTHENTICATED, .. } => true,
-            // A missing user, a wrong password and a JWT that predates a change of roles get these codes. etcd 3.4 has no
-            // code for the last.
+            // A missing user, a wrong password and a JWT that predates a change of roles get these codes. etcd 3.4
+            // reports such a JWT as `UNKNOWN`.
             Self::Status { code: INVALID_ARGUMENT | FAILED_PRECONDITION | UNKNOWN, message, .. } => {
                 ["user name", "authentication", "auth store", "auth token", "auth: "]
                     .iter()

@@ -1,7 +1,8 @@
 //! The etcd client of the SkyDNS source and the etcd publisher.
 //!
-//! A [`Cluster`] talks to one member at a time. When that member dies, hangs or loses quorum, requests and watches move
-//! to another one at once. An error therefore means that no member could help, and the caller should back off.
+//! A [`Cluster`] talks to one server of an etcd cluster (a *member*) at a time. When that member dies, hangs or loses
+//! quorum, requests and watches move to another one at once. An error therefore means that no member could help, and
+//! the caller should back off.
 //!
 //! ```text
 //!   call, watch ──► current member ──fails──► race of all endpoints ──► the first that serves a quorum read

@@ -1,4 +1,7 @@
-//! Chooses a member, and monitors it.
+//! Connects to a healthy server of an etcd cluster (a *member*), and monitors it.
+//!
+//! Any configured endpoint may be down, slow or without quorum. So the endpoints *race*: attempts start a moment apart,
+//! and the first to serve a read that needs a quorum wins. That read is then repeated as a health check.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
@@ -100,7 +103,7 @@ async fn race(options: &Options, first: usize, count: usize) -> Result<Candidate
         tokio::select! {
             attempt = running.next() => match attempt {
                 Some(Ok(Ok(candidate))) => return Ok(candidate),
-                // Rejected credentials say more than the failure of another member.
+                // Keep an error such as rejected credentials: it helps more than a later "unavailable".
                 Some(Ok(Err(failure))) if error.is_unavailable() => error = failure,
                 Some(_) => {}
                 None => return Err(error),
@@ -111,7 +114,7 @@ async fn race(options: &Options, first: usize, count: usize) -> Result<Candidate
 }
 
 async fn try_endpoint(options: &Options, credentials: &ConnectOptions, index: usize) -> Result<Candidate, Error> {
-    // Ends before the time limit, so that a lost quorum is reported as such.
+    // Stop waiting for an election before the caller's time limit, so that the error is "no leader" and not a timeout.
     let deadline = Instant::now() + options.timeout * 3 / 4;
     loop {
         let attempt = async {

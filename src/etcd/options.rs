@@ -1,4 +1,4 @@
-//! Endpoints and credentials.
+//! The endpoints, credentials and TLS options for the servers of an etcd cluster (its *members*).
 
 use std::{
     fs::File,

@@ -1,4 +1,7 @@
-//! Watches that resume on another member, or with a new token.
+//! Watches a range of etcd keys without missing a change.
+//!
+//! A watch breaks when its etcd server fails or its authentication token expires. It is then reopened at the last
+//! revision seen, on another server or with a new token.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,15 +11,15 @@ use tokio::time::{Instant, timeout};
 
 use crate::{Cluster, Error, member::Member};
 
-/// A watch that has lasted this long starts with all its attempts again.
+/// After a watch has been open this long, its count of failures is reset.
 const STABLE: Duration = Duration::from_secs(1);
 
-/// A point in the history of a cluster.
+/// A point in the history of an etcd cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
     /// All changes up to this revision are known.
     pub revision: i64,
-    /// The cluster ID; another cluster has other revisions.
+    /// The ID of the etcd cluster. Revisions of different etcd clusters cannot be compared.
     pub cluster: u64,
 }
 
