@@ -8,10 +8,10 @@
 //!                                     └─► answer, or nothing (RFC 1034 4.3.2, 2308, 4592, 6672, 6891, 9471)
 //! ```
 //!
-//! [`Responder`] is a function from a snapshot and a request to an answer: for a plain query it takes no lock and
-//! allocates nothing. [`Server`] owns the sockets. A query never outlives its snapshot, and no snapshot is held while
-//! waiting for a socket, so that old ones are freed at once. A panic loses only the query that caused it and is
-//! counted.
+//! A *snapshot* is an immutable version of all served zones. [`Responder`] is a function from a snapshot and a request
+//! to an answer: for a plain query it takes no lock and allocates nothing. [`Server`] owns the sockets. A query never
+//! outlives its snapshot, and no snapshot is held while waiting for a socket, so that old ones are freed at once. A
+//! panic loses only the query that caused it and is counted.
 //!
 //! The server reports what it does through [`Counters`], which every thread keeps for itself, and through samples: a
 //! query log and dnstap ([`TapStore`]), written by threads of their own.

@@ -329,7 +329,7 @@ impl Bucket {
 enum Kind {
     /// Data or a referral, by RRset.
     Data(usize),
-    /// The same, for a question of type ANY.
+    /// The answer to a question of type ANY, by RRset.
     Any(usize),
     /// Counted by zone.
     NoData(u64),

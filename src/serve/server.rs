@@ -2,6 +2,9 @@
 //!
 //! During a restart, a running process (the *predecessor*) can hand its sockets over to a new process (the
 //! *successor*).
+//!
+//! A *snapshot* is an immutable version of all served zones. *Streams* are all transports except plain UDP: TCP, TLS,
+//! HTTPS and QUIC.
 
 use std::{
     fmt::Write as _,

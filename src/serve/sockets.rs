@@ -90,7 +90,7 @@ pub(crate) struct BoundSockets {
     /// them.
     pub(crate) udp: Vec<UdpSocket>,
     pub(crate) udp_sockets: usize,
-    /// Shared by all stream threads.
+    /// Shared by all stream threads, which serve TCP, TLS, HTTPS and QUIC.
     pub(crate) tcp: Option<TcpListener>,
     /// One for each stream thread.
     pub(crate) quic: Vec<UdpSocket>,

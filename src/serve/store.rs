@@ -1,4 +1,5 @@
-//! Holds the current snapshot, and frees old snapshots outside the query path.
+//! Holds the current *snapshot*, an immutable version of all served zones, and frees old snapshots outside the query
+//! path.
 //!
 //! ```text
 //!   writer ──store──► current ◄──comparison── SnapshotReader (a serving thread; caches the last one)
@@ -27,7 +28,7 @@ pub struct SnapshotStore {
     updates: OnceLock<UpdateQueue>,
 }
 
-/// A thread's view of the current snapshot: if nothing has changed, loading it again costs a comparison.
+/// A thread's cached reference to the current snapshot: if nothing has changed, loading it again costs a comparison.
 ///
 /// The reader keeps the last snapshot that it loaded in memory. Before a long wait, or when a wait becomes long, call
 /// [`SnapshotReader::release`].
@@ -89,8 +90,8 @@ impl SnapshotStore {
         drop(unread);
     }
 
-    /// The differences that led to the current snapshot, and the transfers in progress. The difference that leads to a
-    /// snapshot must be recorded before that snapshot is stored.
+    /// The zone changes (IXFR differences) that led to the current snapshot, and the transfers in progress. The
+    /// difference that leads to a snapshot must be recorded before that snapshot is stored.
     pub fn transfers(&self) -> &Arc<TransferHistory> {
         &self.transfers
     }

@@ -54,7 +54,8 @@ pub struct Counters {
     /// By [`Transport`], in the order of [`Transport::ALL`].
     threads: [Vec<Arc<Cells>>; Transport::ALL.len()],
     taps: TapStore,
-    /// The per-pool answer counts of each responder. The lock is taken only to register a responder and to sum.
+    /// How often each `Responder` (one per thread and listener) has answered from each pool. The lock is taken only to
+    /// register a responder and to sum.
     pools: Arc<Mutex<Vec<Arc<PoolCells>>>>,
 }
 

@@ -1,7 +1,8 @@
 //! Counts how often each pool is chosen for an answer.
 //!
 //! A *pool* is a group of records that a traffic policy can choose, such as the addresses of one cluster. An answer
-//! that is chosen in this way is *steered*. Each responder has a fixed-size hash table that only it writes to.
+//! that is chosen in this way is *steered*. Each `Responder` (one per thread and listener) has a fixed-size hash table
+//! that only it writes to.
 
 use std::{
     array,

@@ -50,7 +50,8 @@ impl Inherited {
         }
     }
 
-    /// Asks the running server to release its state directory; once this returns, the directory can be locked.
+    /// Asks the running server to unlock its state directory, where it saves data across restarts; once this returns,
+    /// the directory can be locked.
     pub fn take(&mut self) -> Result<(), HandOverError> {
         self.request(&Message::Take, &Message::Released)
     }

@@ -1,5 +1,8 @@
 //! Hand-over of the listening sockets to a new process without losing a query.
 //!
+//! Only one process at a time can lock the *state directory*, where mcdns saves data across restarts. So the old
+//! process (the *predecessor*) passes the directory to the new process (the *successor*) too.
+//!
 //! ```text
 //!   new process                     UNIX socket                      old process
 //!   ───────────                                                      ───────────

@@ -194,7 +194,7 @@ async fn watch_serials(store: &SnapshotStore, shared: Shared, mut stop: watch::R
                 notify_tasks.update(store, &policy, &shared);
                 seen = Some((generation, policy));
             }
-            // This thread wakes up anyway, so it also frees old snapshots.
+            // This thread wakes up anyway, so it also frees replaced versions of the zones.
             store.sweep();
             sleep(POLL_INTERVAL).await;
         }

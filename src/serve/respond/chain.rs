@@ -6,9 +6,9 @@
 //!     └──── alias: next name ───┘   (at most 16 of them)
 //! ```
 //!
-//! A chain of aliases is answered in full, across all zones of the snapshot, with the RCODE of its end (RFC 6604
-//! section 3). The target of an alias is always in the message in full, so that it can be read from there and be the
-//! owner of what follows.
+//! A chain of aliases is answered in full, across all served zones (the *snapshot*), with the RCODE of its end (RFC
+//! 6604 section 3). The target of an alias is always in the message in full, so that it can be read from there and be
+//! the owner of what follows.
 //!
 //! In this module, `offset` is the position of the current name in the message, and `apex` is the index of the label at
 //! which the zone's apex starts in that name. A *packed* message is being rewritten with compressed RDATA, because it

@@ -3,6 +3,9 @@
 //! Such a zone writes its answer to a buffer, which is then copied to the message, with TC if the answer section does
 //! not fit. The zone follows aliases into other zones itself, through [`Elsewhere`], so its answer ends the CNAME
 //! chain.
+//!
+//! A zone with stored records is an `AuthoritativeZone`. It can share its apex with a computed zone, which then answers
+//! for the names that are not stored.
 
 use std::net::IpAddr;
 
@@ -62,7 +65,7 @@ impl Chain<'_, '_> {
     }
 
     /// Like [`Chain::step_computed`], for a name that the authoritative zone at the same apex does not have. `None` if
-    /// this zone does not have it either.
+    /// the computed zone does not have the name either.
     #[cold]
     #[inline(never)]
     pub(super) fn step_fallback(
@@ -141,7 +144,7 @@ impl Chain<'_, '_> {
     }
 }
 
-/// Resolves alias targets in the snapshot on behalf of a computed zone.
+/// Resolves alias targets in all served zones on behalf of a computed zone.
 struct AliasResolver<'a> {
     snapshot: &'a Snapshot,
     steering: &'a mut Steering,

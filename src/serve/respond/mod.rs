@@ -1,4 +1,5 @@
-//! Computes the answer to a request from a snapshot.
+//! Computes the answer to a request from a *snapshot*, an immutable version of all served zones. `Chain` looks up the
+//! query name and follows its CNAMEs.
 //!
 //! ```text
 //!   request ──► plain? ──yes──► Chain ──► answer                      (UDP or stream: no lock, no allocation)
@@ -149,7 +150,7 @@ impl Responder {
         Self { transfers, ..self }
     }
 
-    /// Adds the steered answers of this responder to [`Counters::pools`].
+    /// Makes [`Counters::pools`] include the pools that traffic policies choose for this responder's answers.
     #[must_use]
     pub fn with_counters(self, counters: &Counters) -> Self {
         counters.add_pools(Arc::clone(&self.scratch.steering.pools));

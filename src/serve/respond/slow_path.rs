@@ -1,14 +1,20 @@
 //! The slow path: requests with other opcodes, classes or types, EDNS options or TSIG, and malformed messages.
 //!
+//! The checks run from top to bottom, and the first that applies decides the answer:
+//!
 //! ```text
-//!   BADVERS ◄── version of EDNS        (RFC 6891 section 6.1.3)
-//!   FORMERR ◄── OPT record, message    (RFC 6891 section 7, RFC 9619)
-//!   NOTIMP  ◄── opcode                 NOTIFY: we are the primary, and need no notifications
-//!   FORMERR ◄── options                (RFC 7871 section 6, RFC 7873 section 5.2.2)
-//!   no question ──► a server cookie    (RFC 7873 section 5.4)
-//!   REFUSED ◄── no view matches the source address
-//!   UPDATE ──► update.rs, if a zone accepts updates
-//!   CH ──► chaos.rs    AXFR, IXFR ──► transfer.rs    the rest ──► Chain, with options in the answer
+//!   EDNS version above 0            ──► BADVERS (RFC 6891 section 6.1.3)
+//!   malformed OPT record            ──► FORMERR (RFC 6891 section 7)
+//!   unsupported opcode              ──► NOTIMP (also for UPDATE, if no zone accepts updates)
+//!   malformed message or options    ──► FORMERR (RFC 7871 section 6, RFC 7873 section 5.2.2)
+//!   a cookie, but no question       ──► a server cookie (RFC 7873 section 5.4)
+//!   not exactly one question        ──► FORMERR (RFC 9619)
+//!   no view for the source address  ──► REFUSED
+//!   NOTIFY                          ──► REFUSED or NOTAUTH: a primary needs no notifications
+//!   UPDATE                          ──► update.rs
+//!   class CH                        ──► chaos.rs
+//!   AXFR, IXFR                      ──► transfer.rs
+//!   other queries                   ──► the normal lookup (`Chain`), with options in the answer
 //! ```
 //!
 //! If the request has an OPT record, so has the answer (RFC 6891 section 7); the question is repeated if it could be
@@ -38,8 +44,8 @@ const UPDATE: u8 = 5 << 3;
 /// A request with everything that decides its answer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request<'r> {
-    /// The snapshot of the client's split-horizon view. If no view matches, this is the container of all views
-    /// (`is_split` is true), and the request is refused.
+    /// The served zones, as the client's split-horizon view has them. If no view matches, this is the container of all
+    /// views (`is_split` is true), and the request is refused.
     pub(super) snapshot: &'r Snapshot,
     pub(super) policy: &'r Policy,
     /// The message, which has at least a header.

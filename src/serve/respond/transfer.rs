@@ -56,8 +56,8 @@ impl Responder {
                 _ if !self.transfers_permitted => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
                 // RFC 5936 section 4.2: "AXFR sessions over UDP transport are not defined."
                 (Transport::Udp, RecordType::AXFR) => Err((FORMERR, None)),
-                // A zone can answer queries before any version of it is released for transfers. The secondary then gets
-                // SERVFAIL and retries.
+                // All servers of a zone must transfer the same content for a serial, so a zone can answer queries
+                // before any version of it may be transferred. The secondary then gets SERVFAIL and retries.
                 _ => self
                     .transfers
                     .published()

@@ -160,8 +160,9 @@ impl CertificateFiles {
         read(self).map(drop)
     }
 
-    /// Returns the certificate for a listener with few connections, which checks the files at each handshake. If new
-    /// files are invalid, the old certificate stays.
+    /// Returns a certificate resolver that checks the files for changes at each handshake.
+    ///
+    /// That suits only a listener with few connections. If new files are invalid, the old certificate stays.
     pub fn resolver(&self) -> Result<Arc<dyn ResolvesServerCert>, CertificateError> {
         Ok(Arc::new(Reloading(LiveCertificate::open(self)?)))
     }

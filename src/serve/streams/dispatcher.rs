@@ -1,4 +1,7 @@
-//! Answers and counts the messages of all connections of one listener on one thread.
+//! Answers and counts the DNS messages of TCP, TLS, HTTPS and QUIC connections.
+//!
+//! Each transport extracts messages in its own way, and passes them to a `Dispatcher`. All connections of one listener
+//! on one thread share that dispatcher and its buffers.
 
 use std::{
     cell::RefCell,

@@ -137,8 +137,8 @@ impl TransferHistory {
     }
 
     /// Adds the difference that led to `zone`, which is about to be served. If there is a gap before it, or the serial
-    /// did not move forward, the chain restarts. False if the difference must not be used, even after a restart,
-    /// because its first serial stands for several contents.
+    /// did not move forward, the chain begins anew. False if the difference must not be used, even after mcdns
+    /// restarts, because its first serial is ambiguous.
     pub fn record(&self, difference: Arc<ZoneDifference>, zone: &AuthoritativeZone) -> bool {
         self.write().push(difference, Some(zone))
     }

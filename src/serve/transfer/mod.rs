@@ -3,7 +3,7 @@
 //! ```text
 //!   AXFR ─────────────────────────────► SOA, every record once, SOA
 //!   IXFR ─┬─ up to date, or ahead ────► SOA                                  (RFC 1995 section 2)
-//!         ├─ a chain, shorter ────────► SOA, { SOA old, removed, SOA new, added } …, SOA     (section 4)
+//!         ├─ differences are shorter ─► SOA, { SOA old, removed, SOA new, added } …, SOA     (section 4)
 //!         └─ otherwise ───────────────► as AXFR; over UDP the SOA, so that the client asks over a stream
 //! ```
 //!
