@@ -5,8 +5,8 @@
 //!   www.example.org  ──►  /skydns/org/example/www                     the name itself: a CNAME, a PTR
 //!                         /skydns/org/example/www/=0123abcd1a2b3c4d5e6f7081
 //!                                                                     one target of it (mcdns)
-//!                         /skydns/org/example/www/1a2b3c4d            the same by external-dns (random)
-//!                         /skydns/org/example/www/9007d795            the same by Federation v1 (FNV-1a of the target)
+//!                         /skydns/org/example/www/1a2b3c4d            one target (external-dns: a random label)
+//!                         /skydns/org/example/www/9007d795            one target (Federation v1: FNV-1a of the target)
 //! ```
 //!
 //! A label is written as CoreDNS writes it: printable octets unchanged, some with a backslash, others as `\DDD`. A
@@ -104,7 +104,8 @@ impl Prefix {
         Some(key)
     }
 
-    /// Returns the key range (first key and exclusive end) of the targets that `manager` has written for a name.
+    /// Returns the key range (first key and exclusive end) of a name's targets that were written by the mcdns
+    /// installation with the ID `manager`.
     pub fn targets(&self, name: &OwnerName, manager: &str) -> Option<(Vec<u8>, Vec<u8>)> {
         let mut from = self.key(name)?;
         from.push(b'/');

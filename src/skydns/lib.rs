@@ -8,8 +8,10 @@
 //!                                 prefix, group, wildcard      A, AAAA, CNAME chains, SRV, MX, TXT, PTR, NS, SOA
 //! ```
 //!
-//! There is no I/O here. A source fills [`Keys`], publishers get keys from [`Prefix`] and values from [`Service`], and
-//! the server has a [`SkyDnsZone`] in its snapshot.
+//! SkyDNS calls the JSON value of a key a *service*; it is unrelated to Kubernetes Services.
+//!
+//! There is no I/O here. The SkyDNS source fills [`Keys`], publishers get keys from [`Prefix`] and values from
+//! [`Service`], and the DNS server answers from a [`SkyDnsZone`].
 //!
 //! Answers are those of CoreDNS 1.14, query for query, except for these improvements:
 //!

@@ -9,7 +9,8 @@
 //!
 //! So the answer for a name includes its subdomains, and the name's own key is ignored if there are keys below it.
 //! Services can limit this with their `group` field: only the group of the shortest key answers, together with the
-//! services that have no group.
+//! services that have no group. For example, if `…/www/1` is in group `a` and `…/www/eu/1` in group `b`, a query for
+//! `www` gets only the first.
 
 use std::sync::Arc;
 
@@ -229,7 +230,7 @@ const fn kinds(record_type: RecordType) -> (Kinds, Kinds) {
 }
 
 impl Service<'_> {
-    /// The smaller of the service's own TTL and the time that its lease has left.
+    /// The smaller of the service's own TTL and the time that its key's etcd lease has left.
     pub(crate) fn ttl(&self, keys: &Keys, limits: LeaseLimits, now: u64) -> Ttl {
         let end = if self.stored.lease == 0 { None } else { keys.lease_end(self.stored.lease) };
         // Ignore an expired lease, because etcd is about to delete its keys.

@@ -1,4 +1,5 @@
-//! An in-memory snapshot of the SkyDNS keys.
+//! An in-memory copy of the SkyDNS keys in etcd, from which queries are answered. The JSON value of a key describes a
+//! DNS record, and SkyDNS calls it a *service*.
 //!
 //! Values are parsed on insertion, so queries find addresses and names in wire format. [`Keys`] is persistent: a clone
 //! shares its data with the original, and a change copies only a few nodes.

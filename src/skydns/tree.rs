@@ -1,7 +1,7 @@
 //! A persistent ordered map: cloning is free, and a change copies a few nodes and shares the rest.
 //!
 //! ```text
-//!            [ a | k | t ]                inner node: the least key of each child, or a lower one, and its summary
+//!            [ a | k | t ]                inner node: for each child, a lower bound of its keys, and a summary
 //!            /     |     \
 //!      [a b f]  [k m]  [t x z]            leaf: keys with their values, in order
 //! ```

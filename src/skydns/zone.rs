@@ -13,7 +13,7 @@ const REFRESH: u32 = 7200;
 const RETRY: u32 = 1800;
 const EXPIRE: u32 = 86_400;
 
-/// Limits in seconds for the remaining time of a lease when it is used as a TTL.
+/// Limits in seconds for a TTL that is taken from the remaining time of a key's etcd lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseLimits {
     /// Shorter times are raised to this.
