@@ -1,4 +1,5 @@
-//! Released API that is kept for compatibility, and converts to the current types.
+//! Types and methods that earlier versions of this crate published, kept so that their users still compile. Each
+//! converts between the former and the current types, and the methods call their successors.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

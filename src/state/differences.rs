@@ -26,7 +26,7 @@ pub(crate) const MAX_READ: usize = 20_000;
 /// storing them would evict the rest of the history.
 const MAX_OCTETS: usize = 2 << 20;
 
-/// One published change of a zone.
+/// One change of a zone that was made available to secondaries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Line", into = "Line")]
 pub struct Published {

@@ -24,7 +24,7 @@ pub(crate) const KIND: SegmentKind =
 pub struct Change {
     /// When the change was computed.
     pub at: Timestamp,
-    /// The generation of the engine's output that introduced the change.
+    /// The version number of the computed zones in which the change first appeared.
     pub generation: u64,
     /// Zone of the name.
     pub apex: OwnerName,
@@ -36,7 +36,7 @@ pub struct Change {
     /// Its RRsets afterwards; empty if it is gone.
     #[serde(with = "compact")]
     pub after: Vec<Rrset>,
-    /// A human-readable description of the observations that caused it.
+    /// A human-readable description of the change's cause, such as "Service shop/web in east changed".
     pub reason: String,
 }
 

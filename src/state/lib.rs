@@ -1,13 +1,16 @@
-//! The state directory: data that must survive a restart. An *observation* is the latest state of an object that a
-//! source has read. A *note* is a small JSON value that a component saves under a key.
+//! The state directory: data that must survive a restart.
+//!
+//! An *observation* is the latest state of an object that mcdns
+//! has read, such as a Service. A *note* is a small JSON value that a component saves under a key. Both are appended to
+//! a *journal*, which is compacted into a *checkpoint* from time to time.
 //!
 //! ```text
 //!   StateDirectory::recover ──► Recovered { objects, notes, serials, history, differences }
 //!          │
 //!          ├── record_objects, record_note ──┐
 //!          │             History::record ─────────┴─► queue ──► writer thread ──► journal ──► checkpoint
-//!          ├── commit_objects ──► the same way, but the caller waits, and a failure leaves nothing behind
-//!          └── Serials::advance ──► synced before a serial beyond the reservation is handed out
+//!          ├── commit_objects ──► like record_objects, but the caller waits, and a failure leaves nothing behind
+//!          └── Serials::advance ──► reserves SOA serials on disk, 1,000 at a time, before they are used
 //! ```
 //!
 //! | file | what |
@@ -223,7 +226,8 @@ impl StateDirectory {
         self.queue.push_note(key, std::sync::LazyLock::new(Box::new(value)));
     }
 
-    /// Stores a published difference of a zone, for incremental transfers after a restart. Does not wait for the disk.
+    /// Stores the difference between two serials of a zone, for incremental transfers after a restart. Does not wait
+    /// for the disk.
     pub fn record_difference(&self, published: Published) {
         if published.is_storable() {
             self.queue.push_difference(Arc::new(published));
@@ -286,7 +290,7 @@ impl StateDirectory {
     }
 
     /// Shuts down cleanly: writes pending changes and the exact serials, and releases the directory. Later calls do
-    /// nothing, and later records are dropped.
+    /// nothing, and changes that are recorded later are dropped.
     pub fn shutdown(&self) -> Result<(), StateError> {
         if !self.stop_writer() {
             return Ok(());

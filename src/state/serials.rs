@@ -172,8 +172,8 @@ impl Serials {
         Some(serial)
     }
 
-    /// Continues from the serials in `before`. Used when this process reopens a directory that another process held
-    /// while this one kept serving.
+    /// Continues from the serials in `before`. Used after a failed hand-over to a new process, which had the state
+    /// directory for a while, although this process kept serving.
     pub fn go_on(&self, before: &Self) {
         let served: Vec<(OwnerName, Serial, Option<u128>)> = {
             let before = before.inner();
@@ -184,8 +184,8 @@ impl Serials {
         let mut reservations = Vec::new();
         for (apex, serial, digest) in served {
             let zone = inner.table.zones.entry(apex.clone()).or_default();
-            // A stored entry without a digest means that the other process served the zone. It may have used every
-            // serial that it reserved, so continue from its reservation.
+            // Only a clean shutdown stores a digest. So a zone without one was served by the other process. That
+            // process may have used every serial that it reserved, so continue from its reservation.
             let reserved = zone.reserved.filter(|reserved| zone.digest.is_none() && serial < *reserved);
             (zone.current, zone.digest, zone.written) = (Some(reserved.unwrap_or(serial)), digest, false);
             reservations.extend(inner.table.reserve(&apex));

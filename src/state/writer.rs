@@ -1,5 +1,6 @@
 //! The thread that writes the state directory, and its queue. The queue holds objects, notes (small JSON values saved
-//! under a key), change history entries and IXFR differences.
+//! under a key), change history entries and IXFR differences. Objects and notes are appended to a *journal* file, which
+//! is compacted into a *checkpoint* file from time to time.
 //!
 //! Only the latest state of each object is queued, so a burst of changes to one object becomes one journal line. A
 //! change is normally synced within a second. After a write error it stays queued, and is retried after 1, 2, 4 … 60
