@@ -8,6 +8,7 @@
 //! An *observation* says that one object was created, changed or deleted. `guard` holds back mass deletions, `facts`
 //! stores the objects, `traffic` decides which pools answer, and `layer` builds the names of each view. Each part owns
 //! its state, and [`Engine`] calls them in order. Start reading at `engine/step.rs`.
+//!
 //! The state is private, so that no other part can change it, or serve internal addresses in the public view. A module
 //! imports only those above it in this list, and declares a small trait for any result that it needs from a later one:
 //!

@@ -11,6 +11,7 @@
 //!
 //! A change is *held* if it is part of a mass deletion that an operator must confirm, and *quarantined* if the provider
 //! has refused it.
+//!
 //! To add a provider, start a new crate from `providers/memory`. Add its settings to `src/config`, and its constructor
 //! to `src/cli/commands/publishers.rs`.
 

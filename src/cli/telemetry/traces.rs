@@ -5,8 +5,7 @@
 //!                  full: dropped    fails: dropped, logged once
 //! ```
 //!
-//! Nothing waits for the collector, and DNS queries have no spans.
-//! Nothing waits for the collector, and queries have no spans. The queue holds 2,048 spans. The SDK reads
+//! Nothing waits for the collector, and DNS queries have no spans. The queue holds 2,048 spans. The SDK reads
 //! `OTEL_BSP_MAX_QUEUE_SIZE` and `OTEL_BSP_SCHEDULE_DELAY`.
 
 use std::{

@@ -14,6 +14,7 @@
 //! Each record is decided twice. The decision with this server's own [`HealthView`] determines its answers to queries.
 //! The decision with the leader's published `HealthView` determines the content of the zone, and so its serial, its
 //! transfers and what publishers write.
+//!
 //! `minEndpoints` also applies to the destination of a drain: if that has too few endpoints, the traffic goes to the
 //! pools that have enough. If all checks fail, the minimum has no effect.
 //!

@@ -3,6 +3,7 @@
 //! The leader creates a pin once a failover has lasted long enough, and writes it to the policy's status and to the
 //! *report* that its site sends to linked sites. Another site *takes* the pin by adopting it as its own. A site is *in
 //! contact* while its leader confirms that its report is current.
+//!
 //! Only the leader makes a pin, and it applies once it is read back. Otherwise one replica with a broken route could
 //! pin a workload for good.
 
