@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -73,7 +73,7 @@ struct Outage {
     since: Timestamp,
     severity: Severity,
     clusters: BTreeSet<ClusterName>,
-    workloads: BTreeMap<RecordId, Effect>,
+    workloads: HashMap<RecordId, Effect>,
 }
 
 /// Each state with its label, in the order in which they are shown.
@@ -92,8 +92,7 @@ pub fn state_label(state: WorkloadState) -> &'static str {
 impl WorkloadCounts {
     pub(crate) fn of(health: &Health, namespace: Option<&str>) -> Self {
         let is_counted = |key: &RecordId| namespace.is_none_or(|namespace| *key.name.namespace == *namespace);
-        let all: BTreeSet<_> =
-            health.records.keys().filter(|key| is_counted(key)).map(RecordId::without_host).collect();
+        let all: HashSet<_> = health.records.keys().filter(|key| is_counted(key)).map(RecordId::without_host).collect();
         let mut counts = Self { healthy: all.len(), ..Self::default() };
         for (_, state) in health.unhealthy_workloads().into_iter().filter(|(key, _)| is_counted(key)) {
             counts.healthy -= 1;
@@ -164,7 +163,7 @@ pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timesta
     for (since, clusters) in by_place.into_values().flat_map(group_by_start) {
         outage_of.extend(clusters.iter().map(|name| (*name, outages.len())));
         let clusters = clusters.into_iter().cloned().collect();
-        outages.push(Outage { since, severity: Severity::Warning, clusters, workloads: BTreeMap::new() });
+        outages.push(Outage { since, severity: Severity::Warning, clusters, workloads: HashMap::new() });
     }
     if outages.is_empty() {
         return Vec::new();
@@ -183,7 +182,7 @@ pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timesta
 /// Returns the failures of workloads in ready clusters, grouped by their fault and their start.
 fn of_workloads(
     health: &Health,
-    severities: &BTreeMap<RecordId, Severity>,
+    severities: &HashMap<RecordId, Severity>,
     namespace: Option<&str>,
     now: Timestamp,
 ) -> Vec<Impact> {
@@ -215,7 +214,7 @@ fn of_workloads(
     for (fault, failures) in by_fault {
         for (since, failures) in group_by_start(failures) {
             let mut outage =
-                Outage { since, severity: Severity::Warning, clusters: BTreeSet::new(), workloads: BTreeMap::new() };
+                Outage { since, severity: Severity::Warning, clusters: BTreeSet::new(), workloads: HashMap::new() };
             for (key, record, severity, pool) in failures {
                 outage.add(key, record, pool);
                 outage.clusters.extend(pool.map(|pool| pool.health.name.clone()));
@@ -242,8 +241,8 @@ fn affected_records<'a>(
 }
 
 /// Returns the worst severity among the problems about the health of each record.
-fn severities(problems: &ProblemList) -> BTreeMap<RecordId, Severity> {
-    let mut worst = BTreeMap::new();
+fn severities(problems: &ProblemList) -> HashMap<RecordId, Severity> {
+    let mut worst = HashMap::new();
     for problem in problems.iter().filter(|problem| problem.is_about_health()) {
         if let Some(record) = problem.subject.as_ref().and_then(ObjectRef::record) {
             let severity = worst.entry(record).or_insert(problem.severity);

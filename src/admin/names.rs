@@ -1,6 +1,6 @@
 //! The list of names, and everything about one name.
 
-use std::{collections::BTreeSet, net::IpAddr, slice, sync::Arc};
+use std::{collections::HashSet, net::IpAddr, slice, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation, WorkloadState};
@@ -180,7 +180,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     found.dedup_by_key(|(name, ..)| *name);
     let records = found.iter().filter_map(|(_, record, _)| *record);
     let names_of_workloads = records.clone().count();
-    let workloads = records.map(|record| record.key.without_host()).collect::<BTreeSet<_>>().len();
+    let workloads = records.map(|record| record.key.without_host()).collect::<HashSet<_>>().len();
     let page = Page::of(found, query.offset, query.limit, |(name, record, view)| {
         let pools = record.iter().flat_map(|record| &record.summary.usage.pools).map(|pool| PoolSummary {
             name: pool.name.to_string(),

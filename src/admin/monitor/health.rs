@@ -4,7 +4,7 @@
 //! runtime's notice that it has processed a batch of changes.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -204,19 +204,19 @@ impl Health {
         regions.all(|region| region == Some(first)).then(|| first.clone())
     }
 
-    pub(crate) fn records_in(&self, state: WorkloadState) -> BTreeSet<RecordId> {
+    pub(crate) fn records_in(&self, state: WorkloadState) -> HashSet<RecordId> {
         self.records.iter().filter(|(_, record)| record.state == state).map(|(key, _)| key.clone()).collect()
     }
 
     /// Returns the records for which one of these pools fails.
-    pub(crate) fn failing_in(&self, pools: &BTreeSet<&str>) -> BTreeSet<RecordId> {
+    pub(crate) fn failing_in(&self, pools: &BTreeSet<&str>) -> HashSet<RecordId> {
         let fails = |record: &TrackedRecord| record.failing_pools().any(|(pool, _)| pools.contains(&*pool.health.name));
         self.records.iter().filter(|(_, record)| fails(record)).map(|(key, _)| key.clone()).collect()
     }
 
     /// Returns the state of each workload that is not healthy. A workload is as bad as the worst of its records.
-    pub(crate) fn unhealthy_workloads(&self) -> BTreeMap<RecordId, WorkloadState> {
-        let mut workloads = BTreeMap::new();
+    pub(crate) fn unhealthy_workloads(&self) -> HashMap<RecordId, WorkloadState> {
+        let mut workloads = HashMap::new();
         for (key, record) in self.records.iter().filter(|(_, record)| record.state != WorkloadState::Healthy) {
             let worst = workloads.entry(key.without_host()).or_insert(record.state);
             *worst = record.state.min(*worst);
