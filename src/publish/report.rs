@@ -237,7 +237,7 @@ impl ZoneReport {
         self.condition([zone].into_iter().chain(self.troubled().into_iter().filter(|name| name.is_below(zone))))
     }
 
-    /// The names whose own condition is not `True`.
+    /// The names that are held, refused or skipped. Those that the publisher's `policy` skips on purpose are left out.
     pub fn troubled(&self) -> BTreeSet<&OwnerName> {
         let held = self.held.iter().flat_map(|held| &held.changes).map(Change::owner);
         let skipped = self.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Policy(_)));

@@ -3,9 +3,9 @@
 //! The objects and health check results in a state directory, or in a host cluster that has just recovered, may be
 //! arbitrarily old. The server answers from them immediately, which is better than no answer. Until it has refreshed
 //! them, it is not ready, does not publish, and answers SERVFAIL instead of NXDOMAIN. Readiness and publishing have
-//! timeouts, because a source or a target may never respond. A server that is linked with other servers waits for its
-//! host indefinitely, because they have newer answers. It also waits briefly for their *reports*, the data that they
-//! share.
+//! timeouts, because a source or a target may never respond. A server that is linked with other servers has no timeout
+//! for its host: it can afford to stay unready, because those servers answer meanwhile, and with newer data. It also
+//! waits briefly for their *reports*, the data that they share.
 
 use std::collections::BTreeSet;
 
@@ -19,12 +19,13 @@ const SOURCES_LIMIT: i64 = 5000;
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
-/// Milliseconds that readiness waits for the first look-ups of host names, once the sources have their zones.
+/// Milliseconds that readiness waits for the first look-ups of host names, once the Domains have been read.
 const LOOKUPS_LIMIT: i64 = 10_000;
 /// Milliseconds that readiness and publishers wait for the current reports of other servers, once the host has been
-/// read. They may have cordons, drains and failback delays. A server that is reachable needs far less.
+/// read. Those reports may have cordons, drains and failback delays. A server that is reachable needs far less time.
 const REPORTS_LIMIT: i64 = 5000;
-/// Replaces `REPORTS_LIMIT` if the reports may have pins, which nothing could restore later.
+/// Replaces `REPORTS_LIMIT` if the reports may have pins. A server that misses a pin sends traffic back to the former
+/// primary, and a report that arrives later cannot undo that.
 const PINS_LIMIT: i64 = 30_000;
 
 /// The conditions that a starting server waits for. The default waits for nothing.
@@ -41,7 +42,7 @@ pub(crate) struct Startup {
     pins: Option<Timestamp>,
     /// The sources have not been read, and may have names that were created while the server was down.
     awaits_names: bool,
-    /// The sources have not reported their zones yet. When they do, the wait for probes restarts.
+    /// The Domains and other definitions of zones have not been read yet. When they are, the wait for probes restarts.
     awaits_zones: bool,
     awaits_probes: bool,
     awaits_reports: bool,
@@ -53,8 +54,8 @@ pub(crate) struct Startup {
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
     pub(crate) has_other_servers: bool,
-    /// The links have been read, but another server has a newer report of this site than the saved state or the host
-    /// cluster has.
+    /// The Site objects have been read, but this site's own data is outdated: another server has a version of this
+    /// site's report that is newer than those in the saved state and in the host cluster.
     pub(crate) lags: bool,
     /// The report of another server is not known to be current.
     pub(crate) may_have_old_reports: bool,

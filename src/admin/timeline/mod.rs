@@ -31,16 +31,17 @@ pub(crate) use self::{
     unresolved::Unresolved,
 };
 
-/// The most entries.
+/// The maximum number of entries.
 const MAX_ENTRIES: usize = 1000;
-/// The most records that all entries list together. Beyond that, the oldest large entries keep only their counts.
+/// The maximum number of records (workloads, or single hosts of them) that all entries list together. Beyond that, the
+/// oldest large entries keep only their counts.
 const MAX_RECORDS: usize = 50_000;
-/// The most records in one entry, which keeps its note far below the longest line of the state directory.
+/// The maximum number of records in one entry. A note is saved as one line of a file, and lines have a maximum length.
 const MAX_RECORDS_OF_ENTRY: usize = 20_000;
 /// An entry with at most this many records always lists them.
 const FEW_RECORDS: usize = 20;
-/// The least milliseconds between two saves, because a growing entry is rewritten as a whole each time. The pause does
-/// not apply at the runtime's *review*, which follows changes at most every two seconds.
+/// The minimum time between two saves, because a growing entry is rewritten as a whole each time. The pause does not
+/// apply when the runtime recomputes its list of problems, which it does at most every two seconds after a change.
 const SAVE_PAUSE_MILLIS: i64 = 1000;
 
 /// The prefix of the keys of all notes. The ID of an entry follows it.

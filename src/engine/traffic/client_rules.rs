@@ -69,7 +69,8 @@ impl Evaluator<'_> {
         let decider = candidates.decider();
         let (health, deadline) = self.health_within(rules, rule, decider, general.health);
         let stages = own_decisions(decider, &health, general.drains);
-        // The most drained stage comes first, and a client must not return to a pool as its drain advances.
+        // A client must not return to a pool as its drain advances. So if the clients of one stage leave the rule,
+        // those of all more drained stages, which come first, leave it too.
         let mut pairs = stages.iter().zip(general.stages);
         let last_leaving = pairs.rposition(|((_, own), (_, all))| leaves(rule, &candidates.pools, own, all));
         let leaving = last_leaving.map_or(&[][..], |last| &stages[..=last]);

@@ -117,12 +117,14 @@ impl Evaluation {
                 pool.exclusion = Some(Exclusion::NotPlaced);
                 pool.backends = Backends::Enough;
             } else if let Some(Removal::Ineligible(exclusion)) = general.removal {
-                // Eligibility is decided among all pools of the workload, not only among those that this policy allows.
+                // A pool that the workload would not use without any policy stays out. For example, a pool without
+                // ready endpoints is not used while another has some, even if this policy does not allow that other.
                 pool.exclusion = Some(exclusion);
                 pool.targets.clear();
             }
         }
-        // These policies have no health check, so it does not matter whether pools are unknown.
+        // `Decider::new` assumes that no unread cluster has a further pool. Only health checks depend on that, and
+        // these policies have none.
         let decider = Decider::new(&pools, &policy);
         let mut stages = Vec::new();
         for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {

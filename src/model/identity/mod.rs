@@ -39,7 +39,7 @@ pub enum Scope {
 /// Where the text of an object is, for findings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Origin {
-    /// Path as the user would write it (relative to the federation directory's parent, as given).
+    /// The file's path. It begins with the directory of manifests as the user has named it, such as `fed/host/a.yaml`.
     pub file: Arc<str>,
     /// First line of the object, from 1.
     pub line: u32,

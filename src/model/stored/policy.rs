@@ -1,7 +1,8 @@
 //! Stores the newer fields of a TrafficPolicy.
 //!
-//! The *released* spec, which the library has published, cannot gain fields. This module stores the fields that release
-//! 660c9e76 does not have beside that spec.
+//! The state directory and site reports store a policy's `spec` as a struct that is also part of mcdns's public Rust
+//! API, so that struct cannot gain fields. Fields that were added later, such as `clientRules`, are therefore stored in
+//! a second struct next to it, which this module defines.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +28,8 @@ pub(super) struct PolicyAdditions {
 impl PolicyAdditions {
     /// Returns the fields to store; `None` if none is set.
     ///
-    /// The patterns name every field, so that a new one does not compile until it is stored. Do not add `..` to them.
+    /// The destructuring below names every field, so that a new one does not compile until it is stored. Do not add
+    /// `..` to it.
     #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
     pub(super) fn of(policy: &Policy) -> Option<Self> {
         let Policy {

@@ -166,7 +166,7 @@ impl<S: Sink> Watch<S> {
                             changed = session.changed() => match changed {
                                 Err(_) => return,
                                 // A reconnect to the same server does not interrupt the initial list. A large list can
-                                // itself fail a health probe and so cause the reconnect, and would never finish.
+                                // make a health probe fail and so cause the reconnect. It would otherwise never finish.
                                 Ok(()) if !stats.is_synced() && session.borrow().server == server => {}
                                 Ok(()) => break None,
                             },
