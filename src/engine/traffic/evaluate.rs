@@ -203,8 +203,8 @@ fn live_addresses(decision: &Decision) -> BTreeSet<IpAddr> {
     pools.filter(|(_, pool)| pool.is_live()).flat_map(|(_, pool)| &pool.addresses).copied().collect()
 }
 
-/// Gives an HTTP or HTTPS check without a host the first host of the record. An ingress controller routes by host, so a
-/// request without one would not reach the application.
+/// Gives an HTTP, HTTPS or gRPC check without a host the first host of the record. An ingress controller routes by
+/// host, so a request without one would not reach the application.
 ///
 /// If all hosts are wildcards, the default is a name that the first one covers: `*.example.com` gives
 /// `mcdns-health-check.example.com`.
