@@ -515,7 +515,10 @@ async fn a_silently_ignored_change_is_retried_with_backoff_and_reported() {
     assert_eq!(setup.store.calls() - calls, 9);
     let condition = report.condition([&ignored]);
     assert_eq!((condition.status, condition.reason), ("False", "Refused"));
-    assert!(condition.message.contains("without giving a reason: the comparison did not hold"), "{condition:?}");
+    assert!(
+        condition.message.contains("repeatedly not applied the change: the comparison did not hold"),
+        "{condition:?}"
+    );
     let report = setup.until("tried again", |report| report.quarantined.iter().any(|one| one.attempts == 2)).await;
     assert_eq!((began.elapsed().as_secs(), setup.store.calls() - calls), (75, 11));
     assert_eq!(report.pending, 0);
