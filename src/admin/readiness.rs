@@ -21,7 +21,7 @@ pub(crate) fn report(admin: &Admin) -> (StatusCode, String) {
     let mut lines = vec![summary];
     lines.extend(status.stale.iter().map(|stale| format!("stale: {stale}")));
     // A hold never makes a replica unready: all replicas have it, and they are answering correctly.
-    let holds = release::summaries(admin, &status);
+    let holds = release::summaries(admin, &status.holds);
     lines.extend(holds.iter().map(|hold| format!("held: {}; mcdns release {}", OneLine(&hold.message), hold.checksum)));
     lines.extend(problems.into_iter().map(|one| one.finding.message));
     (if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, lines.join("\n") + "\n")

@@ -8,7 +8,7 @@ use mcdns_engine::HoldSummary;
 use mcdns_model::{check::OneLine, stored};
 use mcdns_plan::HeldChanges;
 use mcdns_publish::{PublishError, Reviewed, ZoneReport};
-use mcdns_runtime::{Status, internal::Input, plural};
+use mcdns_runtime::{internal::Input, plural};
 use mcdns_sources::skydns::Released;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -44,11 +44,11 @@ pub struct ReleaseResponse {
     pub message: String,
 }
 
-/// All holds. This does not wait for the engine.
-pub(crate) fn summaries(admin: &Admin, status: &Status) -> Vec<HoldSummary> {
+/// The holds of the runtime, followed by those of the publishers. This does not wait for the engine.
+pub(crate) fn summaries(admin: &Admin, of_runtime: &[HoldSummary]) -> Vec<HoldSummary> {
     let of_publishers = of_publishers(admin).into_iter();
     let of_publishers = of_publishers.map(|hold| HoldSummary::new(&hold.kind, &hold.checksum, hold.message));
-    status.holds.iter().cloned().chain(of_publishers).collect()
+    of_runtime.iter().cloned().chain(of_publishers).collect()
 }
 
 fn of_publishers(admin: &Admin) -> Vec<Hold> {
@@ -85,7 +85,7 @@ pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
 }
 
 pub(crate) async fn release(admin: Arc<Admin>, checksum: String) -> Result<ReleaseResponse> {
-    let holds = summaries(&admin, &admin.runtime.status());
+    let holds = summaries(&admin, &admin.runtime.status().holds);
     let message = match holds.iter().find(|hold| hold.checksum == checksum).map(|hold| &*hold.kind) {
         Some("objects") => release_objects(&admin, checksum).await,
         Some("publisher") => release_changes(&admin, &checksum).await,

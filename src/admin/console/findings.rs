@@ -24,7 +24,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
     let FindingsQuery { severity } = query.parse(&[])?;
     let offset = query.offset()?;
     let page = Page::of(admin.index_with_findings().await?.findings(severity, None), offset, Limit(PAGE), Clone::clone);
-    let holds = release::summaries(&admin, &admin.runtime.status());
+    let holds = release::summaries(&admin, &admin.runtime.status().holds);
     let controls = html! {
         nav.tabs aria-label="Severity" {
             @for (value, label) in [("", "All"), ("error", "Errors"), ("warning", "Warnings"), ("info", "Notes")] {

@@ -48,8 +48,11 @@ impl Recorder {
         if is_review || !drains.eq(self.unresolved.subjects(Condition::Drain).map(|(name, _)| name)) {
             self.record_drains(timeline, &DrainSummary::all(engine, Some(now)), now);
         }
-        if is_review {
-            self.record_holds(timeline, &release::summaries(admin, &admin.runtime.status()), engine, now);
+        // A script can release a hold before the next review.
+        let holds_revision = engine.guard().holds_revision();
+        if is_review || holds_revision != self.holds_revision {
+            self.holds_revision = holds_revision;
+            self.record_holds(timeline, &release::summaries(admin, &state.holds()), engine, now);
         }
         if is_review || !commit.new_problems.is_empty() || !commit.ended_problems.is_empty() {
             self.record_problems(timeline, &admin.runtime.problems(), now);

@@ -46,6 +46,8 @@ pub(crate) struct Recorder {
     last_entries: BTreeMap<Subject, (u64, Timestamp)>,
     /// The ID of the last entry from before the restart. Nothing is merged into it or into earlier ones.
     last_restored: Option<u64>,
+    /// The revision of the engine's holds when they were last recorded.
+    holds_revision: u64,
     actions: Vec<Action>,
 }
 
