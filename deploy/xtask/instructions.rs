@@ -24,10 +24,16 @@ const SAMPLES: u32 = 5;
 /// A larger relative increase fails the check. A larger decrease suggests updating the baseline.
 const TOLERANCE: f64 = 0.03;
 /// The maximum instructions per query for further cases of `hot_path`. `beside` queries plain names in a zone that also
-/// has traffic policies; the other cases query names with a policy. Their goal is 1,400. `affinity` and `geoip` miss
-/// it, so their limits are 3 % above their measured counts.
-const CEILINGS: [(&str, f64); 5] =
-    [("beside", 1_070.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
+/// has traffic policies; the other cases query names with a policy. Their goal is 1,400. `affinity`, `geoip` and
+/// `country` miss it, so their limits are 3 % above their measured counts.
+const CEILINGS: [(&str, f64); 6] = [
+    ("beside", 1_070.0),
+    ("weighted", 1_400.0),
+    ("affinity", 1_500.0),
+    ("proximity", 1_400.0),
+    ("geoip", 1_600.0),
+    ("country", 1_590.0),
+];
 
 /// The case `views` may take this many times the instructions of a plain query.
 const VIEWS_FACTOR: f64 = 1.15;
