@@ -42,6 +42,7 @@ pub mod overview;
 mod paging;
 mod parameters;
 pub mod plan;
+mod pools;
 pub mod probe_metrics;
 mod problem_metrics;
 pub mod publish_metrics;

@@ -20,9 +20,10 @@ use crate::{
     findings::ReportedFinding,
     names::{self, NameDetail, NameSummary, NamesQuery},
     objects::{self, ExplainedObject},
-    overview::{self, ClusterSummary, Overview},
+    overview::{self, Overview},
     paging::{Limit, Page},
     plan::{self, PlanAnswer, PlanFormat, PlanQuery},
+    pools::{ClusterSummary, Pools},
     publishers::{self, PublisherSummary},
     release::{self, Hold},
     simulate::{self, SimulateQuery},
@@ -134,7 +135,7 @@ pub(super) async fn overview(State(admin): Shared, Params(query): Params<Overvie
         _ => return Err(ApiError::invalid("scope", "must be `namespaces`, or `installation` without a namespace")),
     };
     let extent = if query.all { Extent::All } else { Extent::Brief };
-    overview::overview_for(&admin, query.view.as_deref(), &audience, extent).await.map(Json)
+    overview::overview(&admin, query.view.as_deref(), &audience, extent).await.map(Json)
 }
 
 /// All clusters.
@@ -144,7 +145,7 @@ pub(super) async fn clusters(
     State(admin): Shared,
     Params(query): Params<ViewQuery>,
 ) -> Result<Json<Vec<ClusterSummary>>> {
-    Ok(Json(overview::overview(&admin, query.view.as_deref()).await?.clusters))
+    Ok(Json(Pools::read(&admin, query.view.as_deref()).await?.clusters))
 }
 
 /// The linked sites, including this one; none without a link.

@@ -16,8 +16,8 @@ use crate::{
     Admin,
     error::{ApiError, Result},
     names::{self, NamesQuery},
-    overview::{self, ClusterStatus, ClusterSummary, Overview},
     paging::Limit,
+    pools::{ClusterStatus, ClusterSummary, Pools},
     timeline::TimelineQuery,
 };
 
@@ -29,7 +29,7 @@ const ERRORS: usize = 5;
 
 pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
     let name = query.get("name");
-    let Overview { clusters, external_targets, view, views, .. } = overview::overview(&admin, query.view()).await?;
+    let Pools { clusters, external_targets, view, views, .. } = Pools::read(&admin, query.view()).await?;
     let cluster = clusters.iter().find(|cluster| cluster.name == name);
     let Some(share) = cluster.map(|cluster| cluster.share).or(external_targets.get(name).copied()) else {
         let error = ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));

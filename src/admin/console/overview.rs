@@ -29,7 +29,7 @@ const TRUNK: f64 = 26.0;
 
 pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let extent = if query.get("all").is_empty() { Extent::Brief } else { Extent::All };
-    let overview = overview::overview_for(&admin, query.view(), &Audience::All, extent).await?;
+    let overview = overview::overview(&admin, query.view(), &Audience::All, extent).await?;
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
     let last_hour = history::last_hour(&admin, TimelineQuery::default()).await?;
     let live = html! {

@@ -14,8 +14,9 @@ use super::{
 use crate::{
     Admin, Page,
     error::Result,
-    estimate, overview,
+    estimate,
     paging::Limit,
+    pools::Pools,
     simulate::{self, Action, SimulateQuery},
 };
 
@@ -37,11 +38,11 @@ pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
     admin.require_federation("federation to simulate")?;
     let request: SimulateQuery = query.parse(&["offset"])?;
     let offset = query.offset()?;
-    let overview = overview::overview(&admin, None).await?;
-    let mut regions: Vec<&str> = overview.clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
+    let Pools { clusters, external_targets, .. } = Pools::read(&admin, None).await?;
+    let mut regions: Vec<&str> = clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
     regions.sort_unstable();
     regions.dedup();
-    let pools = overview.clusters.iter().map(|cluster| &cluster.name).chain(overview.external_targets.keys());
+    let pools = clusters.iter().map(|cluster| &cluster.name).chain(external_targets.keys());
     let pools: Vec<&str> = pools.map(String::as_str).collect();
     let select = |label: &str, key: &str, none: &str, choices: &[&str], actions: Option<&str>| {
         let chosen = query.get(key);

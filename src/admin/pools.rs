@@ -1,0 +1,196 @@
+//! Summarises the pools of a federation: the state and traffic share of each cluster, and the share of each external
+//! target.
+
+use std::collections::BTreeMap;
+
+use mcdns_engine::ClusterState;
+use mcdns_model::{
+    Timestamp,
+    health::{Health, Participation},
+};
+use mcdns_runtime::{State, now};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    Admin,
+    drain::DrainSummary,
+    error::Result,
+    index::{Index, PoolTotal},
+    views::ViewSummary,
+};
+
+/// One cluster.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ClusterSummary {
+    /// Its name.
+    pub name: String,
+    // The states are tried in the order of the variants of `ClusterStatus`.
+    /// The first state that applies.
+    pub status: ClusterStatus,
+    /// `Ready`, `NotReady` or `Unknown`.
+    pub health: String,
+    /// The reason in its condition.
+    pub reason: Option<String>,
+    /// Since when it has not been ready, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub unready_since: Option<Timestamp>,
+    /// Whether it is cordoned, in the host or at this replica.
+    pub cordoned: bool,
+    /// Its region.
+    pub region: Option<String>,
+    /// Its availability zones.
+    pub availability_zones: Vec<String>,
+    /// Its percentage of the answers at global names and hosts, if every record gets equal traffic.
+    pub share: f64,
+    /// The records that have it as a pool.
+    pub records: usize,
+    /// Those for which it, its endpoints or one of its addresses is down.
+    pub records_down: usize,
+    /// Its drains.
+    pub drains: Vec<DrainSummary>,
+    /// The view of its share and its records. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
+}
+
+/// The state of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub enum ClusterStatus {
+    /// It is taken out of all answers.
+    Cordoned,
+    /// It is unready, and its grace period is over.
+    Down,
+    /// It is unready, and keeps its targets during the grace period.
+    InGrace,
+    /// A drain is not complete.
+    Draining,
+    /// A drain of all its records is complete.
+    Drained,
+    /// It is ready, but down for some records.
+    Degraded,
+    /// Nothing is down there.
+    Ready,
+}
+
+impl ClusterStatus {
+    /// The words for people.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Cordoned => "Cordoned",
+            Self::Down => "Down",
+            Self::InGrace => "Not ready",
+            Self::Draining => "Draining",
+            Self::Drained => "Drained",
+            Self::Degraded => "Degraded",
+            Self::Ready => "Ready",
+        }
+    }
+}
+
+/// The clusters and external targets, with their shares in one view.
+#[derive(Debug)]
+pub(crate) struct Pools {
+    /// Sorted by name.
+    pub(crate) clusters: Vec<ClusterSummary>,
+    /// The percentage of the traffic of each external target.
+    pub(crate) external_targets: BTreeMap<String, f64>,
+    /// All drains, including those that name no known cluster.
+    pub(crate) drains: Vec<DrainSummary>,
+    /// The view whose shares are counted. `None` without views.
+    pub(crate) view: Option<String>,
+    /// All views, in the order of the settings.
+    pub(crate) views: Vec<ViewSummary>,
+}
+
+impl Pools {
+    /// Reads the pools. Unlike the overview, this does not list the problems, which is slow during a large outage.
+    pub(crate) async fn read(admin: &Admin, view: Option<&str>) -> Result<Self> {
+        let index = admin.index().await?;
+        Self::from_index(admin, &index, view).await
+    }
+
+    /// Like [`Self::read`], for a caller that has already locked the index.
+    pub(crate) async fn from_index(admin: &Admin, index: &Index, view: Option<&str>) -> Result<Self> {
+        let (mut clusters, drains) = admin.view(read_clusters).await?;
+        let shown = index.in_view(view)?;
+        let view = shown.name().map(str::to_owned);
+        let mut totals = shown.totals.pools.clone();
+        // Like a cluster, an external target is also listed where it has no share.
+        for name in index.views.iter().flat_map(|one| one.totals.pools.keys()) {
+            totals.entry(name.clone()).or_default();
+        }
+        #[expect(clippy::cast_precision_loss, reason = "the sums are far below 2^53")]
+        let percent = {
+            let all = totals.values().map(|total| total.parts).sum::<u64>().max(1);
+            move |total: &PoolTotal| total.parts as f64 * 100.0 / all as f64
+        };
+        for cluster in &mut clusters {
+            let total = totals.remove(&*cluster.name).unwrap_or_default();
+            cluster.share = percent(&total);
+            cluster.records = total.records;
+            cluster.records_down = total.down;
+            cluster.view.clone_from(&view);
+            cluster.drains = drains.iter().filter(|drain| *drain.cluster == cluster.name).cloned().collect();
+            cluster.unready_since =
+                admin.monitor().health.clusters.get(&*cluster.name).and_then(|one| one.unready_since);
+            if cluster.status == ClusterStatus::Ready {
+                cluster.status = status_of_ready(cluster);
+            }
+        }
+        let external_targets = totals.iter().map(|(name, total)| (name.to_string(), percent(total))).collect();
+        let views = index.views.iter().filter_map(|one| one.view.as_ref());
+        let views = views.map(|view| ViewSummary::new(view, admin)).collect();
+        Ok(Self { clusters, external_targets, drains, view, views })
+    }
+}
+
+/// The state of a ready cluster, which depends on its drains and its records.
+fn status_of_ready(cluster: &ClusterSummary) -> ClusterStatus {
+    if cluster.drains.iter().any(|drain| !drain.is_drained()) {
+        ClusterStatus::Draining
+    } else if cluster.drains.iter().any(DrainSummary::is_whole) {
+        ClusterStatus::Drained
+    } else if cluster.records_down > 0 {
+        ClusterStatus::Degraded
+    } else {
+        ClusterStatus::Ready
+    }
+}
+
+fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
+    let summary = |name: &str, cluster: &ClusterState| {
+        let condition = cluster.fact().ready.as_ref().or(cluster.fact().offline.as_ref());
+        ClusterSummary {
+            name: name.to_owned(),
+            status: match cluster.participation {
+                Participation::Cordoned => ClusterStatus::Cordoned,
+                Participation::Withdrawn => ClusterStatus::Down,
+                Participation::InGrace { .. } => ClusterStatus::InGrace,
+                Participation::Counted => ClusterStatus::Ready,
+            },
+            health: match cluster.health {
+                Health::Ready => "Ready",
+                Health::NotReady => "NotReady",
+                Health::Unknown => "Unknown",
+            }
+            .to_owned(),
+            reason: condition.and_then(|condition| condition.reason.as_deref()).map(str::to_owned),
+            unready_since: None,
+            cordoned: cluster.cordoned,
+            region: cluster.locality.region.as_deref().map(str::to_owned),
+            availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),
+            share: 0.0,
+            records: 0,
+            records_down: 0,
+            drains: Vec::new(),
+            view: None,
+        }
+    };
+    let clusters = state.engine().facts().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
+    (clusters, DrainSummary::all(state.engine(), Some(now())))
+}
