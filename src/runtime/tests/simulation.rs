@@ -269,12 +269,15 @@ impl Simulation {
     /// the objects cannot supply, such as cordons, is copied from the running engine.
     fn rebuild(&self) -> Engine {
         use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute};
+        // The previous version of a policy stays in force while its edit is refused.
+        let refusals = self.state.sites().edits.findings();
+        let refused: Vec<_> = refusals.map(|refusal| ObjectKey::from(refusal.key().unwrap())).collect();
         let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
             let keeps_history = matches!(
                 one.key.extension_kind(),
                 Some(Gateway | ListenerSet | HttpRoute | GrpcRoute | TlsRoute | KarmadaBinding)
             );
-            if keeps_history { &self.mirrors.accepted[&one.key] } else { one }.clone()
+            if keeps_history || refused.contains(&one.key) { &self.mirrors.accepted[&one.key] } else { one }.clone()
         });
         let engine = self.state.engine();
         let mut rebuilt = Engine::new(Options::default())
