@@ -210,6 +210,7 @@ impl Simulation {
                 self.state.resume(Some(self.open()));
             }
             Event::Restart => {
+                let refused = self.refused_policies();
                 self.state.release().unwrap();
                 let (state, events) = (Some(self.open()), vec![self.event(Vec::new())]);
                 let setup = Setup {
@@ -226,8 +227,18 @@ impl Simulation {
                 let (state, commit) = State::from_setup(setup, self.store.clone(), self.now);
                 self.mirrors.commit(&(&commit).into(), &state);
                 self.state = state;
+                // The state directory has no refused edits. A real source sends them again when it lists its objects.
+                for key in refused {
+                    self.change(self.truth[&key].clone());
+                }
             }
         }
+    }
+
+    /// The policies whose previous version stays in force, because their edit looks like a typo.
+    fn refused_policies(&self) -> Vec<ObjectKey> {
+        let refusals = self.state.sites().edits.findings();
+        refusals.map(|refusal| refusal.key().unwrap().into()).collect()
     }
 
     fn open(&self) -> OpenState {
@@ -269,9 +280,7 @@ impl Simulation {
     /// the objects cannot supply, such as cordons, is copied from the running engine.
     fn rebuild(&self) -> Engine {
         use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute};
-        // The previous version of a policy stays in force while its edit is refused.
-        let refusals = self.state.sites().edits.findings();
-        let refused: Vec<_> = refusals.map(|refusal| ObjectKey::from(refusal.key().unwrap())).collect();
+        let refused = self.refused_policies();
         let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
             let keeps_history = matches!(
                 one.key.extension_kind(),
