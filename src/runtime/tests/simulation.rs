@@ -279,12 +279,13 @@ impl Simulation {
     /// Builds a new engine from the source's current objects, to compare with the incremental result. Only state that
     /// the objects cannot supply, such as cordons, is copied from the running engine.
     fn rebuild(&self) -> Engine {
-        use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute};
+        use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, Ingress, KarmadaBinding, ListenerSet, Service, TlsRoute};
         let refused = self.refused_policies();
         let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
+            // These kinds keep parts of their previous version, such as the addresses of a status that was cleared.
             let keeps_history = matches!(
                 one.key.extension_kind(),
-                Some(Gateway | ListenerSet | HttpRoute | GrpcRoute | TlsRoute | KarmadaBinding)
+                Some(Service | Ingress | Gateway | ListenerSet | HttpRoute | GrpcRoute | TlsRoute | KarmadaBinding)
             );
             if keeps_history || refused.contains(&one.key) { &self.mirrors.accepted[&one.key] } else { one }.clone()
         });
