@@ -137,7 +137,7 @@ pub(crate) fn unsigned_rrsets(server: SocketAddr, queries: &[&str]) -> Vec<Strin
     python.arg(repository().join("tests/cli/program/signatures.py")).arg(server.port().to_string()).args(queries);
     let mut process = Process::start(&mut python);
     // The script verifies hundreds of signatures, which takes long while other tests use the cores.
-    process.wait_within(6 * PATIENCE);
+    process.wait_within(2 * PATIENCE);
     records_of(&process.finish().expect_code(0).stdout)
 }
 

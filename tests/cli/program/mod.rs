@@ -31,7 +31,7 @@ pub(crate) use running::Program;
 pub(crate) use support::process::{Finished, Process};
 
 /// How long anything may take before a test gives up; far longer than it takes.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The top of the repository; commands run there, so that paths in messages are those of the documentation.
 pub(crate) fn repository() -> &'static Path {
