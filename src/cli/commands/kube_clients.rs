@@ -3,19 +3,16 @@
 //! The kubeconfig is trusted here, credential plug-ins included, because it is the operator's own, as with kubectl.
 //! Credentials in Secrets of the host are read elsewhere and get no such trust.
 
-use std::{env, path::Path, time::Duration};
+use std::{env, path::Path};
 
 use anyhow::{Context, Result, bail};
 use kube::{Client, Config, config::Kubeconfig};
 use mcdns_sources::kubernetes::{
-    client_of, host_client,
+    command_client, host_client,
     kubeconfig::{config, read},
 };
 
 use crate::{args::Host, settings::Settings};
-
-/// How long an API server may pause within an answer.
-const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether the environment points to a cluster: there is a kubeconfig, or this process runs in a Pod.
 pub(super) fn has_default_host() -> bool {
@@ -54,9 +51,8 @@ pub(super) fn context<'k>(kubeconfig: &'k Kubeconfig, named: Option<&'k str>, fl
 /// A client for a context.
 pub(super) fn client(kubeconfig: &Kubeconfig, context: &str) -> Result<Client> {
     let config = config(kubeconfig, Some(context));
-    let mut config = config.with_context(|| format!("context `{context}` of the kubeconfig cannot be used"))?;
-    config.read_timeout = Some(READ_TIMEOUT);
-    client_of(config).with_context(|| format!("cannot create a client for context `{context}`"))
+    let config = config.with_context(|| format!("context `{context}` of the kubeconfig cannot be used"))?;
+    command_client(config).with_context(|| format!("cannot create a client for context `{context}`"))
 }
 
 /// Creates a client for the host cluster from the first of these: the flags, the settings, kubectl's default
@@ -71,7 +67,7 @@ pub(super) async fn host(host: &Host, settings: &Settings, extra_help: &str) -> 
         Err(error) if file.is_some() || named.is_some() || !in_pod() => Err(error),
         Err(_) => {
             let config = Config::incluster().context("the ServiceAccount of this Pod cannot be used")?;
-            client_of(config).context("cannot create a client for the cluster of this Pod")
+            command_client(config).context("cannot create a client for the cluster of this Pod")
         }
     }
 }

@@ -28,6 +28,7 @@ pub(crate) mod batch;
 mod cache;
 mod client;
 mod cluster;
+mod command_client;
 mod connector;
 pub(crate) mod contexts;
 mod cordon_evidence;
@@ -78,6 +79,8 @@ use tokio::{
 
 pub(crate) use batch::KubernetesBatch;
 pub use client::{ClientError, client_of, host_client};
+#[doc(hidden)]
+pub use command_client::command_client;
 use contexts::Contexts;
 pub(crate) use member_spec::CONTEXT_ADVICE;
 pub use report::{ClusterReport, HealthReport, KindReport, Report, WatchError};
