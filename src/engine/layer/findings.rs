@@ -45,6 +45,10 @@ impl Context<'_> {
             .chain(self.hop_findings(workload, computed));
         let mut findings: Vec<Diagnostic> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
+        // Of the objects that share a host, only the one that has the name is told.
+        if !claim.follows {
+            findings.extend(self.mixed_address_finding(computed).map(locate));
+        }
         for omitted in &computed.omitted {
             let usual = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
                          the zone itself does not use";

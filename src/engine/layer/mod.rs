@@ -49,6 +49,7 @@ mod host_users;
 mod known_targets;
 mod levels;
 mod loss;
+mod mixed_addresses;
 mod own_targets;
 mod presence;
 mod recompute;

@@ -201,6 +201,10 @@ impl Traffic {
         self.views = views.iter().map(|view| (view.name.clone(), TrafficLayer::default())).collect();
     }
 
+    pub(crate) fn has_views(&self) -> bool {
+        !self.views.is_empty()
+    }
+
     /// Copies the options, drains, verdicts and pins for a simulation on `facts`.
     pub(crate) fn copy_for_simulation(&self, facts: &Facts) -> Self {
         let views = self.views.iter().map(|(name, _)| (name.clone(), TrafficLayer::default())).collect();

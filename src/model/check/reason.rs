@@ -209,6 +209,8 @@ reasons! {
         FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
+        /// The clusters of a name have both public and private addresses, and no view separates them.
+        MixedAddresses = "mixed-addresses",
         /// An entry of a Drain's `records` matches no record.
         DrainRecordMissing = "drain-record-missing",
         /// A field has the wrong type or an invalid value.

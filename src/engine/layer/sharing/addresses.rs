@@ -83,7 +83,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
 
     /// Whether an offer has only private addresses, while another of the joined objects has public ones.
     ///
-    /// The first object with a public address keeps its own private ones, as it would if it were alone.
+    /// The first object with a public address keeps its own private ones, as it would if it were alone;
+    /// `layer/mixed_addresses.rs` says why, and reports that mix.
     fn is_kept_private(&self, offer: &Offer<'_>) -> bool {
         if !offer.addresses.are_private() {
             return false;

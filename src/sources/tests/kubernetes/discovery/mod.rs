@@ -15,6 +15,7 @@ mod ingresses;
 mod inventories;
 mod karmada;
 mod labels;
+mod mixed_addresses;
 mod nacos;
 mod node_ports;
 mod own_targets;

@@ -45,7 +45,7 @@ fn owner(name: &str) -> OwnerName {
 
 /// Writes the object at `MEMBER/KIND/NAMESPACE/NAME`, which asks for the name [`HOST`]. The objects have no creation
 /// times, so the one whose name sorts first wins a conflict.
-fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
+pub(super) fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
     let [member, kind, namespace, name] = path.split('/').collect::<Vec<_>>()[..] else { unreachable!("{path}") };
     let items: Vec<Value> = targets.split_whitespace().map(|target| json!({"hostname": target})).collect();
     let (version, spec) = match kind {
@@ -67,7 +67,7 @@ fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
     files.put(&format!("members/{path}.json"), &object.to_string());
 }
 
-fn put_host(files: &mut Files, version: &str, kind: &str, view: &str, spec: &str) {
+pub(super) fn put_host(files: &mut Files, version: &str, kind: &str, view: &str, spec: &str) {
     let namespace = if kind == "Drain" { "kube-federation-system" } else { "shop" };
     let metadata = format!("{{name: web, namespace: {namespace}, annotations: {{{}: '{view}'}}}}", view_key(view));
     let text = format!("{{apiVersion: {version}/v1alpha1, kind: {kind}, metadata: {metadata}, spec: {{{spec}}}}}");
@@ -78,7 +78,7 @@ fn view_key(view: &str) -> &'static str {
     if view.is_empty() { "unused" } else { "mcdns.io/view" }
 }
 
-fn put_policy(files: &mut Files, fields: &str) {
+pub(super) fn put_policy(files: &mut Files, fields: &str) {
     put_host(files, "mcdns.io", "TrafficPolicy", "", &format!("targetRefs: [{{kind: Service, name: web}}], {fields}"));
 }
 

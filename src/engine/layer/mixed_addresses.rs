@@ -1,0 +1,61 @@
+//! Warns of a name whose clusters have both public and private addresses.
+//!
+//! The answers keep both, because the addresses do not show which is intended. A public service may have an internal
+//! load balancer by mistake, an internal service may have a public one, and a private zone may need both. Dropping
+//! either kind would let one wrong annotation move all traffic to one cluster. The operator decides with a view.
+
+use std::net::IpAddr;
+
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    traffic::Pool,
+    view::{AddressRange, View, is_private},
+};
+
+use super::{Context, compute::ComputedRecord};
+
+impl Context<'_> {
+    /// Returns a warning if public clients may get private addresses in place of public ones, now or after a failover.
+    pub(super) fn mixed_address_finding(&self, computed: &ComputedRecord) -> Option<Diagnostic> {
+        let name = &computed.claims.first()?.name;
+        // External targets do not count, because a user has chosen them.
+        let clusters = computed.traffic.pools.iter().filter(|pool| !pool.is_external);
+        let public: Vec<&str> = clusters.clone().filter(|pool| has_public(pool)).map(|pool| &*pool.name).collect();
+        let private: Vec<&str> = clusters.filter(|pool| has_private(pool)).map(|pool| &*pool.name).collect();
+        if public.is_empty() || private.is_empty() || !self.gives_all_addresses_to_public_clients() {
+            return None;
+        }
+        let message =
+            format!("{name} has public addresses in {} and private ones in {}", public.join(", "), private.join(", "));
+        let help = "correct the wrong load balancer, or serve a view with `addresses: [public]`; until then, `mcdns drain \
+                    CLUSTER --namespace NAMESPACE --record WORKLOAD` moves its traffic; if all clients can reach both, \
+                    list mixed-addresses in findings.accept";
+        Some(Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
+    }
+
+    fn gives_all_addresses_to_public_clients(&self) -> bool {
+        match self.model.view {
+            Some(view) => view.addresses.is_none() && !has_only_private_clients(view),
+            // An agent does not know the views of its servers.
+            None => !self.traffic.has_views() && !self.model.reported.is_agent(),
+        }
+    }
+}
+
+fn addresses(pool: &Pool) -> impl Iterator<Item = IpAddr> {
+    pool.targets.iter().flat_map(|target| &target.addresses).copied()
+}
+
+fn has_private(pool: &Pool) -> bool {
+    addresses(pool).any(is_private)
+}
+
+/// A global IPv6 address does not count beside a private IPv4 address, because internal load balancers have both.
+fn has_public(pool: &Pool) -> bool {
+    let has_private_ipv4 = addresses(pool).any(|address| address.is_ipv4() && is_private(address));
+    addresses(pool).any(|address| !is_private(address) && (address.is_ipv4() || !has_private_ipv4))
+}
+
+fn has_only_private_clients(view: &View) -> bool {
+    view.clients.as_ref().is_some_and(|ranges| ranges.iter().all(|range| AddressRange::Private.covers(range)))
+}

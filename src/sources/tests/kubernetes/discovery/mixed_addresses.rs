@@ -1,0 +1,126 @@
+//! Tests one object that has a public load balancer in one cluster and an internal one in another.
+
+use mcdns_core::discovery::SourceKind;
+use mcdns_model::view::View;
+use proptest::{collection::vec, prelude::*, sample::select};
+use rstest::rstest;
+
+use super::{
+    fixture::Files,
+    views::{at, put, put_host, put_policy, resolve, views},
+};
+
+const HOST: &str = "www.example.com";
+const GLOBAL: &str = "web.shop.galactic.svc.example.com";
+
+fn federation(kind: &str, in_ohio: &str, in_paris: &str) -> Files {
+    let mut files = Files::new(&[SourceKind::Labels, SourceKind::Annotations]);
+    put(&mut files, &format!("ohio/{kind}/shop/web"), in_ohio, "");
+    put(&mut files, &format!("paris/{kind}/shop/web"), in_paris, "");
+    files
+}
+
+fn warnings(files: &Files) -> Vec<String> {
+    let all = files.engine.inspect().diagnose().into_iter();
+    all.filter(|one| one.reason.as_str() == "mixed-addresses").map(|one| one.finding.message).collect()
+}
+
+fn warning(name: &str, public: &str, private: &str) -> String {
+    format!("{name} has public addresses in {public} and private ones in {private}")
+}
+
+#[rstest]
+fn the_answer_keeps_both_and_the_object_is_warned(#[values("Service", "Ingress")] kind: &str) {
+    let mut files = federation(kind, "192.0.2.1", "10.0.0.2");
+    assert_eq!(files.addresses(HOST), ["10.0.0.2", "192.0.2.1"]);
+    assert!(warnings(&files).contains(&warning(HOST, "ohio", "paris")), "{}", files.findings());
+    assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
+    put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
+    assert_eq!(warnings(&files), [""; 0]);
+}
+
+#[rstest]
+#[case::all_private("10.0.0.1", "10.0.0.2", None)]
+#[case::internal_with_global_ipv6("10.0.0.1 2001:db8::1", "10.0.0.2", None)]
+#[case::ipv6("2001:db8::1", "fd00::2", Some(("ohio", "paris")))]
+#[case::private_ipv4_beside_ipv6("2001:db8::1", "10.0.0.2", Some(("ohio", "paris")))]
+#[case::private_ipv6_beside_ipv4("192.0.2.1", "fd00::2", Some(("ohio", "paris")))]
+#[case::in_one_cluster("192.0.2.1 10.0.0.1", "192.0.2.2", Some(("ohio, paris", "ohio")))]
+fn both_families_count(#[case] ohio: &str, #[case] paris: &str, #[case] mix: Option<(&str, &str)>) {
+    let expected = mix.map(|(public, private)| warning(HOST, public, private));
+    assert_eq!(warnings(&federation("Ingress", ohio, paris)), Vec::from_iter(expected));
+}
+
+#[test]
+fn a_host_name_counts_once_it_is_resolved() {
+    let mut files = federation("Ingress", "192.0.2.1", "lb.example.net");
+    assert_eq!(warnings(&files), [""; 0]);
+    resolve(&mut files, "lb.example.net", &["10.0.0.2"]);
+    assert_eq!(warnings(&files), [warning(HOST, "ohio", "paris")]);
+}
+
+#[test]
+fn a_private_standby_is_reported_before_the_failover() {
+    let mut files = federation("Service", "192.0.2.1", "10.0.0.2");
+    put_policy(&mut files, "failover: {tiers: [{clusters: [ohio]}]}");
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
+    assert!(warnings(&files).contains(&warning(GLOBAL, "ohio", "paris")), "{}", files.findings());
+}
+
+#[test]
+fn an_external_target_is_the_choice_of_the_user() {
+    let mut files = federation("Service", "10.0.0.1", "10.0.0.2");
+    put_policy(&mut files, "externalTargets: [{name: legacy, addresses: [192.0.2.9]}]");
+    assert!(files.addresses(GLOBAL).contains(&"192.0.2.9".to_owned()), "{}", files.findings());
+    assert_eq!(warnings(&files), [""; 0]);
+}
+
+#[test]
+fn a_drain_removes_the_wrong_load_balancer() {
+    let mut files = federation("Ingress", "192.0.2.1", "10.0.0.2");
+    put_host(&mut files, "mcdns.io", "Drain", "", "cluster: paris, over: 0s");
+    files.wait(3600);
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"], "{}", files.findings());
+}
+
+#[rstest]
+#[case::everything_for_everybody(None, None, true)]
+#[case::public_clients(Some("10.0.0.0/8 192.0.2.0/24"), None, true)]
+#[case::private_clients(Some("10.0.0.0/8"), None, false)]
+#[case::public_addresses(None, Some("public"), false)]
+#[case::both_are_listed(None, Some("private public"), false)]
+fn a_view_decides(#[case] clients: Option<&str>, #[case] addresses: Option<&str>, #[case] is_warned: bool) {
+    let ranges = |text: &str| text.split(' ').map(|range| range.parse().expect("a range")).collect();
+    let mut files = federation("Ingress", "192.0.2.1", "10.0.0.2");
+    files.restart(&[View { name: "only".into(), clients: clients.map(ranges), addresses: addresses.map(ranges) }]);
+    assert_eq!(warnings(&files).len(), usize::from(is_warned), "{}", files.findings());
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Replaces load balancers in place, cluster by cluster.
+    #[test]
+    fn a_private_address_is_reported_or_kept_from_public_clients(
+        kind in select(&["Service", "Ingress"][..]),
+        moves in vec((0..2_usize, any::<bool>()), 1..6),
+    ) {
+        let mut addresses = ["192.0.2.21".to_owned(), "192.0.2.22".to_owned()];
+        let mut without_views = federation(kind, &addresses[0], &addresses[1]);
+        let mut with_views = federation(kind, &addresses[0], &addresses[1]);
+        with_views.restart(&views());
+        for (step, (cluster, is_private)) in moves.into_iter().enumerate() {
+            addresses[cluster] = format!("{}.{}", if is_private { "10.0.0" } else { "192.0.2" }, 10 + step);
+            let path = format!("{}/{kind}/shop/web", ["ohio", "paris"][cluster]);
+            put(&mut without_views, &path, &addresses[cluster], "");
+            put(&mut with_views, &path, &addresses[cluster], "");
+
+            let mut public: Vec<_> = addresses.iter().filter(|one| one.starts_with("192.")).cloned().collect();
+            public.sort();
+            prop_assert_eq!(without_views.addresses(HOST).len(), 2);
+            prop_assert_eq!(!warnings(&without_views).is_empty(), public.len() == 1);
+            prop_assert_eq!(&at(&with_views, HOST)[1], &public.join(" "));
+            prop_assert_eq!(warnings(&with_views), [""; 0]);
+        }
+    }
+}
