@@ -11,7 +11,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use serde::{Deserialize, Serialize};
 
-use crate::{Timestamp, turns::in_turns};
+use crate::{RecordId, Timestamp, turns::in_turns};
 
 /// The namespace that keeps each name in one view.
 pub type ViewHolders = BTreeMap<OwnerName, Arc<str>>;
@@ -22,6 +22,9 @@ pub struct NameHolders<H = Arc<str>>(Arc<BTreeMap<Arc<str>, BTreeMap<OwnerName, 
 
 /// The namespaces that may take a name back.
 pub type FormerNameHolders = NameHolders<FormerHolder>;
+
+/// For each host that has public and internal load balancers, the object with the public ones.
+pub type PublicSuppliers = NameHolders<RecordId>;
 
 /// A namespace that gave up a name, which then went to a namespace that was waiting for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +43,11 @@ pub trait Holder: Clone + PartialEq {
 
     /// The namespace whose share of the limit it uses.
     fn namespace(&self) -> &Arc<str>;
+
+    /// How much of the limit it uses, without its name.
+    fn bytes(&self) -> usize {
+        self.namespace().len()
+    }
 }
 
 impl Holder for Arc<str> {
@@ -56,6 +64,18 @@ impl Holder for FormerHolder {
 
     fn namespace(&self) -> &Arc<str> {
         &self.namespace
+    }
+}
+
+impl Holder for RecordId {
+    const MAX_BYTES: usize = 64 << 10;
+
+    fn namespace(&self) -> &Arc<str> {
+        &self.name.namespace
+    }
+
+    fn bytes(&self) -> usize {
+        self.to_string().len() + self.host().map_or(0, |host| host.len())
     }
 }
 
@@ -77,7 +97,7 @@ impl<H: Holder> NameHolders<H> {
         let mut views = BTreeMap::<Arc<str>, BTreeMap<OwnerName, H>>::new();
         let mut bytes = 0;
         for (view, name, holder) in in_turns(distinct, |(.., holder)| Arc::clone(holder.namespace())) {
-            bytes += name.as_wire().len() + holder.namespace().len();
+            bytes += name.as_wire().len() + holder.bytes();
             if bytes > H::MAX_BYTES {
                 break;
             }

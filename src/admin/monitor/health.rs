@@ -104,6 +104,7 @@ pub(crate) fn describe(fault: PoolFault) -> &'static str {
         PoolFault::Recovering => "the failback is delayed",
         PoolFault::AwaitsFailback => "a manual failback is awaited",
         PoolFault::NoAddress | PoolFault::AddressPending => "the load balancer has no address",
+        PoolFault::Private => "the addresses are private",
         PoolFault::Absent => "the object is missing",
         PoolFault::Cordoned => "a cordon is in force",
     }

@@ -21,7 +21,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
-use mcdns_model::holders::{FormerNameHolders, NameHolders};
+use mcdns_model::holders::{FormerNameHolders, NameHolders, PublicSuppliers};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
     internal::{Change, Input, Source, SourceEvent},
@@ -54,6 +54,7 @@ pub(crate) struct Replica {
     pub(crate) revision: u64,
     pub(crate) holders: NameHolders,
     pub(crate) former_holders: FormerNameHolders,
+    pub(crate) public_suppliers: PublicSuppliers,
     /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,
@@ -123,7 +124,7 @@ pub(crate) fn share<S>(
         known: BTreeSet::new(),
         has_synced: false,
         offered: NameHolders::default(),
-        had_holders: false,
+        had_content: false,
     };
     task.spawn(sharing.run());
     DelayedSource { source, has_read: Some(receiver), waiting: None, _task: task }
@@ -141,9 +142,9 @@ struct Sharing {
     has_synced: bool,
     /// The name holders that this replica knew at its last exchange.
     offered: NameHolders,
-    /// Whether the `ConfigMap` had name holders when it was last read. If so, the next read is passed to the engine
+    /// Whether the `ConfigMap` had any content when it was last read. If so, the next read is passed to the engine
     /// even if the `ConfigMap` has become empty.
-    had_holders: bool,
+    had_content: bool,
 }
 
 impl Sharing {
@@ -192,8 +193,9 @@ impl Sharing {
     async fn exchange(&mut self, replica: Replica) -> Result<String, StoreError> {
         let stored = self.store.read().await?;
         self.known.extend(stored.holds.checksums().map(str::to_owned));
-        let had_holders = std::mem::replace(&mut self.had_holders, !stored.holds.holders().is_empty());
-        if had_holders || stored.holds != SharedHolds::default() {
+        let has_content = stored.holds != SharedHolds::default();
+        let had_content = std::mem::replace(&mut self.had_content, has_content);
+        if had_content || has_content {
             let input = Input::SharedHolds(stored.holds.clone().for_server(self.host_only));
             self.runtime.execute(input, |_, _| ()).await;
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use mcdns_model::{
     ClusterName, Locality, Timestamp,
-    holders::{FormerNameHolders, NameHolders},
+    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
 };
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +45,9 @@ pub struct Memory {
     /// The recent edits of Domains whose new rules refuse names that were served before.
     #[serde(default, skip_serializing_if = "DenyingEdits::is_empty")]
     denying_edits: DenyingEdits,
+    /// The objects that keep private addresses out of their hosts, even while they have no address.
+    #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
+    public_suppliers: PublicSuppliers,
 }
 
 impl Engine {
@@ -60,6 +63,7 @@ impl Engine {
             replaced: self.layers.save_replacements(),
             former_holders: self.former_holders().clone(),
             denying_edits: self.layers.save_edits(),
+            public_suppliers: self.public_suppliers().clone(),
         }
     }
 
@@ -70,6 +74,7 @@ impl Engine {
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
         self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);
+        self.layers.recover_public_suppliers(memory.public_suppliers);
     }
 
     /// Restores the cordons that were requested at this server's admin port. Call it before the first observation, so

@@ -22,7 +22,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     RecordId,
     discovery::DiscoveryOptions,
-    holders::{FormerNameHolders, NameHolders},
+    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
     view::View,
 };
 
@@ -78,6 +78,7 @@ impl Engine {
         copy.layers.set_views(self.views().to_vec());
         copy.layers.restore_replacements(&self.layers.save_replacements());
         copy.layers.copy_holders(&self.layers);
+        copy.layers.recover_public_suppliers(self.public_suppliers().clone());
         copy
     }
 
@@ -163,6 +164,12 @@ impl Engine {
     #[doc(hidden)]
     pub fn former_holders(&self) -> &FormerNameHolders {
         self.layers.former_holders()
+    }
+
+    /// Returns the objects that keep private addresses out of their hosts, even while they have no address.
+    #[doc(hidden)]
+    pub fn public_suppliers(&self) -> &PublicSuppliers {
+        self.layers.public_suppliers()
     }
 
     /// Returns `serve.views`.

@@ -468,7 +468,7 @@ impl Inspector<'_> {
             && !shared.pooled.clusters.contains_key(one.name())
         {
             reason = match why {
-                UnusedAddresses::Private => "its addresses are private, and the host has public ones".to_owned(),
+                UnusedAddresses::Private => "its addresses are private, and the host is public".to_owned(),
                 _ => format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace),
             };
         }

@@ -154,7 +154,8 @@ impl Inspector<'_> {
             return None;
         }
         let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
-        let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
+        let why =
+            causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, self.shown_fault(key, pool)?.describe())));
         let finding = Diagnostic::new(reason, format!("{what}: {}", list(why, "; "))).with_severity(Severity::Warning);
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
     }
@@ -182,6 +183,12 @@ impl Inspector<'_> {
             });
             PoolUsage { fault, ..pool.clone() }
         })
+    }
+
+    /// Returns the fault of a pool as users are told of it, which tells a private load balancer from a missing object.
+    pub(super) fn shown_fault(&self, key: &RecordId, pool: &PoolUsage) -> Option<PoolFault> {
+        let is_private = self.layer.model().shared_host_of(key).is_some_and(|host| host.is_private_in(&pool.name));
+        if is_private && pool.fault == Some(PoolFault::Absent) { Some(PoolFault::Private) } else { pool.fault }
     }
 
     /// Returns the clusters that a policy relies on, but that are not among the pools of the record.

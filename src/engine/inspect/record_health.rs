@@ -91,7 +91,7 @@ impl<'a> Inspector<'a> {
         pools.retain(|pool| pool.fault != Some(PoolFault::Absent) || is_failed_over && Some(pool.tier) < active_tier);
         let describe = |pool: PoolUsage| {
             let is_cordoned_or_drained = pool.parts == 0 && self.is_cordoned_or_drained(key, &pool.name);
-            let fault = match pool.fault {
+            let fault = match self.shown_fault(key, &pool) {
                 _ if self.is_cordoned(&pool.name) => Some(PoolFault::Cordoned),
                 Some(fault) if is_cordoned_or_drained && fault != PoolFault::ClusterLost => None,
                 fault => fault,

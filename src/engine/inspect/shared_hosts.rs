@@ -13,7 +13,6 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, RecordId,
     check::{Diagnostic, Reason, Severity},
-    view::VIEW_ANNOTATION,
 };
 
 use super::{Inspector, findings::origin_of};
@@ -53,6 +52,21 @@ impl<'a> Inspector<'a> {
                     findings.push(self.about(key, unused_addresses(&name, shared, why, &clusters.join(", "))));
                 }
             }
+        }
+        findings
+    }
+
+    /// Reports the public objects that have lost their addresses, and still keep private ones out of their hosts.
+    pub(super) fn lost_public_address_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for (name, shared) in self.served_shared_hosts().filter(|(_, shared)| shared.has_lost_public_addresses) {
+            let message = format!(
+                "this object has lost its public addresses in every cluster, and private ones do not replace them at {name}"
+            );
+            let finding = Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(
+                "restore its load balancer; if the host is now internal, delete this object where it has no address",
+            );
+            findings.extend(shared.public_supplier.as_ref().map(|key| self.about(key, finding)));
         }
         findings
     }
@@ -144,11 +158,16 @@ fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses,
             "the addresses come from an older object; give both the same load balancer and target there, or name both in \
              one TrafficPolicy",
         ),
-        UnusedAddresses::Private => finding.help(format!(
-            "a private address never joins a public one; use another host, or split-horizon views and {VIEW_ANNOTATION}"
-        )),
+        UnusedAddresses::Private => private_addresses(name, clusters),
         UnusedAddresses::Standby => finding
             .with_severity(Severity::Info)
             .help("an older object with the same TrafficPolicy is used there until it is deleted or cannot serve"),
     }
+}
+
+fn private_addresses(name: &OwnerName, clusters: &str) -> Diagnostic {
+    let message = format!("{name} is public, and does not get the private addresses of this object in {clusters}");
+    let help = "a private address never joins a public one; correct the wrong load balancer, or choose each client's \
+                addresses with serve.views; a view with `addresses: [private, public]` has both";
+    Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help)
 }

@@ -6,6 +6,7 @@
 
 mod denied;
 mod holders;
+mod public_suppliers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -58,12 +59,19 @@ pub(crate) struct Layers {
     /// The revision of the deletion guard's holds in the last step.
     holds_revision: u64,
     denying_edits: DenyingEdits,
+    suppliers: public_suppliers::Exchange,
 }
 
 impl Layers {
     pub(crate) fn set_views(&mut self, definitions: Vec<Arc<View>>) {
+        let has_public_view = definitions.iter().any(|view| super::mixed_addresses::has_only_public_addresses(view));
         let layer = |(index, view): (usize, &Arc<View>)| {
-            let scope = LayerScope { id: LayerId::View(index), view: Some(Arc::clone(view)), ..LayerScope::default() };
+            let scope = LayerScope {
+                id: LayerId::View(index),
+                view: Some(Arc::clone(view)),
+                has_public_view,
+                ..LayerScope::default()
+            };
             Layer { scope, ..Layer::default() }
         };
         self.views = definitions.iter().enumerate().map(layer).collect();
@@ -201,6 +209,7 @@ impl Layers {
             layer.rebuild(&mut step);
         }
         share_wanted(&mut self.views, self.union.records.iter());
+        self.export_public_suppliers();
         self.dynamic.index(&self.union.scope.context(facts, traffic));
     }
 
@@ -237,6 +246,7 @@ impl Layers {
         }
         share_wanted(&mut self.views, all.records.iter().filter_map(|key| self.union.records.get_key_value(key)));
         self.export_holders();
+        self.export_public_suppliers();
         all
     }
 

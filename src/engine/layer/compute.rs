@@ -117,6 +117,8 @@ pub(crate) struct ComputedRecord {
     /// Names that the namespace may not claim or their zone cannot have.
     removed: BTreeSet<OwnerName>,
     pub(crate) presence: Presence,
+    /// The clusters in which a public host leaves out private addresses.
+    pub(super) private_clusters: Vec<ClusterName>,
     /// The record's pools, and which of them are in the answer.
     pub(crate) traffic: Shared<Evaluation>,
 }
@@ -243,6 +245,10 @@ impl Context<'_> {
     ) -> ComputedRecord {
         let mut computed = ComputedRecord { traffic, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
+        if let Some(host) = workload.shared_host() {
+            let clusters = computed.traffic.clusters.iter().map(|one| one.name().clone());
+            computed.private_clusters = clusters.filter(|cluster| host.is_private_in(cluster)).collect();
+        }
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
             Names::Hosts(hosts) => self.compute_hosts(claim, hosts, computed),

@@ -260,8 +260,11 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
         return format!("{what}: none of its addresses is in this view");
     }
     let mut reasons: Vec<String> = Vec::new();
-    for choice in clusters.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {
-        let reason = match choice {
+    for cluster in clusters.iter().filter(|one| one.choice != Choice::NotPlaced) {
+        let reason = match cluster.choice {
+            Choice::Absent if computed.private_clusters.contains(cluster.name()) => {
+                "the host is public, and leaves out private addresses".to_owned()
+            }
             Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),
             choice => choice.describe(computed.traffic.terms).into_owned(),
         };

@@ -1,8 +1,8 @@
-//! Warns of a name whose clusters have both public and private addresses.
+//! Warns of a name whose answers can have both public and private addresses.
 //!
-//! The answers keep both, because the addresses do not show which is intended. A public service may have an internal
-//! load balancer by mistake, an internal service may have a public one, and a private zone may need both. Dropping
-//! either kind would let one wrong annotation move all traffic to one cluster. The operator decides with a view.
+//! [A host](super::sharing) leaves its private addresses out. The names of a service and those of a record object keep
+//! both kinds: clusters also use them to find each other, and the addresses do not show which kind is intended. The
+//! operator decides with a view.
 
 use std::net::IpAddr;
 
@@ -17,12 +17,15 @@ use super::{Context, compute::ComputedRecord};
 impl Context<'_> {
     /// Returns a warning if public clients may get private addresses in place of public ones, now or after a failover.
     pub(super) fn mixed_address_finding(&self, computed: &ComputedRecord) -> Option<Diagnostic> {
+        if !self.gives_all_addresses_to_public_clients() {
+            return None;
+        }
         let name = &computed.claims.first()?.name;
         // External targets do not count, because a user has chosen them.
         let clusters = computed.traffic.pools.iter().filter(|pool| !pool.is_external);
         let public: Vec<&str> = clusters.clone().filter(|pool| has_public(pool)).map(|pool| &*pool.name).collect();
         let private: Vec<&str> = clusters.filter(|pool| has_private(pool)).map(|pool| &*pool.name).collect();
-        if public.is_empty() || private.is_empty() || !self.gives_all_addresses_to_public_clients() {
+        if public.is_empty() || private.is_empty() {
             return None;
         }
         let message =
@@ -33,9 +36,10 @@ impl Context<'_> {
         Some(Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
     }
 
-    fn gives_all_addresses_to_public_clients(&self) -> bool {
+    /// False if the settings of views already decide who gets private addresses.
+    pub(super) fn gives_all_addresses_to_public_clients(&self) -> bool {
         match self.model.view {
-            Some(view) => view.addresses.is_none() && !has_only_private_clients(view),
+            Some(view) => view.addresses.is_none() && !has_only_private_clients(view) && !self.has_public_view,
             // An agent does not know the views of its servers.
             None => !self.traffic.has_views() && !self.model.reported.is_agent(),
         }
@@ -58,4 +62,8 @@ fn has_public(pool: &Pool) -> bool {
 
 fn has_only_private_clients(view: &View) -> bool {
     view.clients.as_ref().is_some_and(|ranges| ranges.iter().all(|range| AddressRange::Private.covers(range)))
+}
+
+pub(super) fn has_only_public_addresses(view: &View) -> bool {
+    view.addresses.as_ref().is_some_and(|ranges| ranges.iter().all(|range| AddressRange::Public.covers(range)))
 }

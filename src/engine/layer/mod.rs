@@ -141,12 +141,15 @@ struct Layer {
 struct LayerScope {
     id: LayerId,
     view: Option<Arc<View>>,
+    /// Whether some view has only public addresses. The other views are then not meant for public clients.
+    has_public_view: bool,
     zones: Zones,
     /// The namespace that currently keeps each contested name.
     holders: ViewHolders,
     /// The names that a namespace has recently lost by deleting its object, and may still take back.
     interim_names: BTreeSet<OwnerName>,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
+    public_suppliers: sharing::KnownSuppliers,
     own_targets: OwnTargets,
     replacements: replaced::Replacements,
     /// The targets that lead back to themselves.
@@ -159,6 +162,7 @@ pub(crate) struct Context<'a> {
     facts: &'a Facts,
     traffic: &'a Traffic,
     model: ViewedModel<'a>,
+    has_public_view: bool,
     zones: &'a Zones,
     target_loops: &'a BTreeSet<Arc<str>>,
     interim_names: &'a BTreeSet<OwnerName>,
@@ -196,6 +200,7 @@ impl LayerScope {
             facts,
             traffic,
             model: self.model(facts),
+            has_public_view: self.has_public_view,
             zones: &self.zones,
             target_loops: &self.target_loops,
             interim_names: &self.interim_names,

@@ -11,6 +11,7 @@
 //! | `set_challenges_aside` | an ACME challenge counts only while nothing else asks for the host |
 //! | `first_of_holder` | the [recorded holder](super::holders) has the host, or else the oldest object's namespace |
 //! | `join_chains` | [proxies in series](super::chains) have the outer addresses and the inner backends |
+//! | [`public_supplier`] | a public object that loses its addresses still counts as public |
 //! | `first_supplier` | the holder's oldest object supplies the addresses, unless that puts private ones before public ones |
 //! | [`addresses`] | the objects that join it add their load balancers |
 //! | [`backends`] | the holder's backends decide which of those clusters can serve |
@@ -20,6 +21,7 @@
 mod addresses;
 mod backends;
 mod candidate;
+mod public_supplier;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,11 +32,14 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp, export::Export, holders::ViewHolders};
 
 pub(crate) use self::candidate::has_backends;
-pub(super) use self::candidate::{has_addresses, shares_load_balancer};
 use self::{
-    addresses::Suppliers,
+    addresses::{MixCheck, Suppliers},
     backends::Backends,
     candidate::{Candidate, is_serving},
+};
+pub(super) use self::{
+    candidate::{has_addresses, shares_load_balancer},
+    public_supplier::KnownSuppliers,
 };
 use super::{Context, LayerScope, chains::Route};
 use crate::{
@@ -56,6 +61,8 @@ struct Host<'a> {
     routes: Vec<Route<'a>>,
     /// When the oldest object of the holder was created.
     created: Option<Timestamp>,
+    /// Whether the host is public, although its public addresses have not been read.
+    has_unread_supplier: bool,
 }
 
 impl HostRequesters {
@@ -80,13 +87,20 @@ impl LayerScope {
         requesters: &HostRequesters,
         records: impl IntoIterator<Item = &'k RecordId>,
     ) -> Vec<RecordId> {
-        let mut affected = Vec::new();
+        let context = self.context(facts, traffic);
+        let mut mixes = MixCheck::default();
+        let mut decided = Vec::new();
         for host in records.into_iter().filter_map(RecordId::host).collect::<BTreeSet<_>>() {
-            let requesters = requesters.0.get(host);
-            let shared =
-                requesters.and_then(|requesters| self.context(facts, traffic).share(host, requesters, &self.holders));
+            let known = self.public_suppliers.of(host);
+            let share = |requesters| context.share(host, requesters, &self.holders, &known, &mut mixes);
+            decided.push((host, requesters.0.get(host).and_then(share)));
+        }
+
+        let mut affected = Vec::new();
+        for (host, shared) in decided {
+            self.public_suppliers.set(host, shared.as_ref().and_then(|shared| shared.public_supplier.as_ref()));
             if self.shared_hosts.remove(host) != shared {
-                affected.extend(requesters.into_iter().flatten().cloned());
+                affected.extend(requesters.0.get(host).into_iter().flatten().cloned());
             }
             // The drains of every member apply to the lead.
             affected.extend(shared.as_ref().map(|shared| shared.lead.clone()));
@@ -98,10 +112,25 @@ impl LayerScope {
 
 impl Context<'_> {
     /// Decides how the requesters share `host`. Returns `None` if no export needs to be replaced.
-    fn share(&self, host: &str, requesters: &SmallSet<RecordId>, holders: &ViewHolders) -> Option<SharedHost> {
+    /// `known_suppliers` are the objects that this server or another one knows as the host's public supplier.
+    fn share(
+        &self,
+        host: &str,
+        requesters: &SmallSet<RecordId>,
+        holders: &ViewHolders,
+        known_suppliers: &[&RecordId],
+        mixes: &mut MixCheck,
+    ) -> Option<SharedHost> {
+        let keeps_private_out = self.gives_all_addresses_to_public_clients();
+        let known_suppliers = if keeps_private_out { known_suppliers } else { &[] };
+        let mut needs_no_rule = |routes: &[Route<'_>]| {
+            let [(_, only)] = routes else { return false };
+            let is_mixed = keeps_private_out && mixes.is_mixed(self.model, only);
+            known_suppliers.is_empty() && has_uniform_backends(only) && !is_mixed
+        };
         let requesters = requesters.into_iter().filter_map(|id| self.model.discovered.get_key_value(id));
         let mut routes: Vec<Route<'_>> = requesters.collect();
-        if stands_alone(&routes) {
+        if needs_no_rule(&routes) {
             return None;
         }
         let name = OwnerName::parse_host(host, true).ok()?;
@@ -114,16 +143,22 @@ impl Context<'_> {
         let chained = self.join_chains(&routes, holder);
         let routes: Vec<_> = routes.iter().map(|&(id, own)| (id, chained.get(id).unwrap_or(own))).collect();
         let in_view: Vec<_> = routes.iter().copied().filter(|(_, one)| self.model.admits_workload(one)).collect();
-        if stands_alone(&in_view) && chained.is_empty() && challenges.is_empty() {
+        if needs_no_rule(&in_view) && chained.is_empty() && challenges.is_empty() {
             return None;
         }
 
-        let candidates = self.candidates(&in_view, |id| chained.contains_key(id));
-        let host = Host { candidates, routes, created: created(&oldest) };
+        let mut candidates = self.candidates(&in_view, |id| chained.contains_key(id));
+        public_supplier::mark(&mut candidates, known_suppliers);
+        let unread = self.unread_supplier(&candidates, holder, known_suppliers);
+        let host = Host { candidates, routes, created: created(&oldest), has_unread_supplier: unread.is_some() };
         let first = first_supplier(&host.candidates, holder)?;
         let mut shared = self.serve(&host, first);
         if let Some(successor) = self.successor(&host, first, &shared) {
             shared = self.serve(&host, successor);
+        }
+        if keeps_private_out {
+            shared.public_supplier = public_supplier::choose(&host.candidates, first).or(unread).cloned();
+            shared.has_lost_public_addresses = public_supplier::has_lost_addresses(&host.candidates, first);
         }
         // ACME challenges become members, so that they neither lose a conflict nor block a drain.
         shared.members.extend(challenges.into_iter().map(|id| (id.clone(), BTreeMap::new())));
@@ -147,7 +182,8 @@ impl Context<'_> {
 
     /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
     fn serve<'c>(&self, host: &Host<'c>, first: &Candidate<'c>) -> SharedHost {
-        let suppliers = Suppliers::new(&host.candidates, first);
+        let is_public = host.has_unread_supplier || first.was_public();
+        let suppliers = Suppliers::new(&host.candidates, first, is_public);
         let load_balancers = suppliers.choose_load_balancers(self.model);
         let backends = Backends::new(&host.candidates, first, &load_balancers);
 
@@ -167,6 +203,8 @@ impl Context<'_> {
             created: host.created,
             members: members.collect(),
             pooled,
+            public_supplier: None,
+            has_lost_public_addresses: false,
         }
     }
 
@@ -209,14 +247,23 @@ fn first_supplier<'h, 'c>(candidates: &'h [Candidate<'c>], holder: &Arc<str>) ->
     if oldest.may_be_public() {
         return Some(oldest);
     }
-    let public = of_holder
-        .find(|one| one.public_families().overlaps(oldest.families()) && (one.has_backends || !oldest.has_backends));
+    let is_preferred = |one: &Candidate<'_>| {
+        let public = one.public_families();
+        one.is_public_supplier
+            || public.overlaps(oldest.families())
+            || oldest.offers().any(|offer| public.displaces(offer.addresses))
+    };
+    let public = of_holder.find(|one| is_preferred(one) && (one.has_backends || !oldest.has_backends));
     Some(public.unwrap_or(oldest))
 }
 
-/// Returns the member that has the name: the holder's first one with a policy, or else `first`. A holder with neither
-/// backends nor a policy, such as a redirect to HTTPS, leaves it to the namespace of the first guest with backends.
+/// Returns the member that has the name: `first`, unless only another object of the holder has a policy. A holder with
+/// neither backends nor a policy, such as a redirect to HTTPS, leaves it to the namespace of the first guest with
+/// backends.
 fn lead<'h, 'c>(members: &[&'h Candidate<'c>], first: &'h Candidate<'c>) -> &'h Candidate<'c> {
+    if first.policy.is_some() {
+        return first;
+    }
     let members = members.iter().copied();
     let mut of_holder = members.clone().filter(|one| one.namespace() == first.namespace());
     let default = if of_holder.any(|one| one.has_backends || one.policy.is_some()) {
@@ -233,10 +280,9 @@ fn lowest_ttl(members: &[&Candidate<'_>], namespaces: [&Arc<str>; 2]) -> i64 {
     ttls.filter(|ttl| *ttl != 0).min().unwrap_or(0)
 }
 
-/// Whether there is only one object, and it has backends either in all its clusters or in none.
-fn stands_alone(routes: &[Route<'_>]) -> bool {
-    let [(_, only)] = routes else { return false };
-    let mut exports = only.exports().map(|one| has_backends(&one.export));
+/// Whether an object has backends either in all its clusters or in none.
+fn has_uniform_backends(object: &Discovered) -> bool {
+    let mut exports = object.exports().map(|one| has_backends(&one.export));
     let first = exports.next();
     exports.all(|other| Some(other) == first)
 }

@@ -81,6 +81,8 @@ pub enum PoolFault {
     NoAddress,
     /// Its object has no address yet.
     AddressPending,
+    /// Its addresses are private, and the host is public. The pool otherwise counts as [`Self::Absent`].
+    Private,
     /// The cluster does not have the object.
     Absent,
     /// Its cluster is cordoned. Only a [`PoolHealth`](crate::PoolHealth) has this fault, because no finding reports it.
@@ -126,6 +128,7 @@ impl PoolFault {
             Self::AwaitsFailback => "waits for a manual failback",
             Self::NoAddress => "has no usable address",
             Self::AddressPending => "has no load balancer address yet",
+            Self::Private => "has only private addresses, which a public host leaves out",
             Self::Absent => "does not have the object, or no source selects it there",
             Self::Cordoned => "is cordoned",
         }

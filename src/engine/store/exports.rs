@@ -38,11 +38,15 @@ pub(crate) struct SharedHost {
     pub(crate) namespace: Arc<str>,
     /// When the oldest object of that namespace was created.
     pub(crate) created: Option<Timestamp>,
-    /// The records that share the host. Each has the clusters in which it has ready addresses that the host does not
-    /// use.
+    /// The records that share the host. Each has the clusters in which it has ready or private addresses that the
+    /// host does not use.
     pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the records in `members`.
     pub(crate) pooled: Discovered,
+    /// The record that keeps the private addresses of other records out, even if it loses its own addresses.
+    pub(crate) public_supplier: Option<RecordId>,
+    /// Whether that record exists, but has no public address left.
+    pub(crate) has_lost_public_addresses: bool,
 }
 
 /// Why a shared host lacks the addresses that one of its records has in a cluster.
@@ -52,10 +56,17 @@ pub(crate) enum UnusedAddresses {
     OfGuest,
     /// An older object has another load balancer there.
     Conflicting,
-    /// The record's addresses are private, and the host has public ones.
+    /// The addresses are private, and the host is public.
     Private,
     /// An older object with the same policy has another load balancer there, as during a move.
     Standby,
+}
+
+impl SharedHost {
+    /// Whether the host leaves out private addresses in a cluster.
+    pub(crate) fn is_private_in(&self, cluster: &ClusterName) -> bool {
+        self.members.values().any(|unused| unused.get(cluster) == Some(&UnusedAddresses::Private))
+    }
 }
 
 impl Discovered {

@@ -12,7 +12,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
-    holders::{FormerNameHolders, NameHolders},
+    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -40,6 +40,8 @@ pub struct Remote {
     pub holders: Vec<NameHolders>,
     /// The former holders at each other server; `None` if that server's mcdns version does not support former holders.
     pub former_holders: Vec<Option<FormerNameHolders>>,
+    /// The objects that keep private addresses out of their hosts at each other server.
+    pub public_suppliers: Vec<PublicSuppliers>,
 }
 
 /// A cluster that another site reads.

@@ -209,7 +209,7 @@ reasons! {
         FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
-        /// The clusters of a name have both public and private addresses, and no view separates them.
+        /// The objects of a name have both public and private addresses, and no view separates them.
         MixedAddresses = "mixed-addresses",
         /// An entry of a Drain's `records` matches no record.
         DrainRecordMissing = "drain-record-missing",

@@ -298,9 +298,10 @@ impl Facts {
             remote.holds.extend(entries.hold(site));
         }
         remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
-        remote.holders = roster.servers().filter_map(|(_, peer)| Some(peer.header()?.holders.clone())).collect();
-        let headers = roster.servers().filter_map(|(_, peer)| peer.header());
-        remote.former_holders = headers.map(|header| header.former_holders.clone()).collect();
+        let headers = || roster.servers().filter_map(|(_, peer)| peer.header());
+        remote.holders = headers().map(|header| header.holders.clone()).collect();
+        remote.former_holders = headers().map(|header| header.former_holders.clone()).collect();
+        remote.public_suppliers = headers().map(|header| header.public_suppliers.clone()).collect();
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

@@ -7,16 +7,18 @@
 //! | Step | Rule |
 //! |---|---|
 //! | `joins` | objects with one policy, Gateway or load balancer add their clusters to the host |
-//! | `is_kept_private` | a private address never joins or replaces a public one |
+//! | `is_kept_private`, `without_private` | a private address never joins or replaces a public one |
 //! | `oldest_that_serves` | where a cluster has several of them, the oldest that can serve is used |
 //! | `second_family` | any other object may add the address family that this one lacks |
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_model::{ClusterName, LoadBalancerItem, RecordId, export::Export, shared::Shared};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId, Resource, discovery::ServiceType, export::Export, shared::Shared,
+};
 
 use super::candidate::{AddressKinds, Candidate, Families, Offer, has_addresses, has_backends, is_serving};
-use crate::store::{UnusedAddresses, ViewedModel};
+use crate::store::{Discovered, Exported, UnusedAddresses, ViewedModel};
 
 /// The objects of the holder.
 pub(super) struct Suppliers<'h, 'a> {
@@ -24,6 +26,16 @@ pub(super) struct Suppliers<'h, 'a> {
     all: Vec<&'h Candidate<'a>>,
     /// The first supplier, and the objects that join it directly or through others.
     joined: BTreeSet<&'a RecordId>,
+    /// The families in which the joined objects have a public load balancer in any cluster.
+    public: Families,
+}
+
+/// Finds the objects that have both public and private addresses. The hosts of one Ingress usually have the same long
+/// list of addresses, so the last result is kept.
+#[derive(Default)]
+pub(super) struct MixCheck {
+    load_balancers: Vec<(ClusterName, Shared<Vec<LoadBalancerItem>>)>,
+    is_mixed: bool,
 }
 
 /// A load balancer that the host uses in one cluster.
@@ -42,8 +54,26 @@ impl<'h, 'a> LoadBalancer<'h, 'a> {
     }
 }
 
+impl MixCheck {
+    /// Whether the public addresses of an object keep out any of its own private ones.
+    pub(super) fn is_mixed(&mut self, model: ViewedModel<'_>, object: &Discovered) -> bool {
+        let exports = || object.exports().filter(|one| !has_pod_addresses(one)).map(|one| &one.export);
+        let load_balancers = exports().filter(|one| one.is_placed).map(|one| (&one.cluster, &one.addresses));
+        let known = self.load_balancers.iter().map(|(cluster, items)| (cluster, items));
+        if !known.eq(load_balancers) {
+            let kinds: Vec<_> = exports().map(|one| AddressKinds::of_export(model, one)).collect();
+            let public: Families = kinds.iter().map(|one| one.public).collect();
+            self.is_mixed = kinds.into_iter().any(|one| public.displaces(one));
+            let placed = exports().filter(|one| one.is_placed);
+            self.load_balancers = placed.map(|one| (one.cluster.clone(), one.addresses.clone())).collect();
+        }
+        self.is_mixed
+    }
+}
+
 impl<'h, 'a> Suppliers<'h, 'a> {
-    pub(super) fn new(candidates: &'h [Candidate<'a>], first: &'h Candidate<'a>) -> Self {
+    /// With `is_public`, the host counts as public whatever addresses the candidates have.
+    pub(super) fn new(candidates: &'h [Candidate<'a>], first: &'h Candidate<'a>, is_public: bool) -> Self {
         let others = candidates.iter().filter(|one| one.namespace() == first.namespace() && one.id != first.id);
         let mut unjoined: Vec<_> = others.clone().collect();
         let mut joined = BTreeSet::new();
@@ -52,7 +82,11 @@ impl<'h, 'a> Suppliers<'h, 'a> {
             joined.insert(one.id);
             pending.extend(unjoined.extract_if(.., |other| joins(one, other)));
         }
-        Self { all: [first].into_iter().chain(others).collect(), joined }
+        let all: Vec<_> = [first].into_iter().chain(others).collect();
+        let offers = all.iter().filter(|one| joined.contains(one.id)).flat_map(|one| one.offers());
+        let load_balancers = offers.filter(|offer| !has_pod_addresses(offer.exported));
+        let public = if is_public { Families::BOTH } else { load_balancers.map(|one| one.addresses.public).collect() };
+        Self { all, joined, public }
     }
 
     pub(super) fn has_joined(&self, candidate: &Candidate<'_>) -> bool {
@@ -73,7 +107,9 @@ impl<'h, 'a> Suppliers<'h, 'a> {
                 Some(main) if main.offer.addresses.may_exist() => main.offer.addresses.families,
                 _ => families_of_host,
             };
+            let main = main.and_then(|one| self.without_private(model, one));
             let second = offers.into_iter().filter_map(|offer| self.second_family(model, offer, families));
+            let second = second.filter_map(|one| self.without_private(model, one));
             for load_balancer in main.into_iter().chain(self.oldest_that_serves(second)) {
                 chosen.entry(cluster).or_default().push(load_balancer);
             }
@@ -81,20 +117,21 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         chosen
     }
 
-    /// Whether an offer has only private addresses, while another of the joined objects has public ones.
-    ///
-    /// The first object with a public address keeps its own private ones, as it would if it were alone;
-    /// `layer/mixed_addresses.rs` says why, and reports that mix.
+    /// Whether an offer has only private addresses, while the host is public or an older object may be.
     fn is_kept_private(&self, offer: &Offer<'_>) -> bool {
-        if !offer.addresses.are_private() {
-            return false;
+        let mut older = self.all.iter().take_while(|one| one.id != offer.id).filter(|one| self.has_joined(one));
+        offer.addresses.are_private()
+            && (self.public.displaces(offer.addresses) || older.any(|one| one.may_be_public()))
+    }
+
+    /// Removes the private addresses from a load balancer that lists both kinds. Returns `None` if no other is left.
+    fn without_private(&self, model: ViewedModel<'_>, mut one: LoadBalancer<'h, 'a>) -> Option<LoadBalancer<'h, 'a>> {
+        if !self.public.displaces(one.offer.addresses) {
+            return Some(one);
         }
-        let Some(position) = self.all.iter().position(|one| one.id == offer.id) else { return false };
-        let mut older = self.all[..position].iter().filter(|one| self.has_joined(one));
-        let mut younger = self.all[position + 1..].iter().filter(|one| self.has_joined(one));
-        older.any(|one| one.may_be_public())
-            || !self.all[position].may_be_public()
-                && younger.any(|one| one.public_families().overlaps(offer.addresses.families))
+        let cluster = one.offer.cluster();
+        one.addresses.retain(|item| !AddressKinds::of(model, cluster, std::slice::from_ref(item)).are_private());
+        (!one.addresses.is_empty()).then_some(one)
     }
 
     /// Returns the first load balancer that can serve, or else the first that has addresses.
@@ -140,34 +177,44 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         (!addresses.is_empty()).then(|| LoadBalancer { offer, addresses: addresses.into() })
     }
 
-    /// Returns the clusters in which `member`, one of the objects that share the host, is ready at addresses that the
-    /// host lacks, each with the reason.
+    /// Returns the clusters in which `member`, one of the objects that share the host, has addresses that the host
+    /// lacks, each with the reason.
     pub(super) fn unused_addresses(
         &self,
         member: &Candidate<'_>,
         chosen: &LoadBalancers<'_, '_>,
     ) -> BTreeMap<ClusterName, UnusedAddresses> {
         let mut unused = BTreeMap::new();
-        for offer in member.offers().filter(|offer| is_serving(offer.export()) && has_backends(offer.export())) {
+        for offer in member.offers() {
             let used = chosen.get(offer.cluster()).map_or(&[][..], Vec::as_slice);
             let is_used = |item| used.iter().any(|one| one.addresses.contains(item));
             if offer.export().addresses.iter().all(is_used) {
                 continue;
             }
+            let is_in_use = used.iter().any(|one| one.offer.id == offer.id);
             let mut same_policy = self.all.iter().filter(|one| have_same_policy(one, member));
             let why = if member.namespace() != self.all[0].namespace() {
                 UnusedAddresses::OfGuest
-            } else if self.is_kept_private(offer) {
+            } else if self.is_kept_private(offer) || is_in_use && self.public.displaces(offer.addresses) {
                 UnusedAddresses::Private
             } else if same_policy.any(|one| used.iter().any(|used| used.offer.id == one.id)) {
                 UnusedAddresses::Standby
             } else {
                 UnusedAddresses::Conflicting
             };
-            unused.insert(offer.cluster().clone(), why);
+            // Private addresses are reported even while they cannot serve, so that nobody relies on them as a standby.
+            if why == UnusedAddresses::Private || is_serving(offer.export()) && has_backends(offer.export()) {
+                unused.insert(offer.cluster().clone(), why);
+            }
         }
         unused
     }
+}
+
+/// Whether an export has the addresses of Pods. Clusters also give Pods addresses outside the private ranges, so those
+/// do not make a host public.
+fn has_pod_addresses(exported: &Exported) -> bool {
+    matches!(&exported.object.resource, Resource::Service(service) if service.fact.kind == ServiceType::Headless)
 }
 
 /// Whether two objects of one namespace are meant for the same clients.

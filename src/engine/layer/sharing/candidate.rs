@@ -25,6 +25,8 @@ pub(super) struct Candidate<'a> {
     pub(super) id: &'a RecordId,
     pub(super) discovered: &'a Discovered,
     pub(super) has_backends: bool,
+    /// Whether it is known as the host's [public supplier](super::public_supplier).
+    pub(super) is_public_supplier: bool,
     pub(super) policy: Option<&'a NamespacedName>,
     offers: BTreeMap<&'a ClusterName, Offer<'a>>,
 }
@@ -41,7 +43,9 @@ pub(super) struct Offer<'a> {
 pub(super) struct AddressKinds {
     pub(super) families: Families,
     /// The families in which it has a public address.
-    public: Families,
+    pub(super) public: Families,
+    /// The families in which it has a private address.
+    private: Families,
     /// Whether it has a host name that no resolver has answered for.
     is_unread: bool,
 }
@@ -70,13 +74,17 @@ impl<'a> Context<'a> {
     fn candidate(self, (id, discovered): Route<'a>) -> Candidate<'a> {
         let offer = |cluster| {
             let exported = self.model.export_of(discovered, cluster)?;
-            let items = if exported.export.is_placed { &exported.export.addresses[..] } else { &[] };
-            Some((cluster, Offer { id, exported, addresses: AddressKinds::of(self.model, cluster, items) }))
+            let mut addresses = AddressKinds::of_export(self.model, &exported.export);
+            if !self.gives_all_addresses_to_public_clients() {
+                addresses = addresses.all_as_public();
+            }
+            Some((cluster, Offer { id, exported, addresses }))
         };
         Candidate {
             id,
             discovered,
             has_backends: discovered.exports().any(|one| has_backends(&one.export)),
+            is_public_supplier: false,
             policy: self.traffic.governing_policy(id),
             offers: discovered.clusters.keys().filter_map(offer).collect(),
         }
@@ -115,8 +123,14 @@ impl<'a> Candidate<'a> {
         self.offers().map(|offer| offer.addresses.public).collect()
     }
 
+    /// Whether it is the host's public supplier, but has no public address now.
+    pub(super) fn was_public(&self) -> bool {
+        self.is_public_supplier && self.public_families().is_empty()
+    }
+
     pub(super) fn may_be_public(&self) -> bool {
-        self.offers().any(|offer| offer.addresses.is_unread || !offer.addresses.public.is_empty())
+        self.is_public_supplier
+            || self.offers().any(|offer| offer.addresses.is_unread || !offer.addresses.public.is_empty())
     }
 
     /// Whether the candidate has load balancers, but only with host names that have no addresses.
@@ -151,12 +165,28 @@ impl AddressKinds {
             kinds.is_unread |= model.is_unread(&target);
             for &address in target.addresses(&model.host_addresses).iter().filter(|one| model.has_address(**one)) {
                 kinds.families.add(address);
-                if !is_private(address) {
+                if is_private(address) {
+                    kinds.private.add(address);
+                } else {
                     kinds.public.add(address);
                 }
             }
         }
+        // An internal load balancer with both families has a global IPv6 address beside its private IPv4 address.
+        if kinds.private.ipv4 && !kinds.public.ipv4 {
+            kinds.public = Families::default();
+        }
         kinds
+    }
+
+    pub(super) fn of_export(model: ViewedModel<'_>, export: &Export) -> Self {
+        let items = if export.is_placed { &export.addresses[..] } else { &[] };
+        Self::of(model, &export.cluster, items)
+    }
+
+    /// Makes no address count as private, for a view whose clients may get both kinds.
+    fn all_as_public(self) -> Self {
+        Self { public: self.families, private: Families::default(), ..self }
     }
 
     /// Whether there are addresses, and none is public.
@@ -171,17 +201,25 @@ impl AddressKinds {
 }
 
 impl Families {
+    pub(super) const BOTH: Self = Self { ipv4: true, ipv6: true };
+
     fn add(&mut self, address: IpAddr) {
         self.ipv4 |= address.is_ipv4();
         self.ipv6 |= address.is_ipv6();
     }
 
-    fn is_empty(self) -> bool {
+    pub(super) fn is_empty(self) -> bool {
         self == Self::default()
     }
 
     pub(super) fn overlaps(self, other: Self) -> bool {
         self.ipv4 && other.ipv4 || self.ipv6 && other.ipv6
+    }
+
+    /// Whether public addresses in these families keep out the private addresses of a load balancer. An IPv6 address
+    /// does not keep out an IPv4 address, because even internal load balancers have global IPv6 addresses.
+    pub(super) fn displaces(self, other: AddressKinds) -> bool {
+        !other.private.is_empty() && (self.ipv4 || self.ipv6 && !other.private.ipv4)
     }
 
     /// Whether one of the two has only IPv4, and the other only IPv6.

@@ -56,6 +56,8 @@ pub(super) struct Host {
     pub(super) guest_prefers: Option<usize>,
     /// `shop` has been away for more than an hour.
     pub(super) is_handed_over: bool,
+    /// The public load balancers have no address.
+    pub(super) has_lost_addresses: bool,
 }
 
 /// The site and the load balancer of an address.
@@ -84,7 +86,12 @@ impl Host {
     /// Replaces the objects in all members, and the policies in the first two hosts.
     pub(super) fn apply(&self, world: &mut World) {
         for site in CLUSTERS {
-            let mut member = Member { site, has_views: world.has_views, objects: Vec::new() };
+            let mut member = Member {
+                site,
+                has_views: world.has_views,
+                has_lost_addresses: self.has_lost_addresses,
+                objects: Vec::new(),
+            };
             for (namespace, ready) in [("shop", self.ready[site]), ("blog", self.guest_ready[site]), ("wiki", 1)] {
                 member.add_slice(namespace, "app", ready);
             }
@@ -138,6 +145,7 @@ fn set_policy(world: &mut World, site: usize, namespace: &str, policy: Option<Po
 struct Member {
     site: usize,
     has_views: bool,
+    has_lost_addresses: bool,
     objects: Vec<(ObjectKey, Object)>,
 }
 
@@ -188,6 +196,9 @@ impl Member {
 
     /// A public address. With views, the clients of the simulation get a private one beside it.
     fn load_balancer(&self, number: u8) -> Vec<LoadBalancerItem> {
+        if self.has_lost_addresses {
+            return Vec::new();
+        }
         load_balancer(self.address(if self.has_views { 10 } else { 203 }, number), self.has_views)
     }
 

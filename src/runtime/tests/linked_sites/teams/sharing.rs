@@ -220,6 +220,25 @@ fn a_pruned_host_returns_after_all_servers_have_lost_their_state() {
 }
 
 #[test]
+fn a_host_without_its_public_addresses_gets_no_private_one_after_all_servers_have_lost_their_state() {
+    let mut run = Run::new(false);
+    run.host.has_lost_addresses = true;
+    run.host.apply(&mut run.sites.world);
+    run.sites.wait(600);
+    run.restarts = NEW_PODS.into();
+    for _ in 0..NEW_PODS.len() as u64 + 2 * PROPAGATION {
+        run.round(None);
+        for server in (0..AGENT).map(Some).chain([None]) {
+            let addresses = run.sites.answer(server, &name_of(HOST), Family::V4).unwrap_or_default();
+            assert!(!addresses.iter().copied().any(is_private), "{server:?} has {addresses:?}");
+        }
+    }
+    run.host.has_lost_addresses = false;
+    run.host.apply(&mut run.sites.world);
+    run.settle(None);
+}
+
+#[test]
 fn a_handover_is_final_after_an_hour() {
     let mut run = Run::new(false);
     let pruned = run.prune();

@@ -6,8 +6,10 @@ use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 
 use super::{
-    fixture::Files,
-    views::{at, put, put_host, put_policy, resolve, views},
+    fixture::{Files, slice},
+    hops::SERVICE,
+    sharing::both_families,
+    views::{at, in_view, put, put_host, put_policy, resolve, views},
 };
 
 const HOST: &str = "www.example.com";
@@ -29,26 +31,50 @@ fn warning(name: &str, public: &str, private: &str) -> String {
     format!("{name} has public addresses in {public} and private ones in {private}")
 }
 
-#[rstest]
-fn the_answer_keeps_both_and_the_object_is_warned(#[values("Service", "Ingress")] kind: &str) {
-    let mut files = federation(kind, "192.0.2.1", "10.0.0.2");
-    assert_eq!(files.addresses(HOST), ["10.0.0.2", "192.0.2.1"]);
-    assert!(warnings(&files).contains(&warning(HOST, "ohio", "paris")), "{}", files.findings());
-    assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
-    put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
-    assert_eq!(warnings(&files), [""; 0]);
+fn left_out(clusters: &str) -> String {
+    format!("{HOST} is public, and does not get the private addresses of this object in {clusters}")
 }
 
 #[rstest]
-#[case::all_private("10.0.0.1", "10.0.0.2", None)]
-#[case::internal_with_global_ipv6("10.0.0.1 2001:db8::1", "10.0.0.2", None)]
-#[case::ipv6("2001:db8::1", "fd00::2", Some(("ohio", "paris")))]
-#[case::private_ipv4_beside_ipv6("2001:db8::1", "10.0.0.2", Some(("ohio", "paris")))]
-#[case::private_ipv6_beside_ipv4("192.0.2.1", "fd00::2", Some(("ohio", "paris")))]
-#[case::in_one_cluster("192.0.2.1 10.0.0.1", "192.0.2.2", Some(("ohio, paris", "ohio")))]
-fn both_families_count(#[case] ohio: &str, #[case] paris: &str, #[case] mix: Option<(&str, &str)>) {
-    let expected = mix.map(|(public, private)| warning(HOST, public, private));
-    assert_eq!(warnings(&federation("Ingress", ohio, paris)), Vec::from_iter(expected));
+fn a_host_leaves_the_private_address_out(#[values("Service", "Ingress")] kind: &str) {
+    let mut files = federation(kind, "192.0.2.1", "10.0.0.2");
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+    assert!(warnings(&files).contains(&left_out("paris")), "{}", files.findings());
+    assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
+    put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
+    assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
+    assert_eq!(warnings(&files), [""; 0]);
+}
+
+#[test]
+fn the_names_of_a_service_keep_both_and_are_warned() {
+    let files = federation("Service", "192.0.2.1", "10.0.0.2");
+    assert_eq!(files.addresses(GLOBAL), ["10.0.0.2", "192.0.2.1"]);
+    assert!(warnings(&files).contains(&warning(GLOBAL, "ohio", "paris")), "{}", files.findings());
+}
+
+#[rstest]
+#[case::all_private("10.0.0.1", "10.0.0.2", "10.0.0.1 10.0.0.2", None)]
+#[case::internal_with_global_ipv6("10.0.0.1 2001:db8::1", "10.0.0.2", "10.0.0.1 10.0.0.2 2001:db8::1", None)]
+#[case::internal_with_global_ipv6_beside_public(
+    "192.0.2.1",
+    "10.0.0.2 2001:db8::2",
+    "192.0.2.1",
+    Some(left_out("paris"))
+)]
+#[case::ipv6("2001:db8::1", "fd00::2", "2001:db8::1", Some(left_out("paris")))]
+#[case::private_ipv4_beside_ipv6(
+    "2001:db8::1",
+    "10.0.0.2",
+    "10.0.0.2 2001:db8::1",
+    Some(warning(HOST, "ohio", "paris"))
+)]
+#[case::private_ipv6_beside_ipv4("192.0.2.1", "fd00::2", "192.0.2.1", Some(left_out("paris")))]
+#[case::in_one_cluster("192.0.2.1 10.0.0.1", "192.0.2.2", "192.0.2.1 192.0.2.2", Some(left_out("ohio")))]
+fn both_families_count(#[case] ohio: &str, #[case] paris: &str, #[case] answer: &str, #[case] message: Option<String>) {
+    let files = federation("Ingress", ohio, paris);
+    assert_eq!(both_families(&files), answer);
+    assert_eq!(warnings(&files), Vec::from_iter(message));
 }
 
 #[test]
@@ -56,7 +82,23 @@ fn a_host_name_counts_once_it_is_resolved() {
     let mut files = federation("Ingress", "192.0.2.1", "lb.example.net");
     assert_eq!(warnings(&files), [""; 0]);
     resolve(&mut files, "lb.example.net", &["10.0.0.2"]);
-    assert_eq!(warnings(&files), [warning(HOST, "ohio", "paris")]);
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+    assert_eq!(warnings(&files), [left_out("paris")]);
+    resolve(&mut files, "lb.example.net", &["192.0.2.2"]);
+    assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
+}
+
+#[test]
+fn the_pods_of_a_headless_service_do_not_make_a_host_public() {
+    let mut files = Files::new(&[SourceKind::Annotations]);
+    let service = SERVICE.replace("type: LoadBalancer", "clusterIP: None, selector: {app: web}");
+    for (member, address) in [("ohio", "192.0.2.1"), ("paris", "10.0.0.2")] {
+        let pods = slice("web", true).replace("10.0.0.1", address);
+        let pods = pods.replace("mcdns.io/publish: 'true'", "service.kubernetes.io/headless: ''");
+        let pods = pods.replace("conditions:", "targetRef: {kind: Pod, name: web-0}, conditions:");
+        files.put(&format!("members/{member}/web.yaml"), &format!("{service}\n---\n{pods}"));
+    }
+    assert_eq!(files.addresses(HOST), ["10.0.0.2", "192.0.2.1"], "{}", files.findings());
 }
 
 #[test]
@@ -68,6 +110,15 @@ fn a_private_standby_is_reported_before_the_failover() {
 }
 
 #[test]
+fn a_private_primary_is_not_reported_as_missing() {
+    let mut files = federation("Service", "192.0.2.1", "10.0.0.2");
+    put_policy(&mut files, "failover: {tiers: [{clusters: [paris]}]}");
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+    let problems = format!("{:?}", files.engine.inspect().problems());
+    assert!(problems.contains("paris has only private addresses"), "{problems}");
+}
+
+#[test]
 fn an_external_target_is_the_choice_of_the_user() {
     let mut files = federation("Service", "10.0.0.1", "10.0.0.2");
     put_policy(&mut files, "externalTargets: [{name: legacy, addresses: [192.0.2.9]}]");
@@ -76,24 +127,40 @@ fn an_external_target_is_the_choice_of_the_user() {
 }
 
 #[test]
-fn a_drain_removes_the_wrong_load_balancer() {
-    let mut files = federation("Ingress", "192.0.2.1", "10.0.0.2");
+fn a_drain_removes_the_wrong_load_balancer_from_the_names_of_a_service() {
+    let mut files = federation("Service", "192.0.2.1", "10.0.0.2");
     put_host(&mut files, "mcdns.io", "Drain", "", "cluster: paris, over: 0s");
     files.wait(3600);
-    assert_eq!(files.addresses(HOST), ["192.0.2.1"], "{}", files.findings());
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"], "{}", files.findings());
 }
 
 #[rstest]
-#[case::everything_for_everybody(None, None, true)]
-#[case::public_clients(Some("10.0.0.0/8 192.0.2.0/24"), None, true)]
-#[case::private_clients(Some("10.0.0.0/8"), None, false)]
-#[case::public_addresses(None, Some("public"), false)]
-#[case::both_are_listed(None, Some("private public"), false)]
-fn a_view_decides(#[case] clients: Option<&str>, #[case] addresses: Option<&str>, #[case] is_warned: bool) {
+#[case::everything_for_everybody(None, None, "192.0.2.1", true)]
+#[case::public_clients(Some("10.0.0.0/8 192.0.2.0/24"), None, "192.0.2.1", true)]
+#[case::private_clients(Some("10.0.0.0/8"), None, "10.0.0.2 192.0.2.1", false)]
+#[case::public_addresses(None, Some("public"), "192.0.2.1", false)]
+#[case::private_addresses(None, Some("private"), "10.0.0.2", false)]
+#[case::both_are_listed(None, Some("private public"), "10.0.0.2 192.0.2.1", false)]
+fn a_view_decides(
+    #[case] clients: Option<&str>,
+    #[case] addresses: Option<&str>,
+    #[case] answer: &str,
+    #[case] is_warned: bool,
+) {
     let ranges = |text: &str| text.split(' ').map(|range| range.parse().expect("a range")).collect();
     let mut files = federation("Ingress", "192.0.2.1", "10.0.0.2");
     files.restart(&[View { name: "only".into(), clients: clients.map(ranges), addresses: addresses.map(ranges) }]);
+    assert_eq!(in_view(&files, "only", HOST), answer);
     assert_eq!(warnings(&files).len(), usize::from(is_warned), "{}", files.findings());
+}
+
+#[test]
+fn a_view_with_all_addresses_keeps_both_kinds_beside_a_public_view() {
+    let mut files = federation("Ingress", "192.0.2.1", "10.0.0.2");
+    let [internal, public] = views();
+    files.restart(&[View { addresses: None, ..internal }, public]);
+    assert_eq!(at(&files, HOST), ["10.0.0.2 192.0.2.1", "192.0.2.1"]);
+    assert_eq!(warnings(&files), [""; 0]);
 }
 
 proptest! {
@@ -101,7 +168,7 @@ proptest! {
 
     /// Replaces load balancers in place, cluster by cluster.
     #[test]
-    fn a_private_address_is_reported_or_kept_from_public_clients(
+    fn a_private_address_never_joins_a_public_one(
         kind in select(&["Service", "Ingress"][..]),
         moves in vec((0..2_usize, any::<bool>()), 1..6),
     ) {
@@ -117,7 +184,9 @@ proptest! {
 
             let mut public: Vec<_> = addresses.iter().filter(|one| one.starts_with("192.")).cloned().collect();
             public.sort();
-            prop_assert_eq!(without_views.addresses(HOST).len(), 2);
+            let mut expected = if public.is_empty() { addresses.to_vec() } else { public.clone() };
+            expected.sort();
+            prop_assert_eq!(without_views.addresses(HOST), expected);
             prop_assert_eq!(!warnings(&without_views).is_empty(), public.len() == 1);
             prop_assert_eq!(&at(&with_views, HOST)[1], &public.join(" "));
             prop_assert_eq!(warnings(&with_views), [""; 0]);

@@ -89,9 +89,11 @@ fn private_addresses_never_replace_that_of_the_only_public_node(
     add_paris(&mut files);
     assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
     files.put("members/ohio/web.yaml", &web("new/access: private", &format!("type: NodePort, {spec}")));
-    assert!(files.addresses(HOST).contains(&"10.1.0.2".to_owned()));
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
     let reasons: Vec<_> = files.engine.inspect().diagnose().iter().map(|one| one.reason.as_str()).collect();
     assert_eq!(reasons, ["mixed-addresses"]);
+    files.remove("members/paris/web.yaml");
+    assert!(files.addresses(HOST).contains(&"10.1.0.2".to_owned()));
 }
 
 #[rstest]

@@ -1,10 +1,14 @@
 //! Tests Services, Ingresses and routes that share one host name, and the endpoints behind it.
 
+mod lost_addresses;
 mod moves;
 
 use std::collections::BTreeMap;
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_core::{
+    discovery::SourceKind,
+    dns::{OwnerName, display_rdata},
+};
 use mcdns_engine::HolderRole;
 use mcdns_model::{
     ResourceKind, Scope,
@@ -29,6 +33,17 @@ struct SharedHost {
 
 fn address(member: &str, balancer: &str) -> String {
     format!("192.0.2.{}", 1 + u8::from(member == "paris") + 10 * u8::from(balancer == "side"))
+}
+
+/// The IPv4 and IPv6 addresses of [`HOST`].
+pub(super) fn both_families(files: &Files) -> String {
+    let name = OwnerName::parse(HOST).expect("a name");
+    let rrsets = files.engine.snapshot().zones().filter_map(|zone| zone.entry(&name)).flat_map(|entry| entry.rrsets);
+    let mut addresses = Vec::new();
+    for rrset in rrsets {
+        addresses.extend(rrset.data().iter().map(|data| display_rdata(rrset.record_type, data)));
+    }
+    addresses.join(" ")
 }
 
 fn metadata(name: &str) -> Value {

@@ -91,14 +91,16 @@ pub(super) fn resolve(files: &mut Files, host: &str, addresses: &[&str]) {
 
 /// The records at a name in each view.
 pub(super) fn at(files: &Files, name: &str) -> [String; 2] {
-    VIEWS.map(|view| {
-        let wanted = files.engine.in_view(Some(view)).expect("a view").wanted_name(&owner("example.com"), &owner(name));
-        let rrsets = wanted.iter().flat_map(|wanted| &wanted.rrsets);
-        let mut all: Vec<_> =
-            rrsets.flat_map(|set| set.data().iter().map(|one| display_rdata(set.record_type, one))).collect();
-        all.extend(wanted.and_then(|wanted| wanted.unsettled).map(|_| "unsettled".to_owned()));
-        all.join(" ")
-    })
+    VIEWS.map(|view| in_view(files, view, name))
+}
+
+pub(super) fn in_view(files: &Files, view: &str, name: &str) -> String {
+    let wanted = files.engine.in_view(Some(view)).expect("a view").wanted_name(&owner("example.com"), &owner(name));
+    let rrsets = wanted.iter().flat_map(|wanted| &wanted.rrsets);
+    let mut all: Vec<_> =
+        rrsets.flat_map(|set| set.data().iter().map(|one| display_rdata(set.record_type, one))).collect();
+    all.extend(wanted.and_then(|wanted| wanted.unsettled).map(|_| "unsettled".to_owned()));
+    all.join(" ")
 }
 
 #[track_caller]

@@ -1,9 +1,6 @@
 //! Tests objects of one namespace that have different load balancers for a host.
 
-use mcdns_core::{
-    discovery::SourceKind,
-    dns::{OwnerName, display_rdata},
-};
+use mcdns_core::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{
@@ -12,11 +9,11 @@ use super::{
         hops::{GATEWAY, INGRESS, SERVICE},
         views::resolve,
     },
-    HOST, MEMBERS,
+    HOST, MEMBERS, both_families,
 };
 
 /// The objects have no creation times, so `new` counts as younger than `former`.
-fn federation() -> Files {
+pub(super) fn federation() -> Files {
     let mut files = Files::new(&[SourceKind::Annotations, SourceKind::GatewayRoutes]);
     for member in MEMBERS {
         set_ready(&mut files, member, "former", true);
@@ -29,19 +26,19 @@ fn set_ready(files: &mut Files, member: &str, name: &str, is_ready: bool) {
     files.put(&format!("members/{member}/{name}-slice.yaml"), &slice(name, is_ready));
 }
 
-fn put(files: &mut Files, member: &str, (kind, name): (&str, &str), targets: &str) {
+pub(super) fn put(files: &mut Files, member: &str, (kind, name): (&str, &str), targets: &str) {
     let (template, field) = match kind {
         "Service" => (SERVICE, "ip"),
         "Ingress" => (INGRESS, "ip"),
         _ => (GATEWAY, "value"),
     };
-    let items: Vec<_> = targets.split(' ').map(|target| format!("{{{field}: '{target}'}}")).collect();
+    let items: Vec<_> = targets.split_whitespace().map(|target| format!("{{{field}: '{target}'}}")).collect();
     let text = template.replace(&format!("{{{field}: 192.0.2.1}}"), &items.join(", "));
     let text = text.replace("name: web", &format!("name: {name}")).replace("edge", name);
     files.put(&format!("members/{member}/{name}.yaml"), &text);
 }
 
-fn name_in_policy(files: &mut Files, objects: [(&str, &str); 2]) {
+pub(super) fn name_in_policy(files: &mut Files, objects: [(&str, &str); 2]) {
     let targets = objects.map(|(kind, name)| format!("{{kind: {kind}, name: {name}}}")).join(", ");
     let policy = format!(
         "{{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {{name: web, namespace: shop}},
@@ -52,15 +49,9 @@ fn name_in_policy(files: &mut Files, objects: [(&str, &str); 2]) {
 
 /// Asserts the addresses of both families, and that the findings contain `finding`, or are empty like it.
 #[track_caller]
-fn expect(files: &Files, answer: &str, finding: &str) {
-    let name = OwnerName::parse(HOST).expect("a name");
-    let rrsets = files.engine.snapshot().zones().filter_map(|zone| zone.entry(&name)).flat_map(|entry| entry.rrsets);
-    let mut addresses = Vec::new();
-    for rrset in rrsets {
-        addresses.extend(rrset.data().iter().map(|data| display_rdata(rrset.record_type, data)));
-    }
+pub(super) fn expect(files: &Files, answer: &str, finding: &str) {
     let findings = files.findings();
-    assert_eq!(addresses.join(" "), answer, "{findings}");
+    assert_eq!(both_families(files), answer, "{findings}");
     assert!(findings.contains(finding) && findings.is_empty() == finding.is_empty(), "{findings}");
 }
 
