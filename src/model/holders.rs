@@ -23,8 +23,35 @@ pub struct NameHolders<H = Arc<str>>(Arc<BTreeMap<Arc<str>, BTreeMap<OwnerName, 
 /// The namespaces that may take a name back.
 pub type FormerNameHolders = NameHolders<FormerHolder>;
 
-/// For each host that has public and internal load balancers, the object with the public ones.
-pub type PublicSuppliers = NameHolders<RecordId>;
+/// The hosts that have both public and internal load balancers.
+pub type MixedHosts = NameHolders<MixedHost>;
+
+/// Which kind of addresses a host had first, before it had both public and private ones.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum MixedHost {
+    /// Private addresses are left out. The record has the public ones, or had them last.
+    Public(RecordId),
+    /// Private addresses stay. The record is the oldest of the namespace that has the host.
+    Internal(RecordId),
+}
+
+impl MixedHost {
+    /// Returns the record, which also identifies the host and its namespace.
+    pub fn object(&self) -> &RecordId {
+        let (Self::Public(id) | Self::Internal(id)) = self;
+        id
+    }
+
+    /// Returns the record that keeps private addresses out, if the host is public.
+    pub fn public_supplier(&self) -> Option<&RecordId> {
+        match self {
+            Self::Public(id) => Some(id),
+            Self::Internal(_) => None,
+        }
+    }
+}
 
 /// A namespace that gave up a name, which then went to a namespace that was waiting for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,15 +94,15 @@ impl Holder for FormerHolder {
     }
 }
 
-impl Holder for RecordId {
+impl Holder for MixedHost {
     const MAX_BYTES: usize = 64 << 10;
 
     fn namespace(&self) -> &Arc<str> {
-        &self.name.namespace
+        &self.object().name.namespace
     }
 
     fn bytes(&self) -> usize {
-        self.to_string().len() + self.host().map_or(0, |host| host.len())
+        self.object().to_string().len() + self.object().host().map_or(0, |host| host.len())
     }
 }
 

@@ -318,7 +318,7 @@ impl Sites {
             cordons: self.operations.cordon_edits().clone(),
             holders: if self.roster.is_server() { engine.holders().clone() } else { NameHolders::default() },
             former_holders: self.roster.is_server().then(|| engine.former_holders().clone()),
-            public_suppliers: engine.public_suppliers().clone(),
+            mixed_hosts: engine.mixed_hosts().clone(),
             is_name_server_broken: self.self_check.is_name_server_broken,
             tiers: self.self_check.tiers.clone(),
             policy_schema: Some(Policy::SCHEMA),

@@ -305,7 +305,7 @@ impl Subscriber for Controller {
             revision: state.engine().guard().holds_revision(),
             holders: state.engine().holders().clone(),
             former_holders: state.engine().former_holders().clone(),
-            public_suppliers: state.engine().public_suppliers().clone(),
+            mixed_hosts: state.engine().mixed_hosts().clone(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };

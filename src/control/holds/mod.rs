@@ -21,7 +21,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
-use mcdns_model::holders::{FormerNameHolders, NameHolders, PublicSuppliers};
+use mcdns_model::holders::{FormerNameHolders, MixedHosts, NameHolders};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
     internal::{Change, Input, Source, SourceEvent},
@@ -54,7 +54,7 @@ pub(crate) struct Replica {
     pub(crate) revision: u64,
     pub(crate) holders: NameHolders,
     pub(crate) former_holders: FormerNameHolders,
-    pub(crate) public_suppliers: PublicSuppliers,
+    pub(crate) mixed_hosts: MixedHosts,
     /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,

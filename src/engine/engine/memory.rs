@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use mcdns_model::{
     ClusterName, Locality, Timestamp,
-    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
+    holders::{FormerNameHolders, MixedHosts, NameHolders},
 };
 use serde::{Deserialize, Serialize};
 
@@ -45,9 +45,9 @@ pub struct Memory {
     /// The recent edits of Domains whose new rules refuse names that were served before.
     #[serde(default, skip_serializing_if = "DenyingEdits::is_empty")]
     denying_edits: DenyingEdits,
-    /// The objects that keep private addresses out of their hosts, even while they have no address.
+    /// Whether each host with both kinds of load balancers is public or internal.
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
-    public_suppliers: PublicSuppliers,
+    mixed_hosts: MixedHosts,
 }
 
 impl Engine {
@@ -63,7 +63,7 @@ impl Engine {
             replaced: self.layers.save_replacements(),
             former_holders: self.former_holders().clone(),
             denying_edits: self.layers.save_edits(),
-            public_suppliers: self.public_suppliers().clone(),
+            mixed_hosts: self.mixed_hosts().clone(),
         }
     }
 
@@ -74,7 +74,7 @@ impl Engine {
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
         self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);
-        self.layers.recover_public_suppliers(memory.public_suppliers);
+        self.layers.recover_mixed_hosts(memory.mixed_hosts);
     }
 
     /// Restores the cordons that were requested at this server's admin port. Call it before the first observation, so

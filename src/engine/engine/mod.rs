@@ -22,7 +22,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     RecordId,
     discovery::DiscoveryOptions,
-    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
+    holders::{FormerNameHolders, MixedHosts, NameHolders},
     view::View,
 };
 
@@ -78,7 +78,7 @@ impl Engine {
         copy.layers.set_views(self.views().to_vec());
         copy.layers.restore_replacements(&self.layers.save_replacements());
         copy.layers.copy_holders(&self.layers);
-        copy.layers.recover_public_suppliers(self.public_suppliers().clone());
+        copy.layers.recover_mixed_hosts(self.mixed_hosts().clone());
         copy
     }
 
@@ -166,10 +166,10 @@ impl Engine {
         self.layers.former_holders()
     }
 
-    /// Returns the objects that keep private addresses out of their hosts, even while they have no address.
+    /// Returns whether each host with both kinds of load balancers is public or internal.
     #[doc(hidden)]
-    pub fn public_suppliers(&self) -> &PublicSuppliers {
-        self.layers.public_suppliers()
+    pub fn mixed_hosts(&self) -> &MixedHosts {
+        self.layers.mixed_hosts()
     }
 
     /// Returns `serve.views`.

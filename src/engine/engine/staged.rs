@@ -33,7 +33,7 @@ impl Engine {
     /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
     pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.layers.set_stored_holders(shared.holders().clone(), shared.former_holders().clone());
-        self.layers.set_stored_suppliers(shared.public_suppliers());
+        self.layers.set_stored_mixed_hosts(shared.mixed_hosts());
         self.guard.adopt_holds_with_next_batch(shared);
     }
 
@@ -116,7 +116,7 @@ impl Engine {
             self.guard.note_remote_change();
         }
         self.layers.set_reported_holders(&remote);
-        self.layers.set_reported_suppliers(&remote.public_suppliers);
+        self.layers.set_reported_mixed_hosts(&remote.mixed_hosts);
         self.facts.set_remote(remote, entries);
     }
 }

@@ -13,7 +13,7 @@ use std::{
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
     Scope, Timestamp,
-    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
+    holders::{FormerNameHolders, MixedHosts, NameHolders},
     stored::HoldKind,
     traffic::ReportedPool,
 };
@@ -53,8 +53,8 @@ pub struct SharedHolds {
     holders: NameHolders,
     #[serde(default, rename = "formerHolders", skip_serializing_if = "NameHolders::is_empty")]
     former_holders: FormerNameHolders,
-    #[serde(default, rename = "publicSuppliers", skip_serializing_if = "NameHolders::is_empty")]
-    public_suppliers: PublicSuppliers,
+    #[serde(default, rename = "mixedHosts", skip_serializing_if = "NameHolders::is_empty")]
+    mixed_hosts: MixedHosts,
     /// The holds of policies and drains. In `holds`, an older mcdns version would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<SharedHold>,
@@ -139,8 +139,8 @@ impl SharedHolds {
         &self.former_holders
     }
 
-    pub(crate) fn public_suppliers(&self) -> &PublicSuppliers {
-        &self.public_suppliers
+    pub(crate) fn mixed_hosts(&self) -> &MixedHosts {
+        &self.mixed_hosts
     }
 
     /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold of `other` is skipped if some
@@ -189,7 +189,7 @@ impl GuardReader<'_> {
         ranked: Vec<ObjectKey>,
         holders: NameHolders,
         former_holders: FormerNameHolders,
-        public_suppliers: PublicSuppliers,
+        mixed_hosts: MixedHosts,
     ) -> SharedHolds {
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
@@ -234,7 +234,7 @@ impl GuardReader<'_> {
             originals: self.originals(ranked),
             holders,
             former_holders,
-            public_suppliers,
+            mixed_hosts,
         }
     }
 

@@ -87,8 +87,8 @@ impl Inspector<'_> {
             "a record object takes precedence over a discovered name; delete it, or use another name. It uses only \
              the members whose Service or Ingress matches memberSelector, so label all of them"
         } else if winner.name.namespace == key.name.namespace {
-            "if only one of the two objects is public, it takes precedence, and only split-horizon views serve both; \
-             if they are of one kind, the older one does, and to use both, name them in one TrafficPolicy"
+            "the older object takes precedence, but a private one never replaces a public one; to use two of one kind, \
+             name them in one TrafficPolicy; to serve a public and a private one, use split-horizon views"
         } else {
             older
         })

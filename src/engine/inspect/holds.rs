@@ -21,7 +21,7 @@ impl Inspector<'_> {
             self.ranked_objects(),
             self.layers.holders().clone(),
             self.layers.former_holders().clone(),
-            self.layers.public_suppliers().clone(),
+            self.layers.mixed_hosts().clone(),
         )
     }
 

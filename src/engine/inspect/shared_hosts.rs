@@ -59,14 +59,15 @@ impl<'a> Inspector<'a> {
     /// Reports the public objects that have lost their addresses, and still keep private ones out of their hosts.
     pub(super) fn lost_public_address_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
-        for (name, shared) in self.served_shared_hosts().filter(|(_, shared)| shared.has_lost_public_addresses) {
+        for (name, shared) in self.served_shared_hosts() {
+            let Some(key) = &shared.lost_public_supplier else { continue };
             let message = format!(
                 "this object has lost its public addresses in every cluster, and private ones do not replace them at {name}"
             );
             let finding = Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(
                 "restore its load balancer; if the host is now internal, delete this object where it has no address",
             );
-            findings.extend(shared.public_supplier.as_ref().map(|key| self.about(key, finding)));
+            findings.push(self.about(key, finding));
         }
         findings
     }

@@ -6,7 +6,7 @@
 
 mod denied;
 mod holders;
-mod public_suppliers;
+mod mixed_hosts;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -59,7 +59,7 @@ pub(crate) struct Layers {
     /// The revision of the deletion guard's holds in the last step.
     holds_revision: u64,
     denying_edits: DenyingEdits,
-    suppliers: public_suppliers::Exchange,
+    mixed_hosts: mixed_hosts::Exchange,
 }
 
 impl Layers {
@@ -209,7 +209,7 @@ impl Layers {
             layer.rebuild(&mut step);
         }
         share_wanted(&mut self.views, self.union.records.iter());
-        self.export_public_suppliers();
+        self.export_mixed_hosts(facts);
         self.dynamic.index(&self.union.scope.context(facts, traffic));
     }
 
@@ -246,7 +246,7 @@ impl Layers {
         }
         share_wanted(&mut self.views, all.records.iter().filter_map(|key| self.union.records.get_key_value(key)));
         self.export_holders();
-        self.export_public_suppliers();
+        self.export_mixed_hosts(facts);
         all
     }
 

@@ -109,7 +109,7 @@ struct NameInputs<'a> {
 }
 
 impl StepInputs<'_> {
-    fn is_complete(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         self.holders.role != HolderRole::Incomplete && self.facts.unknown_lists().next().is_none()
     }
 }

@@ -1,8 +1,8 @@
 //! Warns of a name whose answers can have both public and private addresses.
 //!
-//! [A host](super::sharing) leaves its private addresses out. The names of a service and those of a record object keep
-//! both kinds: clusters also use them to find each other, and the addresses do not show which kind is intended. The
-//! operator decides with a view.
+//! A public [host](super::sharing) leaves its private addresses out, but an internal one keeps them. So do the names of a
+//! service and those of a record object: clusters also use them to find each other, and nothing shows whether their
+//! clients can reach both kinds. The operator decides with a view.
 
 use std::net::IpAddr;
 

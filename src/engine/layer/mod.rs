@@ -149,7 +149,7 @@ struct LayerScope {
     /// The names that a namespace has recently lost by deleting its object, and may still take back.
     interim_names: BTreeSet<OwnerName>,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
-    public_suppliers: sharing::KnownSuppliers,
+    history: sharing::HostHistory,
     own_targets: OwnTargets,
     replacements: replaced::Replacements,
     /// The targets that lead back to themselves.

@@ -96,7 +96,7 @@ impl Layer {
 
         let keys: Vec<RecordId> = self.scope.model(step.facts).workloads().filter_map(Workload::record_id).collect();
         self.scope.shared_hosts.clear();
-        self.scope.share_hosts(step.facts, step.traffic, step.requesters, &keys);
+        self.scope.share_hosts(step, &keys);
         self.target_users = TargetUsers::default();
         self.siblings.begin_batch();
         let mut later = BTreeSet::new();
@@ -211,7 +211,7 @@ impl Layer {
         for name in new.filter_map(|host| OwnerName::parse_host(host, true).ok()).collect::<Vec<_>>() {
             self.note_owner(step, &name);
         }
-        let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
+        let sharing = self.scope.share_hosts(step, &records);
         records.extend(sharing);
 
         self.siblings.begin_batch();

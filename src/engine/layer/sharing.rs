@@ -11,6 +11,7 @@
 //! | `set_challenges_aside` | an ACME challenge counts only while nothing else asks for the host |
 //! | `first_of_holder` | the [recorded holder](super::holders) has the host, or else the oldest object's namespace |
 //! | `join_chains` | [proxies in series](super::chains) have the outer addresses and the inner backends |
+//! | [`public_or_internal`] | a host that had private addresses first keeps them, and any other leaves them out |
 //! | [`public_supplier`] | a public object that loses its addresses still counts as public |
 //! | `first_supplier` | the holder's oldest object supplies the addresses, unless that puts private ones before public ones |
 //! | [`addresses`] | the objects that join it add their load balancers |
@@ -21,48 +22,62 @@
 mod addresses;
 mod backends;
 mod candidate;
+mod history;
+mod mix;
+mod public_or_internal;
 mod public_supplier;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp, export::Export, holders::ViewHolders};
 
 pub(crate) use self::candidate::has_backends;
 use self::{
-    addresses::{MixCheck, Suppliers},
+    addresses::Suppliers,
     backends::Backends,
     candidate::{Candidate, is_serving},
+    history::{Observed, Past},
+    mix::MixCheck,
 };
 pub(super) use self::{
     candidate::{has_addresses, shares_load_balancer},
-    public_supplier::KnownSuppliers,
+    history::HostHistory,
 };
-use super::{Context, LayerScope, chains::Route};
+use super::{Context, LayerScope, chains::Route, recompute::StepInputs};
 use crate::{
-    facts::Facts,
     small::SmallSet,
     store::{Discovered, Exported, Model, SharedHost},
-    traffic::Traffic,
 };
 
 /// The discovered records that ask for each host.
 #[derive(Debug, Default)]
 pub(super) struct HostRequesters(BTreeMap<Arc<str>, SmallSet<RecordId>>);
 
-/// The objects that can serve one host in a view.
-struct Host<'a> {
-    /// In order of precedence.
-    candidates: Vec<Candidate<'a>>,
-    /// All objects that ask for the host, including those without an address in the view.
-    routes: Vec<Route<'a>>,
-    /// When the oldest object of the holder was created.
-    created: Option<Timestamp>,
-    /// Whether the host is public, although its public addresses have not been read.
-    has_unread_supplier: bool,
+/// The objects that ask for one host.
+struct Host<'h, 'a> {
+    /// The oldest object of the holder.
+    oldest: Route<'a>,
+    /// All objects, oldest first, including those without an address in the view.
+    routes: &'h [Route<'a>],
+    /// Those of `routes` that the view admits.
+    in_view: &'h [Route<'a>],
+    /// The combined exports of proxies in series.
+    chained: &'h BTreeMap<&'a RecordId, Discovered>,
+}
+
+/// How one host is served.
+#[derive(Default)]
+struct Decision {
+    /// `None` if no export needs to be replaced.
+    shared: Option<SharedHost>,
+    observed: Observed,
+}
+
+impl<'a> Host<'_, 'a> {
+    fn holder(&self) -> &'a Arc<str> {
+        &self.oldest.0.name.namespace
+    }
 }
 
 impl HostRequesters {
@@ -82,25 +97,29 @@ impl LayerScope {
     /// Decides again how the hosts of these records are shared. Returns the records that must be computed with them.
     pub(super) fn share_hosts<'k>(
         &mut self,
-        facts: &Facts,
-        traffic: &Traffic,
-        requesters: &HostRequesters,
+        step: &StepInputs<'_>,
         records: impl IntoIterator<Item = &'k RecordId>,
     ) -> Vec<RecordId> {
-        let context = self.context(facts, traffic);
+        let mut hosts = self.history.take_due(step);
+        hosts.extend(records.into_iter().filter_map(RecordId::host).cloned());
+        let context = self.context(step.facts, step.traffic);
         let mut mixes = MixCheck::default();
         let mut decided = Vec::new();
-        for host in records.into_iter().filter_map(RecordId::host).collect::<BTreeSet<_>>() {
-            let known = self.public_suppliers.of(host);
-            let share = |requesters| context.share(host, requesters, &self.holders, &known, &mut mixes);
-            decided.push((host, requesters.0.get(host).and_then(share)));
+        for host in &hosts {
+            let past = self.history.past(host, step);
+            let share = |requesters| context.share(host, requesters, &self.holders, &past, &mut mixes);
+            decided.push((host, step.requesters.0.get(host).and_then(share).unwrap_or_default()));
         }
 
         let mut affected = Vec::new();
-        for (host, shared) in decided {
-            self.public_suppliers.set(host, shared.as_ref().and_then(|shared| shared.public_supplier.as_ref()));
+        for (host, Decision { shared, observed }) in decided {
+            let requesters = step.requesters.0.get(host);
+            // While data is incomplete, the objects of a host may only be unread.
+            if requesters.is_some() || step.is_complete() {
+                self.history.note(host, observed, step.facts.now());
+            }
             if self.shared_hosts.remove(host) != shared {
-                affected.extend(requesters.0.get(host).into_iter().flatten().cloned());
+                affected.extend(requesters.into_iter().flatten().cloned());
             }
             // The drains of every member apply to the lead.
             affected.extend(shared.as_ref().map(|shared| shared.lead.clone()));
@@ -111,27 +130,19 @@ impl LayerScope {
 }
 
 impl Context<'_> {
-    /// Decides how the requesters share `host`. Returns `None` if no export needs to be replaced.
-    /// `known_suppliers` are the objects that this server or another one knows as the host's public supplier.
+    /// Decides how the requesters share `host`. Returns `None` if none of them can have it in this view.
     fn share(
         &self,
         host: &str,
         requesters: &SmallSet<RecordId>,
         holders: &ViewHolders,
-        known_suppliers: &[&RecordId],
+        past: &Past<'_>,
         mixes: &mut MixCheck,
-    ) -> Option<SharedHost> {
-        let keeps_private_out = self.gives_all_addresses_to_public_clients();
-        let known_suppliers = if keeps_private_out { known_suppliers } else { &[] };
-        let mut needs_no_rule = |routes: &[Route<'_>]| {
-            let [(_, only)] = routes else { return false };
-            let is_mixed = keeps_private_out && mixes.is_mixed(self.model, only);
-            known_suppliers.is_empty() && has_uniform_backends(only) && !is_mixed
-        };
+    ) -> Option<Decision> {
         let requesters = requesters.into_iter().filter_map(|id| self.model.discovered.get_key_value(id));
         let mut routes: Vec<Route<'_>> = requesters.collect();
-        if needs_no_rule(&routes) {
-            return None;
+        if let Some(decision) = self.serve_alone(&routes, past, mixes) {
+            return Some(decision);
         }
         let name = OwnerName::parse_host(host, true).ok()?;
         routes.retain(|(id, _)| self.zones.admit(&id.name.namespace, &name).is_ok());
@@ -139,30 +150,37 @@ impl Context<'_> {
 
         let challenges = self.set_challenges_aside(&mut routes);
         let oldest = self.first_of_holder(&routes, holders.get(&name))?;
-        let holder = &oldest.0.name.namespace;
-        let chained = self.join_chains(&routes, holder);
+        let chained = self.join_chains(&routes, &oldest.0.name.namespace);
         let routes: Vec<_> = routes.iter().map(|&(id, own)| (id, chained.get(id).unwrap_or(own))).collect();
         let in_view: Vec<_> = routes.iter().copied().filter(|(_, one)| self.model.admits_workload(one)).collect();
-        if needs_no_rule(&in_view) && chained.is_empty() && challenges.is_empty() {
-            return None;
+        if chained.is_empty()
+            && challenges.is_empty()
+            && let Some(decision) = self.serve_alone(&in_view, past, mixes)
+        {
+            return Some(decision);
         }
 
-        let mut candidates = self.candidates(&in_view, |id| chained.contains_key(id));
-        public_supplier::mark(&mut candidates, known_suppliers);
-        let unread = self.unread_supplier(&candidates, holder, known_suppliers);
-        let host = Host { candidates, routes, created: created(&oldest), has_unread_supplier: unread.is_some() };
-        let first = first_supplier(&host.candidates, holder)?;
-        let mut shared = self.serve(&host, first);
-        if let Some(successor) = self.successor(&host, first, &shared) {
-            shared = self.serve(&host, successor);
-        }
-        if keeps_private_out {
-            shared.public_supplier = public_supplier::choose(&host.candidates, first).or(unread).cloned();
-            shared.has_lost_public_addresses = public_supplier::has_lost_addresses(&host.candidates, first);
-        }
+        let host = Host { oldest, routes: &routes, in_view: &in_view, chained: &chained };
+        let (mut shared, observed) = self.serve_public_or_internal(&host, past)?;
         // ACME challenges become members, so that they neither lose a conflict nor block a drain.
         shared.members.extend(challenges.into_iter().map(|id| (id.clone(), BTreeMap::new())));
-        Some(shared)
+        Some(Decision { shared: Some(shared), observed })
+    }
+
+    /// Returns the decision if only one object asks for the host, and no rule would change its exports.
+    fn serve_alone(&self, routes: &[Route<'_>], past: &Past<'_>, mixes: &mut MixCheck) -> Option<Decision> {
+        let [(id, only)] = routes else { return None };
+        if !has_uniform_backends(only) {
+            return None;
+        }
+        if !self.gives_all_addresses_to_public_clients() {
+            return Some(Decision::default());
+        }
+        let mix = mixes.of(self.model, only);
+        if past.has_entries() || mix.has_both_kinds() {
+            return None;
+        }
+        Some(Decision { shared: None, observed: Observed::of(mix, &id.name.namespace) })
     }
 
     /// Removes and returns the ACME challenges, unless nothing else in the view asks for the host.
@@ -180,31 +198,51 @@ impl Context<'_> {
         of_recorded.or_else(|| in_view.next())
     }
 
-    /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
-    fn serve<'c>(&self, host: &Host<'c>, first: &Candidate<'c>) -> SharedHost {
-        let is_public = host.has_unread_supplier || first.was_public();
-        let suppliers = Suppliers::new(&host.candidates, first, is_public);
-        let load_balancers = suppliers.choose_load_balancers(self.model);
-        let backends = Backends::new(&host.candidates, first, &load_balancers);
+    /// Serves the host with `first`, or with its successor if it has one.
+    fn serve_or_succeed<'c>(
+        &self,
+        host: &Host<'_, 'c>,
+        candidates: &[Candidate<'c>],
+        first: &Candidate<'c>,
+        has_unread_supplier: bool,
+    ) -> SharedHost {
+        let shared = self.serve(host, candidates, first, has_unread_supplier);
+        match self.successor(candidates, first, &shared) {
+            Some(successor) => self.serve(host, candidates, successor, has_unread_supplier),
+            None => shared,
+        }
+    }
 
-        let members = host.candidates.iter().filter(|one| suppliers.has_joined(one) || backends.is_reached(one));
+    /// Serves the host with `first`, which belongs to the holder, and with the objects that join it. With
+    /// `has_unread_supplier`, the host is public although its public addresses have not been read.
+    fn serve<'c>(
+        &self,
+        host: &Host<'_, 'c>,
+        candidates: &[Candidate<'c>],
+        first: &Candidate<'c>,
+        has_unread_supplier: bool,
+    ) -> SharedHost {
+        let suppliers = Suppliers::new(candidates, first, has_unread_supplier || first.was_public());
+        let load_balancers = suppliers.choose_load_balancers(self.model);
+        let backends = Backends::new(candidates, first, &load_balancers);
+
+        let members = candidates.iter().filter(|one| suppliers.has_joined(one) || backends.is_reached(one));
         let members: Vec<_> = members.collect();
         let lead = lead(&members, first);
         let ttl = lowest_ttl(&members, [first.namespace(), lead.namespace()]);
 
         let mut pooled = Discovered::default();
-        for exported in backends.pool(&host.routes) {
+        for exported in backends.pool(host.routes) {
             pooled.insert(Exported { export: Export { ttl, ..exported.export }, ..exported });
         }
         let members = members.iter().map(|one| (one.id.clone(), suppliers.unused_addresses(one, &load_balancers)));
         SharedHost {
             lead: lead.id.clone(),
             namespace: first.namespace().clone(),
-            created: host.created,
+            created: created(&host.oldest),
             members: members.collect(),
             pooled,
-            public_supplier: None,
-            has_lost_public_addresses: false,
+            lost_public_supplier: None,
         }
     }
 
@@ -214,7 +252,7 @@ impl Context<'_> {
     /// database.
     fn successor<'h, 'c>(
         &self,
-        host: &'h Host<'c>,
+        candidates: &'h [Candidate<'c>],
         first: &Candidate<'_>,
         shared: &SharedHost,
     ) -> Option<&'h Candidate<'c>> {
@@ -225,7 +263,7 @@ impl Context<'_> {
         if may_serve || first.is_service() {
             return None;
         }
-        let mut others = host.candidates.iter().filter(|one| {
+        let mut others = candidates.iter().filter(|one| {
             one.namespace() == first.namespace() && !one.is_service() && !shared.members.contains_key(one.id)
         });
         others.find(|other| {

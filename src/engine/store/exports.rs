@@ -43,10 +43,8 @@ pub(crate) struct SharedHost {
     pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the records in `members`.
     pub(crate) pooled: Discovered,
-    /// The record that keeps the private addresses of other records out, even if it loses its own addresses.
-    pub(crate) public_supplier: Option<RecordId>,
-    /// Whether that record exists, but has no public address left.
-    pub(crate) has_lost_public_addresses: bool,
+    /// The record that has lost all its public addresses, and still keeps the private ones of the host out.
+    pub(crate) lost_public_supplier: Option<RecordId>,
 }
 
 /// Why a shared host lacks the addresses that one of its records has in a cluster.

@@ -12,7 +12,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
-    holders::{FormerNameHolders, NameHolders, PublicSuppliers},
+    holders::{FormerNameHolders, MixedHosts, NameHolders},
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -40,8 +40,8 @@ pub struct Remote {
     pub holders: Vec<NameHolders>,
     /// The former holders at each other server; `None` if that server's mcdns version does not support former holders.
     pub former_holders: Vec<Option<FormerNameHolders>>,
-    /// The objects that keep private addresses out of their hosts at each other server.
-    pub public_suppliers: Vec<PublicSuppliers>,
+    /// Whether each host with both kinds of load balancers is public or internal at each other server.
+    pub mixed_hosts: Vec<MixedHosts>,
 }
 
 /// A cluster that another site reads.

@@ -148,9 +148,9 @@ pub struct SiteHeader {
     /// earlier, which never give a name back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former_holders: Option<crate::holders::FormerNameHolders>,
-    /// The objects that keep private addresses out of their hosts at the site.
+    /// Whether each host with both kinds of load balancers is public or internal at the site.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
-    pub public_suppliers: crate::holders::PublicSuppliers,
+    pub mixed_hosts: crate::holders::MixedHosts,
     /// Its self-check has found that resolvers cannot use its name server.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_name_server_broken: bool,

@@ -301,7 +301,7 @@ impl Facts {
         let headers = || roster.servers().filter_map(|(_, peer)| peer.header());
         remote.holders = headers().map(|header| header.holders.clone()).collect();
         remote.former_holders = headers().map(|header| header.former_holders.clone()).collect();
-        remote.public_suppliers = headers().map(|header| header.public_suppliers.clone()).collect();
+        remote.mixed_hosts = headers().map(|header| header.mixed_hosts.clone()).collect();
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

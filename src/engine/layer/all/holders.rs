@@ -99,6 +99,7 @@ impl Layers {
         let has_changed = replace(&mut self.holder_inputs.role, role) != role;
         if has_changed {
             self.mark_recorded_due();
+            self.all_mut().for_each(|layer| layer.scope.history.mark_own_due());
         }
         has_changed
     }

@@ -13,12 +13,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_model::{
-    ClusterName, LoadBalancerItem, RecordId, Resource, discovery::ServiceType, export::Export, shared::Shared,
-};
+use mcdns_model::{ClusterName, LoadBalancerItem, RecordId, export::Export, shared::Shared};
 
-use super::candidate::{AddressKinds, Candidate, Families, Offer, has_addresses, has_backends, is_serving};
-use crate::store::{Discovered, Exported, UnusedAddresses, ViewedModel};
+use super::candidate::{
+    AddressKinds, Candidate, Families, Offer, has_addresses, has_backends, has_pod_addresses, is_serving,
+};
+use crate::store::{UnusedAddresses, ViewedModel};
 
 /// The objects of the holder.
 pub(super) struct Suppliers<'h, 'a> {
@@ -28,14 +28,6 @@ pub(super) struct Suppliers<'h, 'a> {
     joined: BTreeSet<&'a RecordId>,
     /// The families in which the joined objects have a public load balancer in any cluster.
     public: Families,
-}
-
-/// Finds the objects that have both public and private addresses. The hosts of one Ingress usually have the same long
-/// list of addresses, so the last result is kept.
-#[derive(Default)]
-pub(super) struct MixCheck {
-    load_balancers: Vec<(ClusterName, Shared<Vec<LoadBalancerItem>>)>,
-    is_mixed: bool,
 }
 
 /// A load balancer that the host uses in one cluster.
@@ -51,23 +43,6 @@ pub(super) type LoadBalancers<'h, 'a> = BTreeMap<&'a ClusterName, Vec<LoadBalanc
 impl<'h, 'a> LoadBalancer<'h, 'a> {
     fn of(offer: &'h Offer<'a>) -> Self {
         Self { offer, addresses: offer.export().addresses.clone() }
-    }
-}
-
-impl MixCheck {
-    /// Whether the public addresses of an object keep out any of its own private ones.
-    pub(super) fn is_mixed(&mut self, model: ViewedModel<'_>, object: &Discovered) -> bool {
-        let exports = || object.exports().filter(|one| !has_pod_addresses(one)).map(|one| &one.export);
-        let load_balancers = exports().filter(|one| one.is_placed).map(|one| (&one.cluster, &one.addresses));
-        let known = self.load_balancers.iter().map(|(cluster, items)| (cluster, items));
-        if !known.eq(load_balancers) {
-            let kinds: Vec<_> = exports().map(|one| AddressKinds::of_export(model, one)).collect();
-            let public: Families = kinds.iter().map(|one| one.public).collect();
-            self.is_mixed = kinds.into_iter().any(|one| public.displaces(one));
-            let placed = exports().filter(|one| one.is_placed);
-            self.load_balancers = placed.map(|one| (one.cluster.clone(), one.addresses.clone())).collect();
-        }
-        self.is_mixed
     }
 }
 
@@ -209,12 +184,6 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         }
         unused
     }
-}
-
-/// Whether an export has the addresses of Pods. Clusters also give Pods addresses outside the private ranges, so those
-/// do not make a host public.
-fn has_pod_addresses(exported: &Exported) -> bool {
-    matches!(&exported.object.resource, Resource::Service(service) if service.fact.kind == ServiceType::Headless)
 }
 
 /// Whether two objects of one namespace are meant for the same clients.

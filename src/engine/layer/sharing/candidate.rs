@@ -11,8 +11,8 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, RecordId, WorkloadKind, export::Export, steering::Target,
-    view::is_private,
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, WorkloadKind, discovery::ServiceType,
+    export::Export, steering::Target, view::is_private,
 };
 
 use crate::{
@@ -45,9 +45,9 @@ pub(super) struct AddressKinds {
     /// The families in which it has a public address.
     pub(super) public: Families,
     /// The families in which it has a private address.
-    private: Families,
+    pub(super) private: Families,
     /// Whether it has a host name that no resolver has answered for.
-    is_unread: bool,
+    pub(super) is_unread: bool,
 }
 
 /// A set of address families.
@@ -59,8 +59,14 @@ pub(super) struct Families {
 
 impl<'a> Context<'a> {
     /// Returns the objects that have an export in the view, in order of precedence. `routes` has the oldest first.
-    pub(super) fn candidates(self, routes: &[Route<'a>], is_chained: impl Fn(&RecordId) -> bool) -> Vec<Candidate<'a>> {
-        let mut all: Vec<_> = routes.iter().map(|route| self.candidate(*route)).collect();
+    /// Without `keeps_private_out`, no address counts as private.
+    pub(super) fn candidates(
+        self,
+        routes: &[Route<'a>],
+        keeps_private_out: bool,
+        is_chained: impl Fn(&RecordId) -> bool,
+    ) -> Vec<Candidate<'a>> {
+        let mut all: Vec<_> = routes.iter().map(|route| self.candidate(*route, keeps_private_out)).collect();
         all.retain(|one| !one.offers.is_empty());
         all.sort_by_cached_key(|one| {
             let is_hidden = is_chained(one.id) && !one.offers().any(|offer| offer.export().is_placed);
@@ -71,11 +77,11 @@ impl<'a> Context<'a> {
         all
     }
 
-    fn candidate(self, (id, discovered): Route<'a>) -> Candidate<'a> {
+    fn candidate(self, (id, discovered): Route<'a>, keeps_private_out: bool) -> Candidate<'a> {
         let offer = |cluster| {
             let exported = self.model.export_of(discovered, cluster)?;
             let mut addresses = AddressKinds::of_export(self.model, &exported.export);
-            if !self.gives_all_addresses_to_public_clients() {
+            if !keeps_private_out {
                 addresses = addresses.all_as_public();
             }
             Some((cluster, Offer { id, exported, addresses }))
@@ -184,7 +190,7 @@ impl AddressKinds {
         Self::of(model, &export.cluster, items)
     }
 
-    /// Makes no address count as private, for a view whose clients may get both kinds.
+    /// Makes no address count as private, for a host that may have both kinds.
     fn all_as_public(self) -> Self {
         Self { public: self.families, private: Families::default(), ..self }
     }
@@ -212,6 +218,10 @@ impl Families {
         self == Self::default()
     }
 
+    pub(super) fn union(self, other: Self) -> Self {
+        Self { ipv4: self.ipv4 || other.ipv4, ipv6: self.ipv6 || other.ipv6 }
+    }
+
     pub(super) fn overlaps(self, other: Self) -> bool {
         self.ipv4 && other.ipv4 || self.ipv6 && other.ipv6
     }
@@ -230,8 +240,7 @@ impl Families {
 
 impl FromIterator<Self> for Families {
     fn from_iter<I: IntoIterator<Item = Self>>(sets: I) -> Self {
-        let union = |all: Self, one: Self| Self { ipv4: all.ipv4 || one.ipv4, ipv6: all.ipv6 || one.ipv6 };
-        sets.into_iter().fold(Self::default(), union)
+        sets.into_iter().fold(Self::default(), Self::union)
     }
 }
 
@@ -257,6 +266,12 @@ pub(crate) fn has_backends(export: &Export) -> bool {
 /// Whether an Ingress has backends, but no rule for the host. It usually lists such a host only for TLS.
 pub(super) fn is_unmatched(export: &Export) -> bool {
     export.forwarding.as_ref().is_some_and(|forwarding| forwarding.path.is_unmatched)
+}
+
+/// Whether an export has the addresses of Pods. Clusters also give Pods addresses outside the private ranges, so those
+/// do not make a host public.
+pub(super) fn has_pod_addresses(exported: &Exported) -> bool {
+    matches!(&exported.object.resource, Resource::Service(service) if service.fact.kind == ServiceType::Headless)
 }
 
 pub(in crate::layer) fn has_addresses(export: &Export) -> bool {

@@ -3,72 +3,17 @@
 //! A host may have public and internal load balancers, in two objects or in different clusters of one object. If the
 //! public ones lose their addresses, the objects alone no longer show that they were public: they look like new ones that
 //! wait for their first address, and those must not take an internal host out of service. So each server remembers the
-//! object that has them, the *public supplier*, and exchanges it with the other servers.
+//! object that has them, the *public supplier*, in its [history](super::history).
 //!
 //! An object stops being the public supplier when it is deleted, or has private addresses in all its clusters. That is
-//! how a host becomes internal. Each server sees those events itself, so it may adopt any other server's entry.
+//! how a host becomes internal.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::RecordId;
 
 use super::candidate::Candidate;
 use crate::layer::Context;
-
-/// The public suppliers in one view, by host.
-#[derive(Debug, Default)]
-pub(in crate::layer) struct KnownSuppliers {
-    own: BTreeMap<Arc<str>, RecordId>,
-    /// Those that the leader of this site has stored, or that other sites report.
-    of_others: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
-    has_changed: bool,
-}
-
-impl KnownSuppliers {
-    /// Returns the objects that any server knows as the public supplier of a host.
-    pub(super) fn of(&self, host: &str) -> Vec<&RecordId> {
-        self.own.get(host).into_iter().chain(self.of_others.get(host).into_iter().flatten()).collect()
-    }
-
-    pub(super) fn set(&mut self, host: &Arc<str>, supplier: Option<&RecordId>) {
-        let before = match supplier {
-            Some(supplier) => self.own.insert(host.clone(), supplier.clone()),
-            None => self.own.remove(host),
-        };
-        self.has_changed |= before.as_ref() != supplier;
-    }
-
-    pub(in crate::layer) fn own(&self) -> impl Iterator<Item = &RecordId> {
-        self.own.values()
-    }
-
-    /// Returns whether this server's own entries have changed since the last call.
-    pub(in crate::layer) fn take_changed(&mut self) -> bool {
-        std::mem::take(&mut self.has_changed)
-    }
-
-    pub(in crate::layer) fn recover(&mut self, saved: impl Iterator<Item = RecordId>) {
-        self.own = saved.filter_map(|id| Some((id.host()?.clone(), id))).collect();
-    }
-
-    /// Replaces the entries of the other servers. Returns those that this server did not know.
-    pub(in crate::layer) fn adopt(&mut self, entries: impl Iterator<Item = RecordId>) -> Vec<RecordId> {
-        let mut of_others = BTreeMap::<Arc<str>, BTreeSet<RecordId>>::new();
-        let mut new = Vec::new();
-        for id in entries {
-            let Some(host) = id.host().cloned() else { continue };
-            if !self.of(&host).contains(&&id) {
-                new.push(id.clone());
-            }
-            of_others.entry(host).or_default().insert(id);
-        }
-        self.of_others = of_others;
-        new
-    }
-}
 
 impl Context<'_> {
     /// Returns a `known` supplier of the holder whose public addresses may be in a member that has not been read.

@@ -58,6 +58,8 @@ pub(super) struct Host {
     pub(super) is_handed_over: bool,
     /// The public load balancers have no address.
     pub(super) has_lost_addresses: bool,
+    /// The first load balancer of `shop` is internal.
+    pub(super) starts_internal: bool,
 }
 
 /// The site and the load balancer of an address.
@@ -90,6 +92,7 @@ impl Host {
                 site,
                 has_views: world.has_views,
                 has_lost_addresses: self.has_lost_addresses,
+                starts_internal: self.starts_internal,
                 objects: Vec::new(),
             };
             for (namespace, ready) in [("shop", self.ready[site]), ("blog", self.guest_ready[site]), ("wiki", 1)] {
@@ -146,6 +149,7 @@ struct Member {
     site: usize,
     has_views: bool,
     has_lost_addresses: bool,
+    starts_internal: bool,
     objects: Vec<(ObjectKey, Object)>,
 }
 
@@ -194,12 +198,13 @@ impl Member {
         Ipv4Addr::new(first_octet, self.site.try_into().unwrap(), number, 1)
     }
 
-    /// A public address. With views, the clients of the simulation get a private one beside it.
+    /// Usually a public address. With views, the clients of the simulation get a private one beside it.
     fn load_balancer(&self, number: u8) -> Vec<LoadBalancerItem> {
         if self.has_lost_addresses {
             return Vec::new();
         }
-        load_balancer(self.address(if self.has_views { 10 } else { 203 }, number), self.has_views)
+        let is_private = self.has_views || self.starts_internal && number == 0;
+        load_balancer(self.address(if is_private { 10 } else { 203 }, number), self.has_views)
     }
 
     fn add_slice(&mut self, namespace: &str, service: &str, ready: usize) {

@@ -3,7 +3,7 @@
 //!
 //! 1. **Return.** The holder gets the host back if it claims it within the hour.
 //! 2. **Guests.** While the holder has a ready Pod, no guest and no ACME challenge changes an answer.
-//! 3. **Moves.** During a move, the answer keeps its clusters, and gets no private address.
+//! 3. **Moves.** During a move, the answer keeps its clusters, and gains no private address.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -60,7 +60,11 @@ fn step() -> impl Strategy<Value = (Action, Vec<Option<Restart>>)> {
         1 => cluster().prop_map(Action::Challenge),
         2 => Just(CLUSTERS.repeat(2)).prop_shuffle().prop_map(Action::Move),
     ];
-    (action, vec(option::weighted(0.4, (0..SITES.len(), any::<bool>())), 0..9))
+    (action, restarts())
+}
+
+fn restarts() -> impl Strategy<Value = Vec<Option<Restart>>> {
+    vec(option::weighted(0.4, (0..SITES.len(), any::<bool>())), 0..9)
 }
 
 struct Run {
@@ -73,8 +77,12 @@ struct Run {
 
 impl Run {
     fn new(has_views: bool) -> Self {
+        Self::start(has_views, Host::default())
+    }
+
+    fn start(has_views: bool, host: Host) -> Self {
         let mut world = World::for_teams(has_views);
-        let mut host = Host { ready: [MIN_ENDPOINTS; 4], guest_ready: [MIN_ENDPOINTS; 4], ..Host::default() };
+        let mut host = Host { ready: [MIN_ENDPOINTS; 4], guest_ready: [MIN_ENDPOINTS; 4], ..host };
         host.objects.extend(CLUSTERS.map(|site| ((site, Requester::Shop(0)), world.now(site))));
         host.apply(&mut world);
         let mut this = Self { sites: Federation::linked(world), host, moves: 0, restarts: VecDeque::new() };
@@ -83,7 +91,7 @@ impl Run {
             host.objects.extend(CLUSTERS.map(|site| ((site, Requester::Rival), LONG_AGO)));
             host.objects.extend(CLUSTERS.map(|site| ((site, Requester::Guest), LONG_AGO.plus_seconds(1))));
             // The clients of the simulation use the internal view, where no address is public.
-            if !has_views {
+            if !has_views && !host.starts_internal {
                 host.objects.extend([0, 1].map(|site| ((site, Requester::Internal), now)));
             }
         });
@@ -208,7 +216,8 @@ impl Run {
             Invariant::SameAnswer => assert_eq!(&answer, before, "guests: {seen}"),
             Invariant::SameClusters => {
                 assert_eq!(clusters(&answer), clusters(before), "moves: {seen}");
-                assert!(self.sites.world.has_views || !addresses.iter().copied().any(is_private), "private: {seen}");
+                let mut new = addresses.iter().copied().filter(|address| !before.contains(&origin(*address)));
+                assert!(self.sites.world.has_views || !new.any(is_private), "private: {seen}");
             }
         }
     }
@@ -256,6 +265,17 @@ fn a_host_moves_through_all_kinds() {
     }
 }
 
+#[test]
+fn an_internal_host_keeps_its_clusters_during_a_move_after_all_servers_have_lost_their_state() {
+    let mut run = Run::start(false, Host { starts_internal: true, ..Host::default() });
+    run.act(&Action::Move(vec![1, 1]), &[]);
+    run.restarts = NEW_PODS.into();
+    let answer = run.host.expected_answer();
+    for _ in 0..NEW_PODS.len() as u64 + 2 * PROPAGATION {
+        run.round(Some((Invariant::SameAnswer, &answer)));
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
@@ -265,5 +285,14 @@ proptest! {
         for (action, restarts) in steps {
             run.act(&action, &restarts);
         }
+    }
+
+    #[test]
+    fn an_internal_host_keeps_its_clusters_while_it_becomes_public(
+        order in Just(CLUSTERS.repeat(2)).prop_shuffle(),
+        restarts in restarts(),
+    ) {
+        let mut run = Run::start(false, Host { starts_internal: true, ..Host::default() });
+        run.act(&Action::Move(order), &restarts);
     }
 }

@@ -15,6 +15,7 @@ use mcdns_core::{
     model::Timestamp,
     records::{Engine, Options},
 };
+use mcdns_engine::Memory;
 use mcdns_model::view::View;
 use mcdns_sources::directory::{self, Directory};
 use tempfile::TempDir;
@@ -81,7 +82,12 @@ impl Files {
 
     /// Like [`Self::restart`], but restores what the engine would have saved in the state directory.
     pub(super) fn restart_with_memory(&mut self, views: &[View]) {
-        let saved = serde_json::to_string(&self.engine.memory()).expect("JSON");
+        self.restart_from(&self.engine.memory(), views);
+    }
+
+    /// Like [`Self::restart`], but restores what an engine has saved earlier.
+    pub(super) fn restart_from(&mut self, memory: &Memory, views: &[View]) {
+        let saved = serde_json::to_string(memory).expect("JSON");
         self.replace_engine(views);
         self.engine.remember(serde_json::from_str(&saved).expect("the stored form"));
         self.wait(0);

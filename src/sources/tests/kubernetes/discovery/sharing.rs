@@ -1,5 +1,6 @@
 //! Tests Services, Ingresses and routes that share one host name, and the endpoints behind it.
 
+mod internal_hosts;
 mod lost_addresses;
 mod moves;
 

@@ -1,0 +1,66 @@
+//! Decides whether a host name (*host*) is public or internal, and serves it accordingly.
+//!
+//! A public host leaves its private addresses out. An internal one, which [had them first](super::history), treats both
+//! kinds alike, so that a new public load balancer removes no other cluster from the answer.
+
+use mcdns_model::holders::MixedHost;
+
+use super::{
+    Host, first_supplier,
+    history::{Observed, Past},
+    mix::AddressMix,
+    public_supplier,
+};
+use crate::{layer::Context, store::SharedHost};
+
+impl Context<'_> {
+    /// Returns how the host is served, and what must be remembered of it.
+    pub(super) fn serve_public_or_internal(
+        &self,
+        host: &Host<'_, '_>,
+        past: &Past<'_>,
+    ) -> Option<(SharedHost, Observed)> {
+        if !self.gives_all_addresses_to_public_clients() {
+            return Some((self.serve_both_kinds(host)?, Observed::Nothing));
+        }
+        let of_holder = host.in_view.iter().filter(|(id, _)| id.name.namespace == *host.holder());
+        let mix = AddressMix::of(self.model, of_holder.map(|(_, object)| *object));
+        self.serve_internal(host, past, mix).or_else(|| self.serve_public(host, past, mix))
+    }
+
+    /// Serves a host that had private addresses first. Returns `None` if it had not, or if it no longer uses them.
+    fn serve_internal(&self, host: &Host<'_, '_>, past: &Past<'_>, mix: AddressMix) -> Option<(SharedHost, Observed)> {
+        if !past.was_private_first(host.holder(), mix) {
+            return None;
+        }
+        let shared = self.serve_both_kinds(host)?;
+        let used = AddressMix::of(self.model, std::iter::once(&shared.pooled));
+        let entry = MixedHost::Internal(host.oldest.0.clone());
+        (used.has_internal || past.may_lack_addresses()).then_some((shared, Observed::Mixed(entry)))
+    }
+
+    /// Serves a host without its private addresses, if it has or had public ones.
+    fn serve_public(&self, host: &Host<'_, '_>, past: &Past<'_>, mix: AddressMix) -> Option<(SharedHost, Observed)> {
+        let known = past.public_suppliers();
+        let mut candidates = self.candidates(host.in_view, true, |id| host.chained.contains_key(id));
+        public_supplier::mark(&mut candidates, &known);
+        let unread = self.unread_supplier(&candidates, host.holder(), &known);
+        let first = first_supplier(&candidates, host.holder())?;
+        let mut shared = self.serve_or_succeed(host, &candidates, first, unread.is_some());
+        if public_supplier::has_lost_addresses(&candidates, first) {
+            shared.lost_public_supplier = Some(first.id.clone());
+        }
+        let observed = match public_supplier::choose(&candidates, first).or(unread) {
+            Some(supplier) => Observed::Mixed(MixedHost::Public(supplier.clone())),
+            None => Observed::of(mix, host.holder()),
+        };
+        Some((shared, observed))
+    }
+
+    /// Serves a host without regard to whether its addresses are public or private.
+    fn serve_both_kinds(&self, host: &Host<'_, '_>) -> Option<SharedHost> {
+        let candidates = self.candidates(host.in_view, false, |id| host.chained.contains_key(id));
+        let first = first_supplier(&candidates, host.holder())?;
+        Some(self.serve_or_succeed(host, &candidates, first, false))
+    }
+}
