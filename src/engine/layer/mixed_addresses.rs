@@ -12,7 +12,7 @@ use mcdns_model::{
     view::{AddressRange, View, is_private},
 };
 
-use super::{Context, compute::ComputedRecord};
+use super::{Context, compute::ComputedRecord, sharing::is_public};
 
 impl Context<'_> {
     /// Returns a warning if public clients may get private addresses in place of public ones, now or after a failover.
@@ -23,7 +23,8 @@ impl Context<'_> {
         let name = &computed.claims.first()?.name;
         // External targets do not count, because a user has chosen them.
         let clusters = computed.traffic.pools.iter().filter(|pool| !pool.is_external);
-        let public: Vec<&str> = clusters.clone().filter(|pool| has_public(pool)).map(|pool| &*pool.name).collect();
+        let public: Vec<&str> =
+            clusters.clone().filter(|pool| is_public(addresses(pool))).map(|pool| &*pool.name).collect();
         let private: Vec<&str> = clusters.filter(|pool| has_private(pool)).map(|pool| &*pool.name).collect();
         if public.is_empty() || private.is_empty() {
             return None;
@@ -52,12 +53,6 @@ fn addresses(pool: &Pool) -> impl Iterator<Item = IpAddr> {
 
 fn has_private(pool: &Pool) -> bool {
     addresses(pool).any(is_private)
-}
-
-/// A global IPv6 address does not count beside a private IPv4 address, because internal load balancers have both.
-fn has_public(pool: &Pool) -> bool {
-    let has_private_ipv4 = addresses(pool).any(|address| address.is_ipv4() && is_private(address));
-    addresses(pool).any(|address| !is_private(address) && (address.is_ipv4() || !has_private_ipv4))
 }
 
 fn has_only_private_clients(view: &View) -> bool {

@@ -41,7 +41,7 @@ use self::{
     mix::MixCheck,
 };
 pub(super) use self::{
-    candidate::{has_addresses, shares_load_balancer},
+    candidate::{has_addresses, is_public, shares_load_balancer},
     history::HostHistory,
 };
 use super::{Context, LayerScope, chains::Route, recompute::StepInputs};

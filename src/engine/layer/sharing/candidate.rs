@@ -166,16 +166,20 @@ impl<'a> Offer<'a> {
 
 impl AddressKinds {
     pub(super) fn of(model: ViewedModel<'_>, cluster: &ClusterName, items: &[LoadBalancerItem]) -> Self {
+        let targets = Target::all_in(&model.resolve(cluster, items, IfDown::Local).items);
+        let addresses = targets.iter().flat_map(|target| target.addresses(&model.host_addresses)).copied();
+        let kinds = Self::of_addresses(addresses.filter(|address| model.has_address(*address)));
+        Self { is_unread: targets.iter().any(|target| model.is_unread(target)), ..kinds }
+    }
+
+    fn of_addresses(addresses: impl IntoIterator<Item = IpAddr>) -> Self {
         let mut kinds = Self::default();
-        for target in Target::all_in(&model.resolve(cluster, items, IfDown::Local).items) {
-            kinds.is_unread |= model.is_unread(&target);
-            for &address in target.addresses(&model.host_addresses).iter().filter(|one| model.has_address(**one)) {
-                kinds.families.add(address);
-                if is_private(address) {
-                    kinds.private.add(address);
-                } else {
-                    kinds.public.add(address);
-                }
+        for address in addresses {
+            kinds.families.add(address);
+            if is_private(address) {
+                kinds.private.add(address);
+            } else {
+                kinds.public.add(address);
             }
         }
         // An internal load balancer with both families has a global IPv6 address beside its private IPv4 address.
@@ -266,6 +270,11 @@ pub(crate) fn has_backends(export: &Export) -> bool {
 /// Whether an Ingress has backends, but no rule for the host. It usually lists such a host only for TLS.
 pub(super) fn is_unmatched(export: &Export) -> bool {
     export.forwarding.as_ref().is_some_and(|forwarding| forwarding.path.is_unmatched)
+}
+
+/// Whether a load balancer with these addresses is public.
+pub(in crate::layer) fn is_public(addresses: impl IntoIterator<Item = IpAddr>) -> bool {
+    !AddressKinds::of_addresses(addresses).public.is_empty()
 }
 
 /// Whether an export has the addresses of Pods. Clusters also give Pods addresses outside the private ranges, so those
