@@ -276,6 +276,15 @@ fn an_internal_host_keeps_its_clusters_during_a_move_after_all_servers_have_lost
     }
 }
 
+#[test]
+fn a_server_that_starts_when_the_first_public_address_appears_learns_that_the_host_is_internal() {
+    let mut run = Run::start(false, Host { starts_internal: true, ..Host::default() });
+    run.restarts = [Some((0, false))].into();
+    run.change(Invariant::NoDenial, |host, now| {
+        host.objects.insert((0, Requester::Shop(1)), now);
+    });
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
@@ -293,6 +302,8 @@ proptest! {
         restarts in restarts(),
     ) {
         let mut run = Run::start(false, Host { starts_internal: true, ..Host::default() });
+        // The restarts begin once a server has seen the first public address appear.
+        let restarts: Vec<_> = (0..PROPAGATION).map(|_| None).chain(restarts).collect();
         run.act(&Action::Move(order), &restarts);
     }
 }
