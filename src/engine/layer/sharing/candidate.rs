@@ -231,9 +231,9 @@ impl Families {
     }
 
     /// Whether public addresses in these families keep out the private addresses of a load balancer. An IPv6 address
-    /// does not keep out an IPv4 address, because even internal load balancers have global IPv6 addresses.
+    /// keeps out only one with a private IPv6 address, because even internal load balancers have global IPv6 addresses.
     pub(super) fn displaces(self, other: AddressKinds) -> bool {
-        !other.private.is_empty() && (self.ipv4 || self.ipv6 && !other.private.ipv4)
+        self.ipv4 && !other.private.is_empty() || self.ipv6 && other.private.ipv6
     }
 
     /// Whether one of the two has only IPv4, and the other only IPv6.

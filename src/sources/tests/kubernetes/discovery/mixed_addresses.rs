@@ -69,6 +69,7 @@ fn the_names_of_a_service_keep_both_and_are_warned() {
     "10.0.0.2 2001:db8::1",
     Some(warning(HOST, "ohio", "paris"))
 )]
+#[case::both_private_beside_ipv6("2001:db8::1", "10.0.0.2 fd00::2", "2001:db8::1", Some(left_out("paris")))]
 #[case::private_ipv6_beside_ipv4("192.0.2.1", "fd00::2", "192.0.2.1", Some(left_out("paris")))]
 #[case::in_one_cluster("192.0.2.1 10.0.0.1", "192.0.2.2", "192.0.2.1 192.0.2.2", Some(left_out("ohio")))]
 fn both_families_count(#[case] ohio: &str, #[case] paris: &str, #[case] answer: &str, #[case] message: Option<String>) {
