@@ -31,9 +31,9 @@ impl Context<'_> {
         }
         let message =
             format!("{name} has public addresses in {} and private ones in {}", public.join(", "), private.join(", "));
-        let help = "correct the wrong load balancer, or serve a view with `addresses: [public]`; until then, `mcdns drain \
-                    CLUSTER --namespace NAMESPACE --record WORKLOAD` moves its traffic; if all clients can reach both, \
-                    list mixed-addresses in findings.accept";
+        let help = "correct the wrong load balancer, or finish the move; until then, `mcdns drain CLUSTER --namespace \
+                    NAMESPACE --record WORKLOAD` moves a cluster's traffic; or serve a view whose `addresses` are those \
+                    that your clients can reach: [private], [public] or [private, public]";
         Some(Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
     }
 
