@@ -68,6 +68,16 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         self.joined.contains(candidate.id)
     }
 
+    /// Whether the oldest joined object in each cluster has a public load balancer, even if it cannot serve.
+    pub(super) fn prefers_public(&self) -> bool {
+        let offers = self.all.iter().filter(|one| self.has_joined(one)).flat_map(|one| one.offers());
+        let mut oldest = BTreeMap::new();
+        for offer in offers.filter(|offer| offer.export().is_placed) {
+            oldest.entry(offer.cluster()).or_insert(offer);
+        }
+        oldest.values().all(|offer| !offer.addresses.public.is_empty())
+    }
+
     pub(super) fn choose_load_balancers(&self, model: ViewedModel<'_>) -> LoadBalancers<'h, 'a> {
         let joined = self.all.iter().filter(|one| self.has_joined(one));
         let families_of_host = joined.map(|one| one.families()).collect();

@@ -119,7 +119,7 @@ impl HostHistory {
         let reported = self.reported.get(host).into_iter().flatten();
 
         // While objects are missing, a public address that appears may only have been unread.
-        let was_complete = role != HolderRole::Incomplete && !self.had_unknown_lists;
+        let was_complete = step.holders.was_complete && !self.had_unknown_lists;
         let was_public = self.public_until.get(host).is_some_and(|until| is_ahead(*until, step.facts));
         let is_private_certain = was_complete && !was_public && !is_public_at_leader;
         Past {

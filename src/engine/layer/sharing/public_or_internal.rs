@@ -6,7 +6,9 @@
 use mcdns_model::holders::MixedHost;
 
 use super::{
-    Host, first_supplier,
+    Host,
+    addresses::Suppliers,
+    first_supplier,
     history::{Observed, Past},
     mix::AddressMix,
     public_supplier,
@@ -28,15 +30,25 @@ impl Context<'_> {
         self.serve_internal(host, past, mix).or_else(|| self.serve_public(host, past, mix))
     }
 
-    /// Serves a host that had private addresses first. Returns `None` if it had not, or if it no longer uses them.
+    /// Serves a host that had private addresses first. Returns `None` if it had not, or if it has moved to public ones.
     fn serve_internal(&self, host: &Host<'_, '_>, past: &Past<'_>, mix: AddressMix) -> Option<(SharedHost, Observed)> {
         if !past.was_private_first(host.holder(), mix) {
             return None;
         }
         let shared = self.serve_both_kinds(host)?;
         let used = AddressMix::of(self.model, std::iter::once(&shared.pooled));
-        let entry = MixedHost::Internal(host.oldest.0.clone());
-        (used.has_internal || past.may_lack_addresses()).then_some((shared, Observed::Mixed(entry)))
+        if !used.has_internal && !past.may_lack_addresses() && self.prefers_public(host) {
+            return None;
+        }
+        Some((shared, Observed::Mixed(MixedHost::Internal(host.oldest.0.clone()))))
+    }
+
+    /// Whether the host would have only public load balancers if all of them could serve. A public one that stands in
+    /// during an outage does not make the host public.
+    fn prefers_public(&self, host: &Host<'_, '_>) -> bool {
+        let candidates = self.candidates(host.in_view, true, |id| host.chained.contains_key(id));
+        let oldest = candidates.iter().find(|one| one.namespace() == host.holder());
+        oldest.is_some_and(|oldest| Suppliers::new(&candidates, oldest, false).prefers_public())
     }
 
     /// Serves a host without its private addresses, if it has or had public ones.

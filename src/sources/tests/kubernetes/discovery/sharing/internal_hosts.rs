@@ -14,7 +14,7 @@ use super::{
         views::{put_host, resolve},
     },
     HOST, MEMBERS,
-    moves::{expect, federation, name_in_policy, put},
+    moves::{expect, federation, name_in_policy, put, set_ready},
 };
 
 const WEB: (&str, &str) = ("Ingress", "former");
@@ -91,6 +91,32 @@ fn a_younger_public_object_does_not_take_the_host() {
     let mut files = internal_host(WEB);
     put(&mut files, "paris", ("Ingress", "new"), "192.0.2.2");
     expect(&files, "10.0.0.1 10.0.0.2", "belongs to");
+}
+
+#[rstest]
+fn the_private_addresses_return_after_an_outage(
+    #[values("Service", "Ingress")] kind: &str,
+    #[values(false, true)] has_policy: bool,
+    #[values(false, true)] loses_addresses: bool,
+) {
+    let [private, public] = [(kind, "former"), (kind, "new")];
+    let mut files = internal_host(private);
+    if has_policy {
+        name_in_policy(&mut files, [private, public]);
+    }
+    put(&mut files, "ohio", public, "192.0.2.1");
+    put(&mut files, "paris", public, "192.0.2.2");
+    for is_up in [false, true] {
+        for (member, address) in [("ohio", "10.0.0.1"), ("paris", "10.0.0.2")] {
+            if loses_addresses {
+                put(&mut files, member, private, if is_up { address } else { "" });
+            } else {
+                set_ready(&mut files, member, "former", is_up);
+            }
+        }
+        files.wait(3600);
+    }
+    assert_eq!(files.addresses(HOST), ["10.0.0.1", "10.0.0.2"], "{}", files.findings());
 }
 
 #[test]
@@ -170,6 +196,15 @@ fn a_host_that_was_private_at_startup_is_internal() {
     files.restart(&[]);
     files.engine.set_holder_role(HolderRole::Follower);
     put(&mut files, "paris", WEB, "192.0.2.2");
+    expect(&files, BOTH, KEPT);
+}
+
+#[test]
+fn a_host_that_was_private_in_the_saved_state_is_internal() {
+    let mut files = internal_host(WEB);
+    files.restart_with_memory(&[]);
+    put(&mut files, "paris", WEB, "192.0.2.2");
+    set_role(&mut files, HolderRole::Leader);
     expect(&files, BOTH, KEPT);
 }
 

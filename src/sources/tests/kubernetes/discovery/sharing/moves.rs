@@ -22,7 +22,7 @@ pub(super) fn federation() -> Files {
     files
 }
 
-fn set_ready(files: &mut Files, member: &str, name: &str, is_ready: bool) {
+pub(super) fn set_ready(files: &mut Files, member: &str, name: &str, is_ready: bool) {
     files.put(&format!("members/{member}/{name}-slice.yaml"), &slice(name, is_ready));
 }
 
