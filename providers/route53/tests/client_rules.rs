@@ -166,12 +166,40 @@ async fn a_client_that_must_stay_never_gets_another_pool() {
                     federation.engine().set_local_drain(&"drain".into(), Some(drain), Some(Timestamp(0)));
                 }
             }
+            let assert_stays = || {
+                let answers = fixture.in_country("DE", "A", &down.join(" "));
+                let mut addresses =
+                    answers.split([' ', ',']).filter(|word| !word.is_empty() && !word.ends_with('%')).peekable();
+                let is_own = addresses.peek().is_some() && addresses.all(|address| ["1", "2"].contains(&address));
+                assert!(is_own, "{spec}, {down:?}: {answers}: {:#?}", fixture.lines());
+            };
+            // A health check that is created for the rule can add its pool for other clients in a second pass.
+            writer.publish(&federation).await;
+            assert_stays();
             writer.settle(&federation).await;
-            let answers = fixture.in_country("DE", "A", &down.join(" "));
-            let mut addresses =
-                answers.split([' ', ',']).filter(|word| !word.is_empty() && !word.ends_with('%')).peekable();
-            let is_own = addresses.peek().is_some() && addresses.all(|address| ["1", "2"].contains(&address));
-            assert!(is_own, "{spec}, {down:?}: {answers}: {:#?}", fixture.lines());
+            assert_stays();
         }
     }
+}
+
+/// Route 53 treats a new health check as healthy, so only the clients that have no other pool get its target at once.
+#[tokio::test]
+async fn a_failing_pool_reaches_other_clients_only_after_a_strict_rule_has_created_its_check() {
+    let federation = Federation::service(THREE);
+    let (fixture, mut writer) = with_rules(&federation, "check tiers=a+c", "stay DE > a b", &managed()).await;
+    let uses_of_b = || fixture.lines().iter().filter(|line| line.contains("52.0.0.2")).count();
+    let set_drain = |drain| federation.engine().set_local_drain(&"drain".into(), drain, Some(Timestamp(0)));
+    federation.fail(&["52.0.0.1", "52.0.0.2"]);
+    set_drain(Some(Drain { over: Duration::ZERO, ttl: 180, ..Drain::new("b".into()) }));
+    writer.settle(&federation).await;
+    assert_eq!(uses_of_b(), 0, "{:#?}", fixture.lines());
+
+    set_drain(None);
+    writer.publish(&federation).await;
+    assert_eq!(uses_of_b(), 1, "{:#?}", fixture.lines());
+    assert_eq!(fixture.in_country("US", "A", "52.0.0.1"), "3 100%");
+
+    writer.settle(&federation).await;
+    assert_eq!(uses_of_b(), 2, "{:#?}", fixture.lines());
+    assert_eq!(fixture.in_country("US", "A", "52.0.0.1"), "3 100%");
 }
