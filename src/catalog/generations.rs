@@ -102,6 +102,9 @@ struct State {
     views: ZoneViews,
     /// The names that may differ from the previous state; `None` if any name may differ.
     names: Option<Vec<OwnerName>>,
+    /// Whether it has the digest of the adopted generation, but other records. The digest is a sum, in which the same
+    /// change at two names can cancel out. It cannot be replaced, because older replicas compute it too.
+    is_collision: bool,
 }
 
 impl Generations {
@@ -126,7 +129,9 @@ impl Generations {
     ) -> Option<Adoption> {
         let generation = self.zones.entry(views[0].apex().clone()).or_default();
         let names = patch.map(|patch| patch.names.keys().cloned().collect());
-        generation.recent.push_back(State { digest, views: Arc::clone(views), names });
+        let adopted = generation.adopted.as_ref();
+        let is_collision = adopted.is_some_and(|(published, old)| published.digest == digest && differ(old, views));
+        generation.recent.push_back(State { digest, views: Arc::clone(views), names, is_collision });
         if generation.recent.len() > MAX_STATES {
             // Without the oldest state, it is unknown which names differ between the adopted state and the next one.
             generation.recent.pop_front();
@@ -247,14 +252,16 @@ impl Generation {
     fn next(&self, unix: u32) -> Option<Published> {
         let adopted = self.adopted.as_ref().map(|(published, _)| *published);
         let digest = self.recent.back().map(|state| state.digest).or(adopted.map(|adopted| adopted.digest))?;
-        if self.seen.is_some_and(|seen| seen.digest == digest && adopted.is_none_or(|adopted| seen == adopted)) {
-            return None;
-        }
-        if let Some(adopted) = adopted.filter(|adopted| adopted.digest == digest)
-            && self.seen.is_none()
-        {
-            // The annotation was removed, perhaps together with the Domain, so it is written again.
-            return Some(adopted);
+        if !self.recent.back().is_some_and(|state| state.is_collision) {
+            if self.seen.is_some_and(|seen| seen.digest == digest && adopted.is_none_or(|adopted| seen == adopted)) {
+                return None;
+            }
+            if let Some(adopted) = adopted.filter(|adopted| adopted.digest == digest)
+                && self.seen.is_none()
+            {
+                // The annotation was removed, perhaps together with the Domain, so it is written again.
+                return Some(adopted);
+            }
         }
         let known = [self.seen, adopted].into_iter().flatten().map(|published| published.serial);
         let newest =
@@ -262,6 +269,14 @@ impl Generation {
         let shown = || self.recent.back().map_or(Serial(unix), |state| state.views[0].soa().serial);
         Some(Published { serial: newest.map_or_else(|| follow(shown(), unix), Serial::next), digest })
     }
+}
+
+/// Whether any view has other records.
+fn differ(old: &ZoneViews, new: &ZoneViews) -> bool {
+    old.iter().zip(new.iter()).any(|(old, new)| {
+        let difference = ZoneDifference::between(old, new);
+        !difference.added.is_empty() || !difference.removed.is_empty()
+    })
 }
 
 /// Serialises a digest as hexadecimal text, because many JSON parsers cannot read 128-bit numbers.
@@ -341,6 +356,24 @@ mod tests {
         assert_eq!(text, r#"{"serial":7,"digest":"00000000000000000000000000000abc"}"#);
         assert_eq!(serde_json::from_str::<Published>(&text).expect("what was written"), published(7, 0xabc));
         assert!(serde_json::from_str::<Published>(r#"{"serial":7,"digest":"x"}"#).is_err());
+    }
+
+    #[test]
+    fn other_records_with_the_same_digest_get_a_new_serial() {
+        let (mut content, mut generations) = (Content::new(), Generations::default());
+        content.set("a.example.com", 1);
+        generations.note(&content.zone(), 1, None, at(0));
+        generations.see(&apex(), Some(published(1000, 1)), at(0)).expect("the first generation");
+        let patch = content.set("a.example.com", 1);
+        generations.note(&content.zone(), 1, Some(&patch), at(10));
+        assert!(generations.take_due(at(10), 1000).is_empty(), "the records are the same");
+
+        let patch = content.set("a.example.com", 2);
+        generations.note(&content.zone(), 1, Some(&patch), at(20));
+        assert_eq!(generations.take_due(at(20), 1000), [(apex(), published(1001, 1))]);
+        let second = generations.see(&apex(), Some(published(1001, 1)), at(30)).expect("the second generation");
+        assert_eq!(second.difference.expect("a difference").added.len(), 1);
+        assert!(generations.take_due(at(9000), 1000).is_empty());
     }
 
     #[test]

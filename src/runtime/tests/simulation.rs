@@ -11,7 +11,11 @@ mod operations;
 mod single_site;
 mod views;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::Arc,
+};
 
 use mcdns_core::{
     answer::Snapshot,
@@ -455,8 +459,12 @@ fn apex() -> OwnerName {
     APEX.parse().unwrap()
 }
 
+/// Hashes the entries again, because the same change at two names can cancel out in [`zone_digest`].
 fn digest(snapshot: &Snapshot) -> u128 {
-    zone_digest(snapshot.authoritative(&apex()).unwrap())
+    let zone = snapshot.authoritative(&apex()).unwrap();
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    let entries = zone.entries().map(|entry| u128::from(hasher.hash_one(format!("{entry:?}"))));
+    entries.fold(zone_digest(zone), u128::wrapping_add)
 }
 
 /// The steering table that results from policies and drains.
