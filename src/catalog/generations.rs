@@ -273,10 +273,7 @@ impl Generation {
 
 /// Whether any view has other records.
 fn differ(old: &ZoneViews, new: &ZoneViews) -> bool {
-    old.iter().zip(new.iter()).any(|(old, new)| {
-        let difference = ZoneDifference::between(old, new);
-        !difference.added.is_empty() || !difference.removed.is_empty()
-    })
+    old.iter().zip(new.iter()).any(|(old, new)| !ZoneDifference::between(old, new).is_empty())
 }
 
 /// Serialises a digest as hexadecimal text, because many JSON parsers cannot read 128-bit numbers.
@@ -360,7 +357,8 @@ mod tests {
 
     #[test]
     fn other_records_with_the_same_digest_get_a_new_serial() {
-        let (mut content, mut generations) = (Content::new(), Generations::default());
+        let mut content = Content::new();
+        let mut generations = Generations::default();
         content.set("a.example.com", 1);
         generations.note(&content.zone(), 1, None, at(0));
         generations.see(&apex(), Some(published(1000, 1)), at(0)).expect("the first generation");
