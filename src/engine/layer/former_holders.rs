@@ -18,7 +18,8 @@ use mcdns_model::{Timestamp, holders::FormerHolder};
 /// The highest TTL of a name while its former holder may take it back.
 pub(super) const INTERIM_TTL: Ttl = 30;
 
-const RETURN_SECONDS: i64 = 3600;
+/// How long a deleted object may still return to its former place.
+pub(super) const RETURN_SECONDS: i64 = 3600;
 
 /// How long an entry stays at least after its holder has returned.
 const PROPAGATION_SECONDS: i64 = 300;

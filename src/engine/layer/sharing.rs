@@ -66,6 +66,15 @@ struct Host<'h, 'a> {
     chained: &'h BTreeMap<&'a RecordId, Discovered>,
 }
 
+/// The objects from which the members of a host are chosen.
+#[derive(Clone, Copy)]
+struct Choice<'h, 'a> {
+    host: &'h Host<'h, 'a>,
+    candidates: &'h [Candidate<'a>],
+    /// Whether the host is public although its public addresses have not been read.
+    has_unread_supplier: bool,
+}
+
 /// How one host is served.
 #[derive(Default)]
 struct Decision {
@@ -199,29 +208,17 @@ impl Context<'_> {
     }
 
     /// Serves the host with `first`, or with its successor if it has one.
-    fn serve_or_succeed<'c>(
-        &self,
-        host: &Host<'_, 'c>,
-        candidates: &[Candidate<'c>],
-        first: &Candidate<'c>,
-        has_unread_supplier: bool,
-    ) -> SharedHost {
-        let shared = self.serve(host, candidates, first, has_unread_supplier);
-        match self.successor(candidates, first, &shared) {
-            Some(successor) => self.serve(host, candidates, successor, has_unread_supplier),
+    fn serve_or_succeed<'c>(&self, choice: Choice<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
+        let shared = self.serve(choice, first);
+        match self.successor(choice.candidates, first, &shared) {
+            Some(successor) => self.serve(choice, successor),
             None => shared,
         }
     }
 
-    /// Serves the host with `first`, which belongs to the holder, and with the objects that join it. With
-    /// `has_unread_supplier`, the host is public although its public addresses have not been read.
-    fn serve<'c>(
-        &self,
-        host: &Host<'_, 'c>,
-        candidates: &[Candidate<'c>],
-        first: &Candidate<'c>,
-        has_unread_supplier: bool,
-    ) -> SharedHost {
+    /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
+    fn serve<'c>(&self, choice: Choice<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
+        let Choice { host, candidates, has_unread_supplier } = choice;
         let suppliers = Suppliers::new(candidates, first, has_unread_supplier || first.was_public());
         let load_balancers = suppliers.choose_load_balancers(self.model);
         let backends = Backends::new(candidates, first, &load_balancers);

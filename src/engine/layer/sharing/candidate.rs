@@ -15,6 +15,7 @@ use mcdns_model::{
     export::Export, steering::Target, view::is_private,
 };
 
+use super::Host;
 use crate::{
     layer::{Context, chains::Route},
     store::{Discovered, Exported, IfDown, ViewedModel},
@@ -58,18 +59,13 @@ pub(super) struct Families {
 }
 
 impl<'a> Context<'a> {
-    /// Returns the objects that have an export in the view, in order of precedence. `routes` has the oldest first.
+    /// Returns the objects that have an export in the view, in order of precedence.
     /// Without `keeps_private_out`, no address counts as private.
-    pub(super) fn candidates(
-        self,
-        routes: &[Route<'a>],
-        keeps_private_out: bool,
-        is_chained: impl Fn(&RecordId) -> bool,
-    ) -> Vec<Candidate<'a>> {
-        let mut all: Vec<_> = routes.iter().map(|route| self.candidate(*route, keeps_private_out)).collect();
+    pub(super) fn candidates(self, host: &Host<'_, 'a>, keeps_private_out: bool) -> Vec<Candidate<'a>> {
+        let mut all: Vec<_> = host.in_view.iter().map(|route| self.candidate(*route, keeps_private_out)).collect();
         all.retain(|one| !one.offers.is_empty());
         all.sort_by_cached_key(|one| {
-            let is_hidden = is_chained(one.id) && !one.offers().any(|offer| offer.export().is_placed);
+            let is_hidden = host.chained.contains_key(one.id) && !one.offers().any(|offer| offer.export().is_placed);
             // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
             let is_unresolved = self.model.view.is_some() && one.is_unresolved(self.model);
             (is_hidden, is_unresolved, !one.has_backends)

@@ -21,12 +21,8 @@ use mcdns_model::{RecordId, Timestamp, holders::MixedHost};
 use super::mix::AddressMix;
 use crate::{
     facts::Facts,
-    layer::{HolderRole, recompute::StepInputs},
+    layer::{HolderRole, former_holders::RETURN_SECONDS, recompute::StepInputs},
 };
-
-/// How long a mixed host still counts as public after its public object has gone. A prune deletes an object and recreates
-/// it seconds later, and must not make the host internal.
-const RETURN_SECONDS: i64 = 3600;
 
 /// What a server knows about the hosts of one view.
 #[derive(Debug, Default)]
@@ -39,7 +35,8 @@ pub(in crate::layer) struct HostHistory {
     /// The hosts that have only private addresses, each with its namespace. Servers do not exchange these, because an
     /// internal zone has too many.
     private: BTreeMap<Arc<str>, Arc<str>>,
-    /// The hosts that were recently public and mixed, each with the end of [`RETURN_SECONDS`].
+    /// The hosts that were recently public and mixed, each with the end of [`RETURN_SECONDS`]. Until then they
+    /// count as public, so that a prune of the public object does not make them internal.
     public_until: BTreeMap<Arc<str>, Timestamp>,
     /// Whether the previous step lacked the objects of some cluster.
     had_unknown_lists: bool,

@@ -6,7 +6,7 @@
 use mcdns_model::holders::MixedHost;
 
 use super::{
-    Host,
+    Choice, Host,
     addresses::Suppliers,
     first_supplier,
     history::{Observed, Past},
@@ -46,7 +46,7 @@ impl Context<'_> {
     /// Whether the host would have only public load balancers if all of them could serve. A public one that stands in
     /// during an outage does not make the host public.
     fn prefers_public(&self, host: &Host<'_, '_>) -> bool {
-        let candidates = self.candidates(host.in_view, true, |id| host.chained.contains_key(id));
+        let candidates = self.candidates(host, true);
         let oldest = candidates.iter().find(|one| one.namespace() == host.holder());
         oldest.is_some_and(|oldest| Suppliers::new(&candidates, oldest, false).prefers_public())
     }
@@ -54,11 +54,12 @@ impl Context<'_> {
     /// Serves a host without its private addresses, if it has or had public ones.
     fn serve_public(&self, host: &Host<'_, '_>, past: &Past<'_>, mix: AddressMix) -> Option<(SharedHost, Observed)> {
         let known = past.public_suppliers();
-        let mut candidates = self.candidates(host.in_view, true, |id| host.chained.contains_key(id));
+        let mut candidates = self.candidates(host, true);
         public_supplier::mark(&mut candidates, &known);
         let unread = self.unread_supplier(&candidates, host.holder(), &known);
         let first = first_supplier(&candidates, host.holder())?;
-        let mut shared = self.serve_or_succeed(host, &candidates, first, unread.is_some());
+        let choice = Choice { host, candidates: &candidates, has_unread_supplier: unread.is_some() };
+        let mut shared = self.serve_or_succeed(choice, first);
         if public_supplier::has_lost_addresses(&candidates, first) {
             shared.lost_public_supplier = Some(first.id.clone());
         }
@@ -71,8 +72,9 @@ impl Context<'_> {
 
     /// Serves a host without regard to whether its addresses are public or private.
     fn serve_both_kinds(&self, host: &Host<'_, '_>) -> Option<SharedHost> {
-        let candidates = self.candidates(host.in_view, false, |id| host.chained.contains_key(id));
+        let candidates = self.candidates(host, false);
         let first = first_supplier(&candidates, host.holder())?;
-        Some(self.serve_or_succeed(host, &candidates, first, false))
+        let choice = Choice { host, candidates: &candidates, has_unread_supplier: false };
+        Some(self.serve_or_succeed(choice, first))
     }
 }
