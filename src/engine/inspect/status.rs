@@ -151,6 +151,9 @@ impl Inspector<'_> {
             None if let Some(message) = self.unavailable_pools(workload) => {
                 condition("Degraded", true, "PoolDown", message)
             }
+            None if let Some(message) = private_clusters(workload) => {
+                condition("Degraded", true, "PrivateAddresses", message)
+            }
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
         }
     }
@@ -259,6 +262,17 @@ impl Inspector<'_> {
             format!("{} in {}", count(addresses.len(), "address", "addresses"), count(clusters, "cluster", "clusters"));
         condition("Ready", true, "Published", message)
     }
+}
+
+/// Describes the clusters that a public host leaves out, because they have only private addresses.
+fn private_clusters(workload: Workload<'_>) -> Option<String> {
+    let host = workload.shared_host()?;
+    let clusters: BTreeSet<_> = host.members.values().flat_map(|unused| unused.keys()).collect();
+    let left_out =
+        clusters.into_iter().filter(|one| host.is_private_in(one) && !host.pooled.clusters.contains_key(*one));
+    let messages: Vec<_> =
+        left_out.map(|one| format!("{one} has only private addresses, and the host is public")).collect();
+    (!messages.is_empty()).then(|| messages.join("; "))
 }
 
 /// Returns the clusters whose outages concern a record: those of its placement, unless they are known to lack its

@@ -41,6 +41,8 @@ fn a_host_leaves_the_private_address_out(#[values("Service", "Ingress")] kind: &
     assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
     assert!(warnings(&files).contains(&left_out("paris")), "{}", files.findings());
     assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
+    let explanation = format!("{:?}", files.engine.explain(&HOST.parse().unwrap()));
+    assert!(explanation.contains("paris has only private addresses, and the host is public"), "{explanation}");
     put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
     assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
     assert_eq!(warnings(&files), [""; 0]);
