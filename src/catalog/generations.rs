@@ -29,8 +29,10 @@ use std::{
 
 use mcdns_answer::{AuthoritativeZone, ZoneDifference, ZonePatch};
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_model::Timestamp;
-use serde::{Deserialize, Serialize};
+use mcdns_model::{
+    Timestamp,
+    zone_serial::{PublishedSerial, ZoneDigest},
+};
 
 use crate::serials::follow;
 
@@ -47,23 +49,6 @@ const DIVERGED_AFTER: i64 = 30_000;
 /// A zone in each view, or once without views. Never empty.
 pub(crate) type ZoneViews = Arc<[Arc<AuthoritativeZone>]>;
 
-/// The annotation that the leader writes on a Domain: a serial, and the digest of the content that it stands for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Published {
-    /// SOA serial.
-    pub serial: Serial,
-    /// Digest of everything in the zone but the serial.
-    #[serde(with = "hexadecimal")]
-    pub digest: u128,
-}
-
-impl Published {
-    /// The digest as it is written.
-    pub fn digest_text(&self) -> String {
-        format!("{:032x}", self.digest)
-    }
-}
-
 /// The published generation of every zone, and the states since.
 #[derive(Debug, Default)]
 pub(crate) struct Generations {
@@ -72,39 +57,60 @@ pub(crate) struct Generations {
     pub(crate) paused: BTreeSet<OwnerName>,
 }
 
-/// A generation that this replica can give to secondaries from now on.
-#[derive(Debug)]
-pub(crate) struct Adoption {
+/// A generation that this replica can give to secondaries.
+#[derive(Debug, Clone)]
+pub(crate) struct Adopted {
+    pub serial: Serial,
+    /// The digest of `views`.
+    pub digest: ZoneDigest,
     /// The zone with its serial.
     pub views: ZoneViews,
+}
+
+impl Adopted {
+    pub(crate) fn published(&self) -> PublishedSerial {
+        PublishedSerial::new(self.serial, self.digest)
+    }
+}
+
+/// A generation that has just been adopted.
+#[derive(Debug)]
+pub(crate) struct Adoption {
+    pub adopted: Adopted,
     /// The difference from the previously adopted generation; `None` for the first generation, and with several views.
     pub difference: Option<Arc<ZoneDifference>>,
-    /// Serial and digest.
-    pub published: Published,
 }
 
 #[derive(Debug, Default)]
 struct Generation {
     /// The annotation that was last seen on the Domain.
-    seen: Option<Published>,
-    adopted: Option<(Published, ZoneViews)>,
+    seen: Option<PublishedSerial>,
+    adopted: Option<Adopted>,
     /// States since the adopted one, oldest first; the last is what is answered.
     recent: VecDeque<State>,
     /// The annotation that was last handed out for writing, and when.
-    asked: Option<(Published, Timestamp)>,
+    asked: Option<(PublishedSerial, Timestamp)>,
     /// Since when this replica has lacked the content of `seen`.
     diverged: Option<Timestamp>,
 }
 
 #[derive(Debug)]
 struct State {
-    digest: u128,
+    digest: ZoneDigest,
     views: ZoneViews,
     /// The names that may differ from the previous state; `None` if any name may differ.
     names: Option<Vec<OwnerName>>,
-    /// Whether it has the digest of the adopted generation, but other records. The digest is a sum, in which the same
-    /// change at two names can cancel out. It cannot be replaced, because older replicas compute it too.
-    is_collision: bool,
+}
+
+impl State {
+    /// Combines this state with the next one into a single step.
+    fn followed_by(self, next: Self) -> Self {
+        let names = self.names.zip(next.names).map(|(mut names, more)| {
+            names.extend(more);
+            names
+        });
+        Self { names, ..next }
+    }
 }
 
 impl Generations {
@@ -114,24 +120,22 @@ impl Generations {
     }
 
     /// The adopted generation or, without one, the published generation.
-    pub(crate) fn shown(&self, apex: &OwnerName) -> Option<Published> {
+    pub(crate) fn shown(&self, apex: &OwnerName) -> Option<PublishedSerial> {
         let zone = self.zones.get(apex)?;
-        zone.adopted.as_ref().map(|(published, _)| *published).or(zone.seen)
+        zone.adopted.as_ref().map(Adopted::published).or(zone.seen)
     }
 
     /// Records the new content of a zone. `patch` is the change that led to it, if that is known.
     pub(crate) fn note(
         &mut self,
         views: &ZoneViews,
-        digest: u128,
+        digest: ZoneDigest,
         patch: Option<&ZonePatch>,
         now: Timestamp,
     ) -> Option<Adoption> {
         let generation = self.zones.entry(views[0].apex().clone()).or_default();
         let names = patch.map(|patch| patch.names.keys().cloned().collect());
-        let adopted = generation.adopted.as_ref();
-        let is_collision = adopted.is_some_and(|(published, old)| published.digest == digest && differ(old, views));
-        generation.recent.push_back(State { digest, views: Arc::clone(views), names, is_collision });
+        generation.recent.push_back(State { digest, views: Arc::clone(views), names });
         if generation.recent.len() > MAX_STATES {
             // Without the oldest state, it is unknown which names differ between the adopted state and the next one.
             generation.recent.pop_front();
@@ -143,7 +147,12 @@ impl Generations {
     }
 
     /// Records the generation that the Domain of a zone is annotated with.
-    pub(crate) fn see(&mut self, apex: &OwnerName, published: Option<Published>, now: Timestamp) -> Option<Adoption> {
+    pub(crate) fn see(
+        &mut self,
+        apex: &OwnerName,
+        published: Option<PublishedSerial>,
+        now: Timestamp,
+    ) -> Option<Adoption> {
         let generation = self.zones.entry(apex.clone()).or_default();
         generation.seen = published;
         generation.adopt(now)
@@ -156,7 +165,7 @@ impl Generations {
 
     /// Returns the annotations that the leader must write at `now`. Each counts as written until it is seen on the
     /// Domain or its retry is due. `unix` is the first serial of a zone that never had one.
-    pub(crate) fn take_due(&mut self, now: Timestamp, unix: u32) -> Vec<(OwnerName, Published)> {
+    pub(crate) fn take_due(&mut self, now: Timestamp, unix: u32) -> Vec<(OwnerName, PublishedSerial)> {
         let mut due = Vec::new();
         for (apex, generation) in &mut self.zones {
             if self.paused.contains(apex) {
@@ -196,52 +205,47 @@ impl Generation {
     /// Adopts the kept state whose digest was published, if the published serial is newer than the adopted one.
     fn adopt(&mut self, now: Timestamp) -> Option<Adoption> {
         let seen = self.seen?;
-        if let Some((adopted, _)) = &self.adopted
+        if let Some(adopted) = &self.adopted
             && adopted.serial.partial_cmp(&seen.serial) != Some(Ordering::Less)
         {
             self.diverged = None;
             return None;
         }
-        let Some(index) = self.recent.iter().rposition(|state| state.digest == seen.digest) else {
+        let Some(index) = self.recent.iter().rposition(|state| seen.stands_for(state.digest)) else {
             // If the adopted generation has the published content, only the serial changes.
-            if let Some((adopted, zone)) = self.adopted.clone()
-                && adopted.digest == seen.digest
+            if let Some(Adopted { digest, views, .. }) = self.adopted.clone()
+                && seen.stands_for(digest)
             {
-                return Some(self.take(seen, &zone, BTreeSet::new(), true));
+                return Some(self.take(seen.serial, State { digest, views, names: Some(Vec::new()) }));
             }
             self.diverged.get_or_insert(now);
             return None;
         };
-        let mut names = BTreeSet::new();
-        let mut known = true;
-        let mut zone = None;
-        for state in self.recent.drain(..=index) {
-            known &= state.names.is_some();
-            names.extend(state.names.into_iter().flatten());
-            zone = Some(state.views);
-        }
-        zone.map(|zone| self.take(seen, &zone, names, known))
+        let state = self.recent.drain(..=index).reduce(State::followed_by)?;
+        Some(self.take(seen.serial, state))
     }
 
-    fn take(&mut self, published: Published, views: &ZoneViews, names: BTreeSet<OwnerName>, known: bool) -> Adoption {
-        let views: ZoneViews = views.iter().map(|zone| Arc::new(zone.with_serial(published.serial))).collect();
-        let difference = self.adopted.as_ref().filter(|_| views.len() == 1).map(|(_, before)| {
-            if known {
+    /// Adopts a state, whose `names` are those that may differ from the adopted generation.
+    fn take(&mut self, serial: Serial, state: State) -> Adoption {
+        let views: ZoneViews = state.views.iter().map(|zone| Arc::new(zone.with_serial(serial))).collect();
+        let before = self.adopted.as_ref().filter(|_| views.len() == 1).map(|adopted| &adopted.views[0]);
+        let difference = before.map(|before| match state.names {
+            Some(names) => {
                 let names = names.into_iter().map(|name| (name, None)).collect();
-                ZoneDifference::of_patch(&before[0], &views[0], &ZonePatch { names, ..ZonePatch::default() })
-            } else {
-                ZoneDifference::between(&before[0], &views[0])
+                ZoneDifference::of_patch(before, &views[0], &ZonePatch { names, ..ZonePatch::default() })
             }
+            None => ZoneDifference::between(before, &views[0]),
         });
+        let adopted = Adopted { serial, digest: state.digest, views };
         self.diverged = None;
-        self.adopted = Some((published, Arc::clone(&views)));
-        Adoption { views, difference: difference.map(Arc::new), published }
+        self.adopted = Some(adopted.clone());
+        Adoption { adopted, difference: difference.map(Arc::new) }
     }
 
     /// When `published` may be handed out for writing, which is `now` or later. If the clock was set back, the last
     /// attempt lies in the future. It then counts as long ago, so that the step of the clock does not delay new
     /// serials.
-    fn due(&self, published: Published, now: Timestamp) -> Timestamp {
+    fn due(&self, published: PublishedSerial, now: Timestamp) -> Timestamp {
         let Some((asked, at)) = self.asked else { return now };
         let pause = if asked == published { RETRY_AFTER } else { MIN_INTERVAL };
         let elapsed = now.0.saturating_sub(at.0);
@@ -249,44 +253,22 @@ impl Generation {
     }
 
     /// The annotation that the Domain needs, unless it has it already.
-    fn next(&self, unix: u32) -> Option<Published> {
-        let adopted = self.adopted.as_ref().map(|(published, _)| *published);
+    fn next(&self, unix: u32) -> Option<PublishedSerial> {
+        let adopted = self.adopted.as_ref();
         let digest = self.recent.back().map(|state| state.digest).or(adopted.map(|adopted| adopted.digest))?;
-        if !self.recent.back().is_some_and(|state| state.is_collision) {
-            if self.seen.is_some_and(|seen| seen.digest == digest && adopted.is_none_or(|adopted| seen == adopted)) {
-                return None;
-            }
-            if let Some(adopted) = adopted.filter(|adopted| adopted.digest == digest)
-                && self.seen.is_none()
-            {
+        if let Some(adopted) = adopted.filter(|adopted| adopted.digest == digest) {
+            match self.seen {
+                Some(seen) if seen.serial == adopted.serial && seen.stands_for(digest) => return None,
+                Some(_) => {}
                 // The annotation was removed, perhaps together with the Domain, so it is written again.
-                return Some(adopted);
+                None => return Some(adopted.published()),
             }
         }
-        let known = [self.seen, adopted].into_iter().flatten().map(|published| published.serial);
+        let known = [self.seen.map(|seen| seen.serial), adopted.map(|adopted| adopted.serial)].into_iter().flatten();
         let newest =
             known.reduce(|one, other| if one.partial_cmp(&other) == Some(Ordering::Less) { other } else { one });
         let shown = || self.recent.back().map_or(Serial(unix), |state| state.views[0].soa().serial);
-        Some(Published { serial: newest.map_or_else(|| follow(shown(), unix), Serial::next), digest })
-    }
-}
-
-/// Whether any view has other records.
-fn differ(old: &ZoneViews, new: &ZoneViews) -> bool {
-    old.iter().zip(new.iter()).any(|(old, new)| !ZoneDifference::between(old, new).is_empty())
-}
-
-/// Serialises a digest as hexadecimal text, because many JSON parsers cannot read 128-bit numbers.
-mod hexadecimal {
-    use serde::{Deserialize, Deserializer, Serializer, de::Error};
-
-    pub(super) fn serialize<S: Serializer>(digest: &u128, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&format_args!("{digest:032x}"))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
-        let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
-        u128::from_str_radix(&text, 16).map_err(D::Error::custom)
+        Some(PublishedSerial::new(newest.map_or_else(|| follow(shown(), unix), Serial::next), digest))
     }
 }
 
@@ -343,54 +325,47 @@ mod tests {
         }
     }
 
-    fn published(serial: u32, digest: u128) -> Published {
-        Published { serial: Serial(serial), digest }
+    /// All contents have the same weak digest, so that only the strong one tells them apart.
+    fn digest(strong: u128) -> ZoneDigest {
+        ZoneDigest { weak: 0, strong }
+    }
+
+    fn published(serial: u32, strong: u128) -> PublishedSerial {
+        PublishedSerial::new(Serial(serial), digest(strong))
     }
 
     #[test]
-    fn what_stands_with_a_domain_is_read_as_it_was_written() {
-        let text = serde_json::to_string(&published(7, 0xabc)).expect("plain data");
-        assert_eq!(text, r#"{"serial":7,"digest":"00000000000000000000000000000abc"}"#);
-        assert_eq!(serde_json::from_str::<Published>(&text).expect("what was written"), published(7, 0xabc));
-        assert!(serde_json::from_str::<Published>(r#"{"serial":7,"digest":"x"}"#).is_err());
-    }
-
-    #[test]
-    fn other_records_with_the_same_digest_get_a_new_serial() {
+    fn an_annotation_of_an_older_release_stays_until_the_content_changes() {
         let mut content = Content::new();
         let mut generations = Generations::default();
         content.set("a.example.com", 1);
-        generations.note(&content.zone(), 1, None, at(0));
-        generations.see(&apex(), Some(published(1000, 1)), at(0)).expect("the first generation");
-        let patch = content.set("a.example.com", 1);
-        generations.note(&content.zone(), 1, Some(&patch), at(10));
-        assert!(generations.take_due(at(10), 1000).is_empty(), "the records are the same");
+        generations.note(&content.zone(), digest(1), None, at(0));
+        let older = PublishedSerial { strong_digest: None, ..published(1000, 1) };
+        generations.see(&apex(), Some(older), at(0)).expect("the first generation");
+        assert!(generations.take_due(at(10), 1000).is_empty());
 
         let patch = content.set("a.example.com", 2);
-        generations.note(&content.zone(), 1, Some(&patch), at(20));
-        assert_eq!(generations.take_due(at(20), 1000), [(apex(), published(1001, 1))]);
-        let second = generations.see(&apex(), Some(published(1001, 1)), at(30)).expect("the second generation");
-        assert_eq!(second.difference.expect("a difference").added.len(), 1);
-        assert!(generations.take_due(at(9000), 1000).is_empty());
+        generations.note(&content.zone(), digest(2), Some(&patch), at(20));
+        assert_eq!(generations.take_due(at(20), 1000), [(apex(), published(1001, 2))]);
     }
 
     #[test]
     fn a_generation_counts_when_it_is_seen_and_not_when_it_is_asked_for() {
         let (mut content, mut generations) = (Content::new(), Generations::default());
-        assert!(generations.note(&content.zone(), 1, None, at(0)).is_none());
+        assert!(generations.note(&content.zone(), digest(1), None, at(0)).is_none());
         assert_eq!(generations.take_due(at(0), 1000), [(apex(), published(1000, 1))]);
         assert_eq!(generations.serial(&apex()), None);
         let first = generations.see(&apex(), Some(published(1000, 1)), at(5)).expect("it is had");
-        assert_eq!(first.views[0].soa().serial, Serial(1000));
+        assert_eq!(first.adopted.views[0].soa().serial, Serial(1000));
         assert!(first.difference.is_none());
         assert!(generations.take_due(at(10), 1000).is_empty());
 
         let patch = content.set("a.example.com", 1);
-        generations.note(&content.zone(), 2, Some(&patch), at(20));
+        generations.note(&content.zone(), digest(2), Some(&patch), at(20));
         assert!(generations.take_due(at(30), 1000).is_empty(), "a second has not passed");
         assert_eq!(generations.next_due(at(30), 1000), Some(at(1000)));
         let patch = content.set("b.example.com", 2);
-        generations.note(&content.zone(), 3, Some(&patch), at(40));
+        generations.note(&content.zone(), digest(3), Some(&patch), at(40));
         assert_eq!(generations.take_due(at(1000), 1000), [(apex(), published(1001, 3))]);
         assert!(generations.take_due(at(3000), 1000).is_empty(), "it is under way");
         assert_eq!(generations.take_due(at(6000), 1000), [(apex(), published(1001, 3))], "it was lost");
@@ -404,11 +379,11 @@ mod tests {
     fn a_clock_that_is_set_back_does_not_keep_serials_back() {
         const HOUR: i64 = 3_600_000;
         let (mut content, mut generations) = (Content::new(), Generations::default());
-        generations.note(&content.zone(), 1, None, at(HOUR));
+        generations.note(&content.zone(), digest(1), None, at(HOUR));
         assert_eq!(generations.take_due(at(HOUR), 1000), [(apex(), published(1000, 1))]);
         generations.see(&apex(), Some(published(1000, 1)), at(HOUR)).expect("it is had");
         let patch = content.set("a.example.com", 1);
-        generations.note(&content.zone(), 2, Some(&patch), at(5));
+        generations.note(&content.zone(), digest(2), Some(&patch), at(5));
         assert_eq!(generations.next_due(at(5), 1000), Some(at(5)));
         assert_eq!(generations.take_due(at(5), 1000), [(apex(), published(1001, 2))]);
         assert_eq!(generations.next_due(at(6), 1000), Some(at(5 + RETRY_AFTER)), "from then on by the new time");
@@ -418,26 +393,26 @@ mod tests {
     #[test]
     fn a_replica_that_lags_adopts_when_its_content_comes() {
         let (mut content, mut generations) = (Content::new(), Generations::default());
-        generations.note(&content.zone(), 1, None, at(0));
+        generations.note(&content.zone(), digest(1), None, at(0));
         generations.see(&apex(), Some(published(5, 1)), at(0)).expect("it is had");
         assert!(generations.see(&apex(), Some(published(6, 2)), at(10)).is_none());
         assert_eq!(generations.serial(&apex()), Some(Serial(5)));
         let patch = content.set("a.example.com", 1);
-        let adoption = generations.note(&content.zone(), 2, Some(&patch), at(20)).expect("now it is had");
-        assert_eq!(adoption.published, published(6, 2));
+        let adoption = generations.note(&content.zone(), digest(2), Some(&patch), at(20)).expect("now it is had");
+        assert_eq!(adoption.adopted.published(), published(6, 2));
     }
 
     #[test]
     fn a_replica_that_never_had_the_content_says_so_after_a_while() {
         let (mut content, mut generations) = (Content::new(), Generations::default());
-        generations.note(&content.zone(), 1, None, at(0));
+        generations.note(&content.zone(), digest(1), None, at(0));
         generations.see(&apex(), Some(published(5, 99)), at(0));
         assert_eq!(generations.diverged(at(29_999)).count(), 0);
         assert_eq!(generations.next_divergence(at(29_999)), Some(at(30_000)));
         assert_eq!(generations.next_divergence(at(30_000)), None);
         assert_eq!(generations.diverged(at(30_000)).collect::<Vec<_>>(), [&apex()]);
         let patch = content.set("a.example.com", 1);
-        generations.note(&content.zone(), 2, Some(&patch), at(40_000));
+        generations.note(&content.zone(), digest(2), Some(&patch), at(40_000));
         generations.see(&apex(), Some(published(6, 2)), at(40_000)).expect("it is had");
         assert_eq!(generations.diverged(at(90_000)).count(), 0);
     }
@@ -446,14 +421,14 @@ mod tests {
     fn a_new_holder_goes_on_from_what_stands() {
         let (content, mut generations) = (Content::new(), Generations::default());
         generations.see(&apex(), Some(published(41, 1)), at(0));
-        generations.note(&content.zone(), 2, None, at(0));
+        generations.note(&content.zone(), digest(2), None, at(0));
         assert_eq!(generations.take_due(at(0), 1000), [(apex(), published(42, 2))]);
     }
 
     #[test]
     fn a_serial_that_was_taken_away_is_written_again_and_one_that_went_back_is_passed() {
         let (content, mut generations) = (Content::new(), Generations::default());
-        generations.note(&content.zone(), 1, None, at(0));
+        generations.note(&content.zone(), digest(1), None, at(0));
         generations.see(&apex(), Some(published(41, 1)), at(0)).expect("it is had");
         generations.see(&apex(), None, at(10));
         assert_eq!(generations.take_due(at(10), 1000), [(apex(), published(41, 1))]);
@@ -464,11 +439,11 @@ mod tests {
     #[test]
     fn more_states_than_are_kept_are_compared_as_a_whole() {
         let (mut content, mut generations) = (Content::new(), Generations::default());
-        generations.note(&content.zone(), 0, None, at(0));
+        generations.note(&content.zone(), digest(0), None, at(0));
         generations.see(&apex(), Some(published(1, 0)), at(0)).expect("it is had");
         for index in 0..MAX_STATES + 10 {
             let patch = content.set(&format!("n{index}.example.com"), 1);
-            generations.note(&content.zone(), index as u128 + 1, Some(&patch), at(0));
+            generations.note(&content.zone(), digest(index as u128 + 1), Some(&patch), at(0));
         }
         let last = (MAX_STATES + 10) as u128;
         let adoption = generations.see(&apex(), Some(published(2, last)), at(0)).expect("it is had");

@@ -9,6 +9,7 @@ use std::{cmp::Ordering, sync::Arc};
 
 use mcdns_answer::{AuthoritativeZone, ZoneDifference, ZonePatch};
 use mcdns_engine::{Engine, Update};
+use mcdns_model::zone_serial::ZoneDigest;
 use mcdns_state::Published;
 
 use crate::{Apexes, Catalog};
@@ -69,16 +70,16 @@ impl Catalog {
         let from = zone.soa().clone();
         let to = zone.soa().clone();
         let unmoved = ZoneDifference { apex, from, to, removed: Vec::new(), added: Vec::new() };
-        self.record_difference(Arc::new(unmoved), zone, 0);
+        self.record_difference(Arc::new(unmoved), zone, ZoneDigest::default());
     }
 
     /// Continues with the differences from before the restart if the zone still has the content that they led to.
-    pub(crate) fn resume_history(&mut self, zone: &AuthoritativeZone, digest: Option<u128>) {
+    pub(crate) fn resume_history(&mut self, zone: &AuthoritativeZone, digest: Option<ZoneDigest>) {
         let Some(chain) = self.recovered.remove(zone.apex()) else { return };
         let Some(last) = chain.differences.last() else { return };
         let from = last.to.clone();
         let to = zone.soa().clone();
-        if digest != Some(chain.digest)
+        if !digest.is_some_and(|digest| digest.matches_saved(chain.digest))
             || !matches!(from.serial.partial_cmp(&to.serial), Some(Ordering::Less | Ordering::Equal))
         {
             // Secondaries may have different content under that serial.
@@ -94,18 +95,28 @@ impl Catalog {
         }
     }
 
-    pub(crate) fn record_difference(&self, difference: Arc<ZoneDifference>, zone: &AuthoritativeZone, digest: u128) {
+    pub(crate) fn record_difference(
+        &self,
+        difference: Arc<ZoneDifference>,
+        zone: &AuthoritativeZone,
+        digest: ZoneDigest,
+    ) {
         let transfers = self.store.transfers();
         let begins = transfers.last(zone.apex()).is_none();
         let is_useful = transfers.record(Arc::clone(&difference), zone);
         if is_useful && let Some(state) = &self.state {
-            state.record_difference(Published { difference, digest, begins });
+            state.record_difference(Published { difference, digest: digest.strong, begins });
         }
     }
 
     /// Records the change that leads to `zone`. Returns false if its content changed without a higher serial; that is
     /// recorded too, so that no incremental transfer starts from the ambiguous serial.
-    pub(crate) fn record_change(&self, difference: ZoneDifference, zone: &AuthoritativeZone, digest: u128) -> bool {
+    pub(crate) fn record_change(
+        &self,
+        difference: ZoneDifference,
+        zone: &AuthoritativeZone,
+        digest: ZoneDigest,
+    ) -> bool {
         if difference.from.serial < difference.to.serial {
             self.record_difference(Arc::new(difference), zone, digest);
         } else if !difference.is_empty() || difference.from != difference.to {

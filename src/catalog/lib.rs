@@ -36,13 +36,14 @@ use mcdns_answer::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, ServedView, Update, ZoneDigests};
-use mcdns_model::{Timestamp, view::definitions};
+use mcdns_model::{Timestamp, view::definitions, zone_serial::ZoneDigest};
 use mcdns_serve::SnapshotStore;
 use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use generations::Published;
+#[allow(deprecated, reason = "the released path")]
+pub use compat::Published;
 pub use master_zones::{Note, read_copy};
 pub use serials::unix_seconds;
 
@@ -146,9 +147,9 @@ impl Catalog {
 
     /// The digest of a zone. It covers the definitions of the views, so that a secondary sees a new serial when a
     /// changed definition moves it to another view.
-    fn digest(&self, engine: &Engine, apex: &OwnerName) -> Option<u128> {
+    fn digest(&self, engine: &Engine, apex: &OwnerName) -> Option<ZoneDigest> {
         let views = definitions(engine.views().iter().map(|view| &**view)).map(|line| u128::from(stable_hash(&line)));
-        Some(views.fold(self.digests.of(apex, engine.default_view().snapshot())?, u128::wrapping_add))
+        self.digests.both_of(apex, engine.default_view().snapshot(), views)
     }
 
     /// Assigns serials to an update, records its differences and serves it. With `lag` ([`Catalog::lags`]), whole

@@ -7,8 +7,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, ZoneDifference, assembly::ZoneContents};
 use mcdns_dns::OwnerName;
-use mcdns_engine::zone_digest;
-use mcdns_model::check::{Finding, FindingCode};
+use mcdns_engine::{both_zone_digests, zone_digest};
+use mcdns_model::{
+    check::{Finding, FindingCode},
+    zone_serial::ZoneDigest,
+};
 use mcdns_state::StateDirectory;
 
 use crate::{Catalog, log_ignored};
@@ -26,6 +29,7 @@ pub(crate) struct MasterZones {
 
 #[derive(Debug)]
 enum UnsavedZone {
+    /// With its weak digest, which older releases check when they read the copy.
     Served(Arc<AuthoritativeZone>, u128),
     Parsed(Box<ZoneContents>),
 }
@@ -48,7 +52,7 @@ impl Catalog {
     pub fn insert_zone(&mut self, zone: Arc<AuthoritativeZone>, file: &Arc<str>, note: Note) {
         let apex = zone.apex().clone();
         // Only the state directory needs a digest.
-        let digest = self.state.as_ref().map_or(0, |_| zone_digest(&zone));
+        let digest = self.state.as_ref().map(|_| both_zone_digests(&zone)).unwrap_or_default();
         self.master.findings.remove(&apex);
         if let Some(before) =
             self.master.whole.authoritative(&apex).cloned().or_else(|| self.resume_zone(&zone, digest))
@@ -63,7 +67,7 @@ impl Catalog {
                 .insert(apex.clone(), Finding::new(FindingCode::ZoneSerial, message).at(file, 0, 0).help(help));
         }
         if self.state.is_some() {
-            self.master.unsaved.insert(apex, (UnsavedZone::Served(zone.clone(), digest), note));
+            self.master.unsaved.insert(apex, (UnsavedZone::Served(zone.clone(), digest.weak), note));
         }
         self.master.whole.insert(zone);
     }
@@ -101,15 +105,15 @@ impl Catalog {
     }
 
     /// Resumes the IXFR history of a zone after a restart. Returns the zone as it was last served, if that differs.
-    fn resume_zone(&mut self, zone: &AuthoritativeZone, digest: u128) -> Option<Arc<AuthoritativeZone>> {
+    fn resume_zone(&mut self, zone: &AuthoritativeZone, digest: ZoneDigest) -> Option<Arc<AuthoritativeZone>> {
         let state = self.state.as_ref()?;
         let apex = zone.apex();
         let ends_here = self.recovered.get(apex).is_some_and(|chain| {
-            chain.digest == digest && chain.differences.last().is_some_and(|last| last.to == *zone.soa())
+            digest.matches_saved(chain.digest) && chain.differences.last().is_some_and(|last| last.to == *zone.soa())
         });
-        let outdated = state.zone_mark(apex).is_some_and(|mark| mark != (zone.soa().serial, digest));
+        let outdated = state.zone_mark(apex).is_some_and(|mark| mark != (zone.soa().serial, digest.weak));
         let before = if outdated && !ends_here { read_copy(state, apex) } else { None };
-        let (last, digest) = before.as_ref().map_or((zone, digest), |(zone, digest)| (&**zone, *digest));
+        let (last, digest) = before.as_ref().map_or((zone, digest), |(copy, _)| (&**copy, both_zone_digests(copy)));
         self.resume_history(last, Some(digest));
         before.map(|(zone, _)| zone)
     }

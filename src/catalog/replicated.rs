@@ -12,11 +12,11 @@ use std::{
 use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_engine::{Engine, Update};
-use mcdns_model::{ObjectKey, Observation, ResourceKind, Timestamp};
+use mcdns_model::{ObjectKey, Observation, ResourceKind, Timestamp, zone_serial::PublishedSerial};
 
 use crate::{
     Catalog,
-    generations::{Adoption, Generations, Published, ZoneViews},
+    generations::{Adoption, Generations, ZoneViews},
     read_note, unix_seconds,
 };
 
@@ -29,10 +29,10 @@ pub(crate) struct Replication {
     enabled: bool,
     generations: Generations,
     /// The generation last seen on each Domain.
-    seen: BTreeMap<String, Option<Published>>,
+    seen: BTreeMap<String, Option<PublishedSerial>>,
     /// The generations in the site's report, of Domains that exist or existed only at other sites.
-    reported: BTreeMap<String, Published>,
-    shown: BTreeMap<String, Published>,
+    reported: BTreeMap<String, PublishedSerial>,
+    shown: BTreeMap<String, PublishedSerial>,
     /// Domains that come from files. They cannot be annotated, so each replica numbers their zones itself.
     local: BTreeSet<Arc<str>>,
 }
@@ -61,7 +61,7 @@ impl Replication {
     }
 
     /// The newer of the generations on a Domain and in the report.
-    fn published(&self, domain: &str) -> Option<Published> {
+    fn published(&self, domain: &str) -> Option<PublishedSerial> {
         let both = self.seen.get(domain).into_iter().flatten().chain(self.reported.get(domain));
         both.copied().reduce(|one, other| if one.serial < other.serial { other } else { one })
     }
@@ -73,10 +73,11 @@ impl Replication {
 
 impl Catalog {
     /// Applies the generations that Domains are annotated with, by Domain name.
-    pub fn see_published(
+    #[doc(hidden)]
+    pub fn see_annotations(
         &mut self,
         engine: &mut Engine,
-        seen: Vec<(String, Option<Published>)>,
+        seen: Vec<(String, Option<PublishedSerial>)>,
         now: Timestamp,
     ) -> Result<(), PatchError> {
         if self.lags(engine) {
@@ -106,7 +107,7 @@ impl Catalog {
         &mut self,
         engine: &mut Engine,
         domain: &str,
-        published: Option<Published>,
+        published: Option<PublishedSerial>,
         now: Timestamp,
     ) -> Result<(), PatchError> {
         let Replication { seen, reported, .. } = &mut self.replication;
@@ -115,11 +116,12 @@ impl Catalog {
         // After a restart, `seen` has the saved generation even of a Domain that is not in the host.
         let key = ObjectKey::host(ResourceKind::Domain, &engine.facts().options().system_namespace, domain);
         let annotated = if engine.facts().is_remote_object(&key) { None } else { seen.get(domain).copied().flatten() };
-        self.see_published(engine, vec![(domain.to_owned(), annotated)], now)
+        self.see_annotations(engine, vec![(domain.to_owned(), annotated)], now)
     }
 
     /// Takes the annotations that the leader must now write, by Domain name.
-    pub fn take_due_serials(&mut self, engine: &Engine, now: Timestamp) -> Vec<(String, Published)> {
+    #[doc(hidden)]
+    pub fn take_due_annotations(&mut self, engine: &Engine, now: Timestamp) -> Vec<(String, PublishedSerial)> {
         let due = self.replication.generations.take_due(now, unix_seconds(now)).into_iter();
         due.filter_map(|(apex, published)| Some((engine.inspect().domain_of(&apex)?.to_string(), published))).collect()
     }
@@ -214,7 +216,7 @@ impl Catalog {
         }
     }
 
-    fn remember(&mut self, domain: &str, shown: Published) {
+    fn remember(&mut self, domain: &str, shown: PublishedSerial) {
         if self.replication.shown.insert(domain.to_owned(), shown) != Some(shown)
             && let Some(state) = &self.state
         {
@@ -230,16 +232,16 @@ impl Catalog {
         adoption: Adoption,
         patch: &mut Patch,
     ) -> Result<(), PatchError> {
-        let Adoption { views, difference, published } = adoption;
-        let zone = &views[0];
+        let Adoption { adopted, difference } = adoption;
+        let zone = &adopted.views[0];
         match difference {
             _ if !engine.views().is_empty() => self.end_history(zone),
-            Some(difference) => self.record_difference(difference, zone, published.digest),
-            None => self.resume_history(zone, Some(published.digest)),
+            Some(difference) => self.record_difference(difference, zone, adopted.digest),
+            None => self.resume_history(zone, Some(adopted.digest)),
         }
-        self.store.transfers().published().publish_views(zone.apex(), &views);
-        engine.set_serial(patch, zone.apex(), Soa { serial: published.serial, ..zone.soa().clone() })?;
-        self.remember(domain, published);
+        self.store.transfers().published().publish_views(zone.apex(), &adopted.views);
+        engine.set_serial(patch, zone.apex(), Soa { serial: adopted.serial, ..zone.soa().clone() })?;
+        self.remember(domain, adopted.published());
         Ok(())
     }
 }

@@ -43,9 +43,11 @@ impl Catalog {
         };
         let unix = unix_seconds(now);
         let new_zones = zones.iter().filter(is_new).filter_map(|apex| engine.default_view().snapshot().zone(apex));
-        let new_zones = new_zones
+        // The digests are collected first, because `serials_at_start` holds the lock that `digest_at_start` needs.
+        let new_zones: Vec<_> = new_zones
             .filter(|zone| follow(zone.soa().serial, unix).0 == unix)
-            .map(|zone| (zone.apex().clone(), self.digest(engine, zone.apex()).unwrap_or_default()));
+            .map(|zone| (zone.apex().clone(), self.digest_at_start(engine, zone.apex())))
+            .collect();
         self.serials.serials_at_start(new_zones, unix);
         for apex in zones.iter().cloned() {
             let changed = changed.contains(&apex);
@@ -61,13 +63,14 @@ impl Catalog {
                 || engine.default_view().snapshot().authoritative(&apex).is_some_and(|zone| zone.is_presigned());
             // The file or another replica may have given the zone a higher serial than the stored one.
             let raise = |serial| if serial <= soa.serial { self.serials.skip_past(&apex, soa.serial) } else { serial };
-            let digest = self.digest(engine, &apex).unwrap_or_default();
-            let start = || self.serials.serial_at_start(&apex, digest, follow(soa.serial, unix_seconds(now)).0);
+            let first = follow(soa.serial, unix);
+            let digest = self.digest_at_start(engine, &apex);
+            let start = || self.serials.serial_at_start(&apex, digest, first.0);
             let file_serial = if !is_behind || is_presigned() { file } else { None };
             let serial = match file_serial {
                 Some(serial) => Some(serial),
                 // If replicas agree on the zone's serial, it advances only when the leader writes it on the Domain.
-                None if self.is_replicated(engine, &apex) => new.then(|| follow(soa.serial, unix_seconds(now))),
+                None if self.is_replicated(engine, &apex) => new.then_some(first),
                 // The zone was removed and has returned, so its content is not the one of its last serial.
                 None if self.gone.remove(&apex) => Some(raise(self.serials.advance(&apex).unwrap_or_else(start))),
                 None if new => Some(raise(start())),
@@ -78,7 +81,7 @@ impl Catalog {
                 None => None,
             };
             if changed || new {
-                self.serials.note_digest(&apex, digest);
+                self.serials.note_digest(&apex, self.digest(engine, &apex).unwrap_or_default().strong);
             }
             if let Some(serial) = serial.filter(|serial| *serial != soa.serial) {
                 engine.set_serial(&mut update.patch, &apex, Soa { serial, ..soa })?;
@@ -86,6 +89,12 @@ impl Catalog {
             self.started.insert(apex);
         }
         Ok(())
+    }
+
+    /// The digest to compare with the one from the last shutdown. They are equal if the content is the same.
+    fn digest_at_start(&self, engine: &Engine, apex: &OwnerName) -> u128 {
+        let digest = self.digest(engine, apex).unwrap_or_default();
+        self.serials.digest(apex).filter(|saved| digest.matches_saved(*saved)).unwrap_or(digest.strong)
     }
 
     /// Findings about master files whose serial is not above the computed ones of their zone.

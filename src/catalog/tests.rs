@@ -1,7 +1,7 @@
 use mcdns_answer::{assembly, master};
 use mcdns_dns::Serial;
 use mcdns_engine::{Options, StaticZone, ZoneOptions};
-use mcdns_model::{Object, ObjectKey, Observation};
+use mcdns_model::{Object, ObjectKey, Observation, zone_serial::PublishedSerial};
 use mcdns_state::HistoryLimits;
 
 use super::*;
@@ -119,10 +119,7 @@ fn a_zone_of_a_master_file_that_gets_a_domain_counts_on_from_its_serial() {
     let apex: OwnerName = "example.com".parse().expect("a name");
     let serial = |server: &Server| server.engine.snapshot().zone(&apex).expect("a zone").soa().serial;
     assert_eq!(serial(&server), Serial(2_100_000_000));
-    let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
-    let fact = mcdns_model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
-    let object = Some(Arc::new(Object::new(mcdns_model::Resource::Domain(fact.into()))));
-    server.observe(&[Observation { key, object }]);
+    server.add_domain();
     for record in ["a 60 IN A 192.0.2.10", "b 60 IN A 192.0.2.11"] {
         let before = serial(&server);
         server.replace_options(options(2_100_000_000, &[record]));
@@ -173,4 +170,85 @@ fn a_serial_never_falls_when_a_master_file_loses_its_domain() {
         server.replace_options(options(2, &["a 60 TXT x"]));
         assert!(serial(&server) > before);
     }
+}
+
+/// The zone before and after the same change at two names, chosen so that its weak digest stays the same.
+fn colliding_versions() -> [Options; 2] {
+    let apex = OwnerName::parse("example.com").expect("a name");
+    let weak_digest = |options: &Options| {
+        let mut server = Server::new(options.clone());
+        server.observe(&[]);
+        server.catalog.digest(&server.engine, &apex).expect("a zone").weak
+    };
+    let versions = |index| {
+        [10, 11].map(|last| options(1, &[&format!("a 60 A 192.0.2.{last}"), &format!("n{index} 60 A 192.0.2.{last}")]))
+    };
+    (0..200).map(versions).find(|[old, new]| weak_digest(old) == weak_digest(new)).expect("a collision")
+}
+
+impl Server {
+    fn add_domain(&mut self) {
+        let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
+        let fact = mcdns_model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
+        let object = Some(Arc::new(Object::new(mcdns_model::Resource::Domain(fact.into()))));
+        self.observe(&[Observation { key, object }]);
+    }
+
+    fn serial(&self) -> u32 {
+        let apex = OwnerName::parse("example.com").expect("a name");
+        self.engine.snapshot().zone(&apex).expect("a zone").soa().serial.0
+    }
+
+    fn see(&mut self, annotations: &[(String, PublishedSerial)]) {
+        let seen = annotations.iter().map(|(domain, published)| (domain.clone(), Some(*published)));
+        self.catalog.see_annotations(&mut self.engine, seen.collect(), NOW).unwrap();
+    }
+}
+
+#[test]
+fn a_lagging_replica_takes_a_new_serial_only_with_the_new_records() {
+    let [old, new] = colliding_versions();
+    let [mut leader, mut follower] = [(); 2].map(|()| {
+        let mut server = Server { catalog: Catalog::new(Arc::default(), true), ..Server::new(old.clone()) };
+        server.add_domain();
+        server
+    });
+    let annotations = leader.catalog.take_due_annotations(&leader.engine, NOW);
+    leader.see(&annotations);
+    follower.see(&annotations);
+    let first = leader.serial();
+
+    leader.replace_options(new.clone());
+    let annotations = leader.catalog.take_due_annotations(&leader.engine, NOW.plus_seconds(1));
+    leader.see(&annotations);
+    follower.see(&annotations);
+    assert_eq!((leader.serial(), follower.serial()), (first + 1, first));
+
+    follower.replace_options(new);
+    assert_eq!(follower.serial(), first + 1);
+    assert_eq!(differences(&follower, first, first + 1)[0][1].len(), 2, "both names have a new address");
+}
+
+#[test]
+fn the_same_change_at_two_names_during_a_restart_raises_the_serial_and_ends_the_history() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let start = |options: &Options| {
+        let mut server = Server { engine: Engine::new(options.clone()), ..Server::open(&folder.path().join("state")) };
+        server.add_domain();
+        server
+    };
+    let stop = |mut server: Server| server.catalog.state.take().unwrap().shutdown().expect("written");
+    let [old, new] = colliding_versions();
+    let mut server = start(&options(1, &[]));
+    let first = server.serial();
+    server.replace_options(old.clone());
+    stop(server);
+
+    let server = start(&old);
+    assert_eq!((server.serial(), differences(&server, first, first + 1).len()), (first + 1, 1));
+    stop(server);
+
+    let server = start(&new);
+    assert_eq!(server.serial(), first + 2);
+    assert!(differences(&server, first + 1, first + 2).is_empty(), "secondaries need the whole zone");
 }

@@ -12,6 +12,7 @@ use futures::{FutureExt as _, future::BoxFuture};
 use kube::Client;
 use mcdns_api::{Condition, DnsEndpoint};
 use mcdns_config::Settings;
+use mcdns_dns::Serial;
 use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, RecordId, RecordKey, ResourceKind, Timestamp,
@@ -19,6 +20,7 @@ use mcdns_model::{
     compat::{Diagnostic, convert},
 };
 use mcdns_runtime::{Source, SourceEvent, internal};
+use serde_json::json;
 use tokio::sync::watch;
 
 use crate::{
@@ -152,7 +154,26 @@ impl TrafficObject {
     }
 }
 
+/// The published serial of a zone, for the annotation of its Domain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PublishedZone {
+    /// Namespace and name of the Domain.
+    pub domain: NamespacedName,
+    /// Serial of the zone's SOA.
+    pub serial: u32,
+    /// Digest of the zone's content, as text.
+    pub digest: String,
+}
+
 impl WriterHandle {
+    /// Sets the published serials of zones.
+    pub fn publish(&self, zones: Vec<PublishedZone>) {
+        self.annotate(zones.into_iter().map(|PublishedZone { domain, serial, digest }| {
+            let text = json!({"serial": serial, "digest": digest}).to_string();
+            (domain, writer::SerialAnnotation { serial: Serial(serial), text })
+        }));
+    }
+
     /// Queues these records, which may have changed or been deleted.
     pub fn touch(&self, keys: impl IntoIterator<Item = RecordKey>, urgency: Urgency) {
         self.queue_records(keys.into_iter().map(|key| RecordId::from(&key)), urgency);

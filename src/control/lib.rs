@@ -73,7 +73,7 @@ pub mod unjoin;
 pub mod writer;
 
 #[allow(deprecated, reason = "the released paths")]
-pub use compat::{Desired, dns_endpoint, record_objects, refused_record};
+pub use compat::{Desired, PublishedZone, dns_endpoint, record_objects, refused_record};
 pub use desired::{
     HostObject, RecordObjects, Warning, domain_conditions, host_objects, member_conditions, refuse_domain,
 };
@@ -81,4 +81,4 @@ pub use events::{EventCounts, Notice, Recorder, Regarding, recorder};
 pub use host::ApiError;
 pub use lease::{Leadership, LeaseHandle, LeaseOptions, Stage};
 pub use mcdns_api::FIELD_MANAGER as MANAGER;
-pub use writer::{PublishedZone, Urgency, WriterHandle, WriterOptions, WriterReport};
+pub use writer::{Urgency, WriterHandle, WriterOptions, WriterReport};

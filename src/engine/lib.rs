@@ -75,4 +75,4 @@ pub use traffic::{
     AppliedDrain, DrainCheckpoint, FailbackRole, RemainingAddress, SharedDrain, SiteContacts, Traffic, TrafficChanges,
     TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
 };
-pub use update::{Causes, NameChange, Update, ZoneDigests, zone_digest};
+pub use update::{Causes, NameChange, Update, ZoneDigests, both_zone_digests, zone_digest};

@@ -33,6 +33,7 @@ pub mod traffic;
 pub mod turns;
 pub mod units;
 pub mod view;
+pub mod zone_serial;
 
 pub use identity::{
     ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,

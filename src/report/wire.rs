@@ -34,6 +34,7 @@ use mcdns_model::{
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
     traffic::{Policy, RecordHealth, failback::FailbackReport},
     view::ViewNames,
+    zone_serial::HexDigest,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -132,6 +133,9 @@ struct WireShard {
     /// [`config::Verdicts::views`], by the index of the statement.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     views: BTreeMap<usize, BTreeMap<Arc<str>, Vec<RecordHealth>>>,
+    /// The strong digest of each [`config::Statement::Serial`], by the index of the statement.
+    #[serde(default, rename = "strongDigests", skip_serializing_if = "BTreeMap::is_empty")]
+    strong_digests: BTreeMap<usize, HexDigest>,
     /// The statements with a [`StatementKey::Failback`]. In `statements`, older releases would reject them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failbacks: Vec<(RecordId, Arc<FailbackReport>)>,
@@ -397,10 +401,14 @@ fn to_wire(shard: &ShardContents) -> WireShard {
         }
     }
     for (index, (_, statement)) in wire.statements.iter().enumerate() {
-        if let Statement::Config(config::Statement::Verdicts(verdicts)) = &**statement
-            && !verdicts.views.is_empty()
-        {
-            wire.views.insert(index, verdicts.views.clone());
+        match &**statement {
+            Statement::Config(config::Statement::Verdicts(verdicts)) if !verdicts.views.is_empty() => {
+                wire.views.insert(index, verdicts.views.clone());
+            }
+            Statement::Config(config::Statement::Serial(_, _, Some(digest))) => {
+                wire.strong_digests.insert(index, *digest);
+            }
+            _ => {}
         }
     }
     for (key, entry) in shard.entries.iter() {
@@ -420,6 +428,12 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
         let statement = wire.statements.get_mut(index).map(|(_, statement)| Arc::make_mut(statement));
         if let Some(Statement::Config(config::Statement::Verdicts(verdicts))) = statement {
             Arc::make_mut(verdicts).views = views;
+        }
+    }
+    for (index, digest) in std::mem::take(&mut wire.strong_digests) {
+        let statement = wire.statements.get_mut(index).map(|(_, statement)| Arc::make_mut(statement));
+        if let Some(Statement::Config(config::Statement::Serial(_, _, strong))) = statement {
+            *strong = Some(digest);
         }
     }
     let failbacks = wire.failbacks.drain(..);

@@ -7,9 +7,9 @@ use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
 use mcdns_engine::{TrafficChanges, Update};
-use mcdns_model::{RecordId, check::Diagnostic, site::StatementKey};
+use mcdns_model::{RecordId, check::Diagnostic, site::StatementKey, zone_serial::PublishedSerial};
 
-use crate::{Published, SourceId, State, problems::Problem};
+use crate::{SourceId, State, problems::Problem};
 
 /// The result of one step. Its changes are already served.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ pub struct Commit {
     /// Whether to do work whose cost grows with the number of records. True after changes, at most every two seconds.
     pub review: bool,
     /// The SOA serials and content digests that the leader must write to Domain annotations, by Domain name.
-    pub serials: Vec<(String, Published)>,
+    pub serials: Vec<(String, PublishedSerial)>,
     /// True if an internal error kept a change from being served.
     pub failed: bool,
     /// How long the step took. The event loop sets this.

@@ -55,7 +55,9 @@ pub use event_loop::Runtime;
 pub use handle::{Inbox, RuntimeHandle};
 
 pub use log::ChangeLog;
-pub use mcdns_catalog::{Note, Published};
+pub use mcdns_catalog::Note;
+#[allow(deprecated, reason = "the released path")]
+pub use mcdns_catalog::Published;
 pub use overlay::Overlay;
 pub use problem_log::log_findings;
 pub use publishers::{Publishers, policy_limitations};

@@ -19,10 +19,11 @@ use mcdns_model::{
     check::Diagnostic,
     report::Lists,
     traffic::{Probe, ProbeFlags, ProbeResult},
+    zone_serial::PublishedSerial,
 };
 use tokio::sync::{mpsc, watch};
 
-use crate::{Note, Published, gaps::Gap};
+use crate::{Note, gaps::Gap};
 
 /// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
 pub trait Source: Send {
@@ -84,7 +85,7 @@ pub enum Change {
     /// The compiled geolocation database, if there is one.
     Geoip(Option<Arc<GeoTable>>),
     /// The SOA serials and content digests in the annotations of Domains, by Domain name.
-    Serials(Vec<(String, Option<Published>)>),
+    Serials(Vec<(String, Option<PublishedSerial>)>),
     /// Zones to serve unchanged, each with its file name and the metadata to save with it in the state directory.
     Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
     /// Static records to copy to the state directory.

@@ -377,7 +377,7 @@ impl State {
                 (self.clients.geoip, self.clients.is_changed, self.clients.built_at) = (table, true, None);
                 self.note_countries();
             }
-            Change::Serials(seen) => report(self.catalog.see_published(&mut self.engine, seen, now), commit),
+            Change::Serials(seen) => report(self.catalog.see_annotations(&mut self.engine, seen, now), commit),
             Change::Zones(zones) => {
                 for (zone, file, note) in zones {
                     self.catalog.insert_zone(zone, &file, note);
@@ -476,7 +476,7 @@ impl State {
         }
         self.see_reported_serials(now, commit);
         if self.writes_serials() {
-            commit.serials = self.catalog.take_due_serials(&self.engine, now);
+            commit.serials = self.catalog.take_due_annotations(&self.engine, now);
         }
     }
 

@@ -204,6 +204,12 @@ impl Serials {
         self.inner().table.zones.get(apex).and_then(|zone| zone.current.or(zone.reserved))
     }
 
+    /// The digest of the zone at its current serial or, before it has one, at the last clean shutdown.
+    #[doc(hidden)]
+    pub fn digest(&self, apex: &OwnerName) -> Option<u128> {
+        self.inner().table.zones.get(apex)?.digest
+    }
+
     /// Raises the zone's serial to one more than `serial`, which was not allocated here, and returns the new serial.
     #[doc(hidden)]
     pub fn skip_past(&self, apex: &OwnerName, serial: Serial) -> Serial {

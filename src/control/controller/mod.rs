@@ -47,7 +47,7 @@ use crate::{
     notice::{EventContext, is_of_record},
     tokens,
     traffic::{self, TrafficObject},
-    writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
+    writer::{self, KeptEndpoints, SerialAnnotation, Urgency, WriterHandle, WriterOptions},
 };
 
 /// Events from the watches that concern the writer rather than the engine.
@@ -483,12 +483,12 @@ impl WriteTasks {
 
     /// Queues SOA serials for writing to Domains.
     fn write_serials(&self, commit: &Commit, state: &State) {
-        let zones = commit.serials.iter().map(|(domain, published)| PublishedZone {
-            domain: NamespacedName::new(&state.engine().facts().options().system_namespace, domain),
-            serial: published.serial.0,
-            digest: published.digest_text(),
-        });
-        self.writer.publish(zones.collect());
+        let namespace = &state.engine().facts().options().system_namespace;
+        self.writer.annotate(commit.serials.iter().map(|(domain, published)| {
+            let annotation =
+                SerialAnnotation { serial: published.serial, text: serde_json::json!(published).to_string() };
+            (NamespacedName::new(namespace, domain), annotation)
+        }));
     }
 }
 

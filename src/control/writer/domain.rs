@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
+    SerialAnnotation,
     cache::Effect,
     cluster::with_resolved,
     jobs::{ATTEMPTS, ApplyRequest, INSTALL_CRDS, JobResult, Shared, api_path},
@@ -161,8 +162,7 @@ async fn publish(shared: &Shared, domain: &NamespacedName, key: &StandingKey) ->
 /// The annotation to write; `None` if there is nothing to write, or if the existing serial is not older.
 fn desired(shared: &Shared, domain: &NamespacedName, key: &StandingKey) -> Option<String> {
     let mut state = shared.state();
-    let zone = state.zones.get(domain)?;
-    let (serial, text) = (Serial(zone.serial), json!({"serial": zone.serial, "digest": zone.digest}).to_string());
+    let SerialAnnotation { serial, text } = state.zones.get(domain)?.clone();
     let Some(stored) = state.cache.kept(key).published else { return Some(text) };
     if stored == text {
         return None;

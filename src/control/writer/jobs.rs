@@ -20,7 +20,7 @@ use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
 use super::{
-    PublishedZone, WriterOptions,
+    SerialAnnotation, WriterOptions,
     cache::{Effect, NextAction, ObjectCache},
     rate_limiter::{Pace, RateLimiter},
     report::Times,
@@ -65,7 +65,7 @@ pub(super) struct Shared {
 pub(super) struct State {
     pub(super) cache: ObjectCache,
     pub(super) clusters: HashMap<ClusterName, Cluster>,
-    pub(super) zones: HashMap<NamespacedName, PublishedZone>,
+    pub(super) zones: HashMap<NamespacedName, SerialAnnotation>,
     /// The members' conditions other than health, without timestamps.
     pub(super) members: HashMap<ClusterName, Vec<Condition>>,
     /// Records whose deletion the deletion guard has held at any time since this process started.

@@ -61,6 +61,7 @@ use std::{
 
 use kube::Client;
 use mcdns_api::{Condition, Standing, StandingChange, StandingKey, StandingKind};
+use mcdns_dns::Serial;
 use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
 use tokio::{
     sync::{Notify, watch},
@@ -72,8 +73,8 @@ pub use self::{
     report::{TIMES, Times, WriterReport},
     webhook::KeptEndpoints,
 };
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::spawn;
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::{PublishedZone, spawn};
 use crate::{
     Leadership, Notice, Recorder,
     desired::DesiredState,
@@ -132,15 +133,11 @@ pub enum Urgency {
     Status,
 }
 
-/// The published serial of a zone, for the annotation of its Domain.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PublishedZone {
-    /// Namespace and name of the Domain.
-    pub domain: NamespacedName,
-    /// Serial of the zone's SOA.
-    pub serial: u32,
-    /// Digest of the zone's content, as text.
-    pub digest: String,
+/// The annotation of a Domain that publishes the serial of its zone.
+#[derive(Debug, Clone)]
+pub(crate) struct SerialAnnotation {
+    pub(crate) serial: Serial,
+    pub(crate) text: String,
 }
 
 /// Passes work to the writer. Cheap to clone; no call ever blocks.
@@ -167,7 +164,7 @@ struct PendingWork {
     complete: Vec<StandingKind>,
     verdicts: HashMap<ClusterName, Option<Verdict>>,
     members: HashMap<ClusterName, Option<Vec<Condition>>>,
-    published: HashMap<NamespacedName, PublishedZone>,
+    published: HashMap<NamespacedName, SerialAnnotation>,
     domains: HashMap<NamespacedName, Option<Vec<Condition>>>,
     held: Vec<RecordId>,
     stop: bool,
@@ -247,9 +244,9 @@ impl WriterHandle {
         self.inbox.put(|pending| pending.domains.extend(changes));
     }
 
-    /// Sets the published serials of zones.
-    pub fn publish(&self, zones: Vec<PublishedZone>) {
-        self.inbox.put(|pending| pending.published.extend(zones.into_iter().map(|zone| (zone.domain.clone(), zone))));
+    /// Sets the serial annotations of Domains.
+    pub(crate) fn annotate(&self, domains: impl IntoIterator<Item = (NamespacedName, SerialAnnotation)>) {
+        self.inbox.put(|pending| pending.published.extend(domains));
     }
 
     /// Reports an Event about an object.

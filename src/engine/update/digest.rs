@@ -1,20 +1,25 @@
-//! Digests of zone content, which show whether a zone has changed across a restart.
+//! Digests of zone content, which show whether a zone has changed across a restart, or differs between replicas.
 //!
 //! Each *entry* (the RRsets of one name) is hashed by itself and the hashes are added up, so that a change costs one
-//! subtraction and one addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same
-//! in every build, and need not be cryptographic, because nobody gains anything by making two zones collide.
+//! subtraction and one addition, whatever the size of the zone. The hashes must be the same in every build. They need
+//! not be cryptographic, because nobody gains anything by making two zones collide.
+//!
+//! The weak digest adds up FNV-1a hashes. A change near the end of an entry moves such a hash by one of very few
+//! amounts, so two changes can cancel out. The strong digest passes each hash through `SipHash` first.
 
 use std::collections::BTreeMap;
 
 use mcdns_answer::{AuthoritativeZone, Entry, Levels, Snapshot};
 use mcdns_dns::{OwnerName, Serial, Soa};
+use mcdns_model::zone_serial::ZoneDigest;
+use siphasher::sip128::SipHasher13;
 
 use super::{NameChange, Update};
 
 /// Digests of all zones served, kept up to date by each [`Update`].
 #[derive(Debug, Clone, Default)]
 pub struct ZoneDigests {
-    entries: BTreeMap<OwnerName, u128>,
+    entries: BTreeMap<OwnerName, ZoneDigest>,
 }
 
 impl ZoneDigests {
@@ -28,9 +33,13 @@ impl ZoneDigests {
                 hash.0 | 1
             });
             for NameChange { apex, owner, before, after } in &part.changes {
-                let difference = entry_hash(owner, after.as_ref()).wrapping_sub(entry_hash(owner, before.as_ref()));
                 let sum = self.entries.entry(apex.clone()).or_default();
-                *sum = sum.wrapping_add(difference.wrapping_mul(factor));
+                if let Some(before) = before {
+                    add(sum, entry_hash(owner, before), factor.wrapping_neg());
+                }
+                if let Some(after) = after {
+                    add(sum, entry_hash(owner, after), factor);
+                }
             }
         }
         // The changes include the names of a removed zone, so its sum must be removed after they are applied.
@@ -41,16 +50,46 @@ impl ZoneDigests {
 
     /// Digest of everything in the zone but the serial; none if it is not in the snapshot.
     pub fn of(&self, apex: &OwnerName, snapshot: &Snapshot) -> Option<u128> {
+        self.both_of(apex, snapshot, []).map(|digest| digest.weak)
+    }
+
+    /// Like [`ZoneDigests::of`], with the strong digest too. Both also cover the `extra` hashes.
+    #[doc(hidden)]
+    pub fn both_of(
+        &self,
+        apex: &OwnerName,
+        snapshot: &Snapshot,
+        extra: impl IntoIterator<Item = u128>,
+    ) -> Option<ZoneDigest> {
         let zone = snapshot.zone(apex)?;
-        let entries = self.entries.get(apex).copied().unwrap_or_default();
-        Some(entries.wrapping_add(head_hash(zone.soa(), zone.levels())))
+        let mut sum = self.entries.get(apex).copied().unwrap_or_default();
+        for hash in extra.into_iter().chain([head_hash(zone.soa(), zone.levels())]) {
+            add(&mut sum, hash, 1);
+        }
+        Some(sum)
     }
 }
 
 /// Digest of everything in one zone but the serial. The cost grows with the number of names.
 pub fn zone_digest(zone: &AuthoritativeZone) -> u128 {
-    let entries = zone.entries().map(|(owner, entry)| entry_hash(&owner, Some(&entry)));
-    entries.fold(head_hash(zone.soa(), zone.levels()), u128::wrapping_add)
+    both_zone_digests(zone).weak
+}
+
+/// Like [`zone_digest`], with the strong digest too.
+pub fn both_zone_digests(zone: &AuthoritativeZone) -> ZoneDigest {
+    let mut sum = ZoneDigest::default();
+    add(&mut sum, head_hash(zone.soa(), zone.levels()), 1);
+    for (owner, entry) in zone.entries() {
+        add(&mut sum, entry_hash(&owner, &entry), 1);
+    }
+    sum
+}
+
+/// Adds a multiple of a hash to both sums.
+fn add(sum: &mut ZoneDigest, hash: u128, factor: u128) {
+    let mixed = SipHasher13::new().hash(&hash.to_be_bytes()).as_u128();
+    sum.weak = sum.weak.wrapping_add(hash.wrapping_mul(factor));
+    sum.strong = sum.strong.wrapping_add(mixed.wrapping_mul(factor));
 }
 
 /// Hashes what a zone has besides its entries: the SOA without its serial, and the levels.
@@ -63,8 +102,7 @@ fn head_hash(soa: &Soa, levels: &Levels) -> u128 {
     hash.0
 }
 
-fn entry_hash(owner: &OwnerName, entry: Option<&Entry>) -> u128 {
-    let Some(entry) = entry else { return 0 };
+fn entry_hash(owner: &OwnerName, entry: &Entry) -> u128 {
     let mut hash = Fnv::default();
     hash.add(owner.as_wire());
     hash.add(&entry.climb.map_or([0; 5], |ttl| {
@@ -115,12 +153,12 @@ mod tests {
         }
     }
 
-    fn digest(changes: &[NameChange]) -> u128 {
+    fn digest(changes: &[NameChange]) -> ZoneDigest {
         let mut digests = ZoneDigests::default();
         for one in changes {
             digests.record(&Update { changes: vec![one.clone()], ..Update::default() });
         }
-        digests.entries.values().fold(0, |sum, digest| sum.wrapping_add(*digest))
+        digests.entries.into_values().next().expect("one zone")
     }
 
     #[test]
@@ -133,6 +171,18 @@ mod tests {
         ]);
         assert_eq!(straight, detour);
         assert_ne!(straight, digest(&[change("a.test", None, Some(2)), change("b.test", None, Some(1))]));
+    }
+
+    #[test]
+    fn the_same_change_at_two_names_always_changes_the_strong_digest() {
+        let mut weak_collisions = 0;
+        for index in 0..200 {
+            let other = format!("n{index}.test");
+            let with = |octet| digest(&[change("a.test", None, Some(octet)), change(&other, None, Some(octet))]);
+            assert_ne!(with(1).strong, with(2).strong, "{other}");
+            weak_collisions += usize::from(with(1).weak == with(2).weak);
+        }
+        assert!(weak_collisions > 0, "the test must include changes that cancel out in the weak digest");
     }
 
     #[test]

@@ -14,7 +14,7 @@ use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind};
 pub(crate) use self::causes::{Event, cause};
 pub use self::{
     causes::Causes,
-    digest::{ZoneDigests, zone_digest},
+    digest::{ZoneDigests, both_zone_digests, zone_digest},
 };
 use crate::names::NameSet;
 

@@ -20,6 +20,7 @@ use crate::{
     WorkloadRef,
     stored::StoredObject,
     traffic::{ClientRules, HealthView, RecordHealth},
+    zone_serial::HexDigest,
 };
 
 /// The annotation that holds a [`Stamp`].
@@ -51,8 +52,9 @@ pub enum Statement {
     Object(Arc<ObjectStatement>),
     /// For [`Key::Releases`]: their checksums.
     Releases(BTreeSet<String>),
-    /// For [`Key::Serial`]: the serial, and the digest of its content in hexadecimal.
-    Serial(Serial, String),
+    /// For [`Key::Serial`]: the serial, the weak digest of its content in hexadecimal, and the strong digest. The
+    /// report stores the strong digest outside the statements, so that older releases ignore it.
+    Serial(Serial, String, #[serde(skip)] Option<HexDigest>),
     /// For [`Key::Verdicts`].
     Verdicts(Arc<Verdicts>),
 }

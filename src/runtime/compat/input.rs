@@ -221,7 +221,9 @@ macro_rules! convert_events {
                 Change::Options(value) => To::Options(value),
                 Change::ClientOptions(value) => To::ClientOptions(value),
                 Change::Geoip(value) => To::Geoip(value),
-                Change::Serials(value) => To::Serials(value),
+                Change::Serials(value) => {
+                    To::Serials(value.into_iter().map(|(domain, seen)| (domain, seen.map(Into::into))).collect())
+                }
                 Change::Zones(value) => To::Zones(value),
                 Change::Backup(first, second) => To::Backup(first, second),
                 Change::Holds(value) => To::Holds(value),

@@ -69,7 +69,7 @@ macro_rules! convert_commit {
                     statuses: convert(&commit.statuses),
                     new_findings: commit.new_findings.iter().map(|(source, new)| (*source, new.into())).collect(),
                     review: commit.review,
-                    serials: commit.serials.clone(),
+                    serials: commit.serials.iter().map(|(domain, due)| (domain.clone(), (*due).into())).collect(),
                     failed: commit.failed,
                     duration: commit.duration,
                     latency: commit.latency,

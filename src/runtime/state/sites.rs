@@ -15,10 +15,7 @@ use mcdns_model::{
 use mcdns_sites::{SiteEvent, Sites};
 
 use super::{Commit, State, report};
-use crate::{
-    Published,
-    site_rounds::{self, SitesAndEngine},
-};
+use crate::site_rounds::{self, SitesAndEngine};
 
 impl SitesAndEngine for State {
     fn sites_and_engine(&mut self) -> (&mut Sites, &Engine) {
@@ -126,8 +123,7 @@ impl State {
 
     /// Applies the SOA serials that the leader has written to this site's report.
     pub(super) fn see_reported_serials(&mut self, now: Timestamp, commit: &mut Commit) {
-        for (domain, generation) in self.sites.status.take_serials() {
-            let published = generation.map(|(serial, digest)| Published { serial, digest });
+        for (domain, published) in self.sites.status.take_serials() {
             report(self.catalog.see_reported(&mut self.engine, &domain, published, now), commit);
         }
     }
@@ -138,7 +134,7 @@ impl State {
         let writes = self.sites.roster.is_server() && self.role.leads && self.role.may_publish && !self.awaits_servers;
         let (status, engine) = (&mut self.sites.status, &self.engine);
         status.review(engine, &commit.traffic.policies, writes);
-        commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, due.serial, due.digest));
+        commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, *due));
         self.sites.failbacks.review(engine, &commit.traffic.failbacks);
         commit.statements.extend(self.sites.take_changed());
     }

@@ -10,12 +10,12 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_dns::Serial;
 use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
     site::config::{Key, Statement, Verdicts},
     traffic::{PolicyStatus, RecordHealth},
+    zone_serial::PublishedSerial,
 };
 
 /// The serials and verdicts that a site's leader shares with its own replicas.
@@ -29,25 +29,25 @@ pub struct ReportedStatus {
     /// Changes that the engine has not received yet.
     new_verdicts: BTreeMap<NamespacedName, Option<PolicyStatus>>,
     /// Changes that the catalog, which assigns serials to the served zones, has not received yet.
-    new_serials: BTreeMap<Arc<str>, Option<(Serial, u128)>>,
+    new_serials: BTreeMap<Arc<str>, Option<PublishedSerial>>,
 }
 
 impl ReportedStatus {
-    /// Returns the serials, each with the digest of its zone's content, that have changed in the report since the last
-    /// call, by Domain name.
-    pub fn take_serials(&mut self) -> BTreeMap<Arc<str>, Option<(Serial, u128)>> {
+    /// Returns the serials that have changed in the report since the last call, by Domain name.
+    pub fn take_serials(&mut self) -> BTreeMap<Arc<str>, Option<PublishedSerial>> {
         take(&mut self.new_serials)
     }
 
     /// Adds a new serial to the report. Returns false if the Domain is in the host, and must be annotated instead.
-    pub fn publish_serial(&mut self, engine: &Engine, domain: &str, serial: Serial, digest: u128) -> bool {
+    pub fn publish_serial(&mut self, engine: &Engine, domain: &str, published: PublishedSerial) -> bool {
+        let PublishedSerial { serial, digest, strong_digest } = published;
         let key = Key::Serial(domain.into());
         let is_remote = engine.facts().is_remote_object(&domain_key(engine, domain));
         // A pending report already assigns this serial to earlier content, and a serial must not be reused.
-        if matches!(self.current().get(&key), Some(Statement::Serial(desired, _)) if serial <= *desired) {
+        if matches!(self.current().get(&key), Some(Statement::Serial(desired, ..)) if serial <= *desired) {
             return true;
         }
-        self.set_desired(key, is_remote.then(|| Statement::Serial(serial, format!("{digest:032x}"))));
+        self.set_desired(key, is_remote.then(|| Statement::Serial(serial, digest.to_string(), strong_digest)));
         is_remote
     }
 
@@ -97,12 +97,13 @@ impl ReportedStatus {
     /// Records a changed statement in this site's report.
     pub(crate) fn receive(&mut self, key: &Key, statement: Option<&Statement>) {
         match (key, statement) {
-            (Key::Serial(domain), Some(Statement::Serial(serial, digest))) => {
+            (Key::Serial(domain), Some(Statement::Serial(serial, digest, strong_digest))) => {
                 // A damaged digest matches no content, so the leader assigns the next serial.
-                let digest = u128::from_str_radix(digest, 16).unwrap_or_default();
-                self.new_serials.insert(domain.clone(), Some((*serial, digest)));
+                let digest = digest.parse().unwrap_or_default();
+                let published = PublishedSerial { serial: *serial, digest, strong_digest: *strong_digest };
+                self.new_serials.insert(domain.clone(), Some(published));
                 // This may be the last write of the previous leader.
-                if matches!(self.current().get(key), Some(Statement::Serial(desired, _)) if desired < serial) {
+                if matches!(self.current().get(key), Some(Statement::Serial(desired, ..)) if desired < serial) {
                     self.set_desired(key.clone(), statement.cloned());
                 }
             }

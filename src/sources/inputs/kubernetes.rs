@@ -12,9 +12,10 @@ use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, ResourceKind,
     check::{Cause, Diagnostic},
+    zone_serial::PublishedSerial,
 };
 use mcdns_runtime::{
-    InitialSync, Published, SourceId, changed,
+    InitialSync, SourceId, changed,
     internal::{Change, Gap, Source, SourceEvent, SourceStatus},
     receive,
 };
@@ -216,7 +217,7 @@ impl KubernetesSource {
     }
 
     /// Returns the zone serials from the changed `mcdns.io/published` annotations, by Domain name.
-    fn serials(&self, batch: &KubernetesBatch) -> Vec<(String, Option<Published>)> {
+    fn serials(&self, batch: &KubernetesBatch) -> Vec<(String, Option<PublishedSerial>)> {
         let changes = batch.standings.iter();
         changes
             .filter(|change| {
@@ -285,7 +286,7 @@ impl Source for KubernetesSource {
 }
 
 /// Serial and digest from the annotation of a Domain.
-fn read_published(domain: &str, text: &str) -> Option<Published> {
+fn read_published(domain: &str, text: &str) -> Option<PublishedSerial> {
     serde_json::from_str(text)
         .inspect_err(|error| {
             tracing::warn!(domain, %error, "the published serial of a Domain cannot be parsed and is replaced");

@@ -4,8 +4,7 @@
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
 use mcdns_dns::Serial;
-use mcdns_model::{ObjectKey, RESTORE_LABEL, RecordId};
-use mcdns_runtime::Published;
+use mcdns_model::{ObjectKey, RESTORE_LABEL, RecordId, zone_serial::PublishedSerial};
 use serde_json::Value;
 
 /// Kinds that own the DNSEndpoints made by mcdns.
@@ -49,13 +48,15 @@ fn after_restore(published: &str, metadata: &Value) -> Option<String> {
     metadata["labels"].get(RESTORE_LABEL)?;
     let created: jiff::Timestamp = metadata["creationTimestamp"].as_str()?.parse().ok()?;
     let serial = Serial(u32::try_from(created.as_second().rem_euclid(1 << 32)).ok()?);
-    let published = serde_json::from_str::<Published>(published).ok().filter(|published| published.serial < serial)?;
-    serde_json::to_string(&Published { serial, ..published }).ok()
+    let published =
+        serde_json::from_str::<PublishedSerial>(published).ok().filter(|published| published.serial < serial)?;
+    serde_json::to_string(&PublishedSerial { serial, ..published }).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use mcdns_api::standing::digest;
+    use mcdns_model::zone_serial::ZoneDigest;
     use serde_json::json;
 
     use super::*;
@@ -89,13 +90,13 @@ mod tests {
     #[test]
     fn the_serial_of_a_restored_domain_is_at_least_the_time_of_the_restore() {
         for (label, written, expected) in [(RESTORE_LABEL, 5, 60), (RESTORE_LABEL, 61, 61), ("other", 5, 5)] {
-            let annotation = json!({"serial": written, "digest": "a"}).to_string();
+            let annotation = json!({"serial": written, "digest": "a", "strongDigest": "b"}).to_string();
             let metadata = json!({"creationTimestamp": "1970-01-01T00:01:00Z", "labels": {label: "nightly"},
                 "annotations": {"mcdns.io/published": annotation}});
             let text = json!({"metadata": metadata}).to_string();
             let published = read(&text, StandingKind::DomainAnnotations).and_then(|(one, _)| one.kept.published);
-            let published: Published = serde_json::from_str(&published.expect("an annotation")).expect("valid");
-            assert_eq!(published, Published { serial: Serial(expected), digest: 10 });
+            let published: PublishedSerial = serde_json::from_str(&published.expect("an annotation")).expect("valid");
+            assert_eq!(published, PublishedSerial::new(Serial(expected), ZoneDigest { weak: 10, strong: 11 }));
         }
     }
 

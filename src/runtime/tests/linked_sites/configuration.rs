@@ -3,7 +3,10 @@
 use mcdns_dns::Serial;
 use mcdns_model::{
     NamespacedName, ResourceKind,
-    site::{SiteHeader, StatementKey, config::Key},
+    site::{
+        SiteHeader, Statement, StatementKey,
+        config::{self, Key},
+    },
     traffic::AddressVerdict,
 };
 use mcdns_report::{COPY_NAME, Reader};
@@ -68,13 +71,19 @@ fn replicas_share_the_serial_of_a_domain_at_another_site() {
         assert_eq!(sites.serial(), second);
     }
     sites.check_agreement();
+    let key = StatementKey::Config(Key::Serial("galactic".into()));
+    let reported = sites.state(TOKYO).sites().statement(&key);
+    assert!(
+        matches!(reported.as_deref(), Some(Statement::Config(config::Statement::Serial(_, _, Some(_))))),
+        "{reported:?}"
+    );
 
     // Once Tokyo has its own copy of the Domain, the serial keeps rising, and is stored in the annotation instead of
     // the site report.
     let domain = sites.world.hosts[OHIO].objects[&domain_key()].resource.clone();
     sites.world.put(TOKYO, domain_key(), domain);
     sites.run(&[Step::Move(PARIS), Step::Wait(10)]);
-    let statement = sites.state(TOKYO).sites().statement(&StatementKey::Config(Key::Serial("galactic".into())));
+    let statement = sites.state(TOKYO).sites().statement(&key);
     assert!(sites.serial() > second);
     assert_eq!(statement, None);
 }
