@@ -5,16 +5,19 @@ pub(crate) use mcdns_answer::ViewState;
 pub(crate) use mcdns_answer::clients::Position;
 pub(crate) use mcdns_control::sites::Server;
 pub(crate) use mcdns_engine::{
-    AppliedDrain, ClusterState, DrainReport, Facts, GuardReader, Inspector, OwnReading, PolicyReport, Remote,
-    RemoteEntry, ServedView, SharedDrain, Simulation, Traffic, TrafficChanges, Update,
+    AppliedDrain, ClusterState, DrainReport, Facts, FailbackRole, GuardReader, Inspector, OwnReading, PolicyReport,
+    Remote, RemoteEntry, ServedView, SharedDrain, Simulation, SiteContacts, Traffic, TrafficChanges, Update,
+    WorkloadState,
 };
 pub(crate) use mcdns_model::check::Diagnostic;
 pub(crate) use mcdns_model::check::checklist::{Check, ScopeVerdicts, Verdict};
 pub(crate) use mcdns_model::report::{Entry, ListId, ListState, SiteReport, Substitution, UnknownList};
 pub(crate) use mcdns_model::site::{CopyMode, SiteRole};
 pub(crate) use mcdns_model::steering::Terms;
-pub(crate) use mcdns_model::traffic::{DrainFacts, HealthView, Policy, PolicyStatus, Probe};
+pub(crate) use mcdns_model::traffic::failback::FailbackReport;
+pub(crate) use mcdns_model::traffic::{CheckPolicy, DrainFacts, Exclusion, HealthView, Policy, PolicyStatus, Probe};
 pub(crate) use mcdns_model::view::View;
+pub(crate) use mcdns_model::zone_serial::PublishedSerial;
 pub(crate) use mcdns_model::{
     ClusterFact, ClusterSelection, EndpointEntry, EndpointId, InventoryReport, Object, ObjectKey, ObjectRef,
     Observation, Readiness, RecordId, Resource, ResourceKind,
