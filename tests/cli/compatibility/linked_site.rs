@@ -24,6 +24,11 @@ pub(super) fn assert_state_suffices(release: &str, serial: u32) {
 
 /// Starts from the objects of the host, without a state directory.
 pub(super) fn assert_objects_suffice(release: &str) {
+    assert_objects_suffice_and(release, |_, _| {});
+}
+
+/// Like [`assert_objects_suffice`], and then runs further checks on the replica and its host.
+pub(super) fn assert_objects_suffice_and(release: &str, check: fn(&Program, &ApiServer)) {
     let (fixture, host, _runtime) = site(release);
     fs::remove_dir_all(fixture.directory.join("state")).expect("a directory");
     host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
@@ -58,6 +63,7 @@ pub(super) fn assert_objects_suffice(release: &str) {
     until(&program, "it continues the report", || sequence() > saved_sequence);
     fixture.assert_answers(&program);
     assert_eq!(stamps(), saved_stamps);
+    check(&program, &host);
 }
 
 /// The fixture with a kubeconfig for an empty host, which answers until the runtime is dropped.
@@ -73,6 +79,7 @@ pub(super) fn site(release: &str) -> (SavedRelease, ApiServer, Runtime) {
 }
 
 /// Waits longer than other tests, because the replica itself waits 12 s for the silent sites and 15 s for its member.
+/// With a manual failback, it waits 30 s for the sites.
 #[track_caller]
 fn until(program: &Program, what: &str, holds: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_mins(2);

@@ -1,8 +1,5 @@
 //! Checks the saved linked site of release 660c9e76.
 
-use std::collections::BTreeSet;
-
-use mcdns_model::{ObjectKey, ResourceKind, stored::StoredObject};
 use support::api_server::Fault;
 
 use super::{
@@ -40,19 +37,7 @@ fn replaced_and_idle_load_balancers_stay_in_use() {
     assert_answers(&fixture.start(), KEPT_ANSWERS);
 }
 
-/// The stamp of a policy has a hash of its stored form, which linked sites of different releases compare.
 #[test]
 fn policies_keep_their_stored_form() {
-    let checkpoint = SavedRelease::new(RELEASE).read("state/observations.checkpoint");
-    let saved_objects = checkpoint.lines().filter_map(|line| line.split_once(r#" {"object":"#)?.1.strip_suffix('}'));
-    let mut policies = BTreeSet::new();
-    for saved in saved_objects {
-        let (key, stored): (ObjectKey, StoredObject) = serde_json::from_str(saved).expect("a stored object");
-        if key.kind == ResourceKind::TrafficPolicy {
-            let stored_again = StoredObject::from(&*stored.open(&key));
-            assert_eq!(serde_json::to_string(&(&key, stored_again)).expect("JSON"), saved);
-            policies.insert(key);
-        }
-    }
-    assert_eq!(policies.len(), 9);
+    SavedRelease::new(RELEASE).assert_policies_keep_their_stored_form(9);
 }

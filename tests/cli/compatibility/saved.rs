@@ -1,7 +1,8 @@
 //! What a release wrote, with the responses that it gave.
 
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use mcdns_model::{ObjectKey, ResourceKind, stored::StoredObject};
 use serde_json::Value;
 
 use super::assert_answers;
@@ -55,6 +56,23 @@ impl SavedRelease {
             assert!(!findings.contains("stored state"), "{findings}");
             program.stop().expect_code(0);
         }
+    }
+
+    /// The stamp of a policy has a hash of its stored form, which linked sites of different releases compare.
+    pub(super) fn assert_policies_keep_their_stored_form(&self, count: usize) {
+        let checkpoint = self.read("state/observations.checkpoint");
+        let saved_objects =
+            checkpoint.lines().filter_map(|line| line.split_once(r#" {"object":"#)?.1.strip_suffix('}'));
+        let mut policies = BTreeSet::new();
+        for saved in saved_objects {
+            let (key, stored): (ObjectKey, StoredObject) = serde_json::from_str(saved).expect("a stored object");
+            if key.kind == ResourceKind::TrafficPolicy {
+                let stored_again = StoredObject::from(&*stored.open(&key));
+                assert_eq!(serde_json::to_string(&(&key, stored_again)).expect("JSON"), saved);
+                policies.insert(key);
+            }
+        }
+        assert_eq!(policies.len(), count);
     }
 }
 

@@ -1,0 +1,120 @@
+//! Checks the saved linked site of release 59efd2d3.
+
+use data_encoding::BASE64;
+use mcdns_engine::{Memory, SharedHolds, TrafficMemory};
+use mcdns_model::{report::Entry, site::SiteHeader};
+use mcdns_report::{Objects, Reader, gzip};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use support::api_server::Fault;
+
+use super::{
+    linked_site::{assert_objects_suffice_and, assert_state_suffices, site},
+    saved::{SavedRelease, assert_contains},
+};
+
+const RELEASE: &str = "59efd2d3";
+/// A server keeps this serial only if it computes the saved digests, including the strong one.
+const SERIAL: u32 = 1_798_927_417;
+const PINNED: &str = "pinned.shop.galactic.svc.example.com";
+const PIN_ID: &str = "e287f2";
+
+#[test]
+fn the_state_alone_gives_the_same_answers() {
+    assert_state_suffices(RELEASE, SERIAL);
+}
+
+#[test]
+fn a_replica_without_state_continues_from_the_objects() {
+    assert_objects_suffice_and(RELEASE, |program, host| {
+        assert_eq!(program.serial("example.com"), SERIAL);
+
+        // The saved ID still ends the pin.
+        let mut policy = host.object("trafficpolicies", "shop", "pinned").expect("a policy");
+        policy["spec"]["failover"]["resume"] = json!(PIN_ID);
+        policy["metadata"]["generation"] = json!(2);
+        host.put(policy);
+        program.until_data(&format!("{PINNED} A"), &["192.0.2.11"]);
+    });
+}
+
+#[test]
+fn the_timeline_and_the_id_of_the_pin_are_restored() {
+    let (fixture, host, _runtime) = site(RELEASE);
+    host.fail("/", Fault::Status(401));
+    let program = fixture.start();
+
+    let timeline = program.api("GET timeline");
+    assert_eq!(timeline["completeSince"], 1_798_927_408_434_u64);
+    let entries = timeline["items"].as_array().expect("entries");
+    let saved_entries: Vec<Value> = serde_json::from_str(&fixture.read("timeline.json")).expect("a JSON array");
+    for saved in &saved_entries {
+        let restored = entries.iter().find(|entry| entry["id"] == saved["id"]).unwrap_or(&Value::Null);
+        assert_contains(restored, saved, "timeline");
+    }
+
+    let explanation = program.api(&format!("GET explain?name={PINNED}")).to_string();
+    assert!(explanation.contains(PIN_ID), "{explanation}");
+}
+
+#[test]
+fn policies_keep_their_stored_form() {
+    SavedRelease::new(RELEASE).assert_policies_keep_their_stored_form(5);
+}
+
+/// The answers do not show a former holder, which expires after an hour, or an ended pin.
+#[test]
+fn former_holders_and_ended_pins_are_read_from_the_state() {
+    let fixture = SavedRelease::new(RELEASE);
+    let lines = fixture.read("state/observations.checkpoint") + &fixture.read("state/observations.journal");
+    let last_note = |key: &str| -> Value {
+        let start = format!(r#" {{"note":["{key}","#);
+        let text = lines.lines().rev().find_map(|line| line.split_once(start.as_str())?.1.strip_suffix("]}"));
+        serde_json::from_str(text.expect(key)).expect("JSON")
+    };
+    assert_reads_fields::<Memory>(&last_note("engine"), &["former_holders", "mixed_hosts"]);
+    assert_reads_fields::<TrafficMemory>(&last_note("traffic"), &["pins", "views"]);
+}
+
+#[test]
+fn former_holders_are_read_from_the_objects() {
+    let objects: Vec<Value> =
+        serde_json::from_str(&SavedRelease::new(RELEASE).read("host.json")).expect("a JSON array");
+    let unpack = |name: &str, pointer: &str| -> Value {
+        let object = objects.iter().find(|object| object["metadata"]["name"] == name).expect(name);
+        let data = object.pointer(pointer).and_then(Value::as_str).expect(pointer);
+        gzip::decode(&BASE64.decode(data.as_bytes()).expect("Base64"), 1 << 20).expect("compressed JSON")
+    };
+    let holds = unpack("mcdns-holds", "/binaryData/holds.v1.json.gz");
+    assert_reads_fields::<SharedHolds>(&holds, &["formerHolders", "mixedHosts"]);
+    let index = unpack("report", "/spec/data");
+    assert_reads_fields::<SiteHeader>(&index["site"], &["formerHolders", "mixedHosts", "policySchema", "reportFormat"]);
+}
+
+#[test]
+fn a_compact_report_gives_each_name_all_addresses() {
+    let objects: Objects =
+        serde_json::from_str(&SavedRelease::new(RELEASE).read("compact-report.json")).expect("a report");
+    assert_eq!(objects["mcdns.0a"].format, 2);
+    let report = Reader::new("mcdns").read(&objects).expect("a usable report").expect("a version").report;
+    let large = report.shards[0].iter().find_map(|(key, entry)| match &**entry {
+        Entry::Exporter(exporter) if &*key.name == "large" => Some(exporter),
+        _ => None,
+    });
+    let exports = &large.expect("the large Service").exports;
+    assert_eq!(exports.len(), 1001, "the service name and its hosts");
+    for (_, export) in exports {
+        assert_eq!(export.addresses.len(), 400);
+        assert_eq!(export.addresses[0].ip.as_deref(), Some("2001:db8:1111:1111:1111:1111:1111:1000"));
+    }
+}
+
+/// Checks that these fields lose nothing when `saved` is decoded as a `T` and encoded again.
+#[track_caller]
+fn assert_reads_fields<T: DeserializeOwned + Serialize>(saved: &Value, fields: &[&str]) {
+    let decoded: T = serde_json::from_value(saved.clone()).expect("a readable value");
+    let encoded = serde_json::to_value(decoded).expect("JSON");
+    for &field in fields {
+        assert_contains(&encoded[field], saved.get(field).expect(field), field);
+    }
+}
