@@ -3,6 +3,7 @@
 use std::{
     fs,
     net::{Ipv4Addr, SocketAddr, UdpSocket},
+    path::Path,
     time::Duration,
 };
 
@@ -16,11 +17,12 @@ use e2e::{
     sites::{Site, Sites},
     until_equal, wait_for,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::site_proofs::monitor::Monitor;
 
 const APEX: &str = "example.com";
+const DATABASE: &str = "db.shop.galactic.svc.example.com";
 
 #[test]
 fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
@@ -69,50 +71,96 @@ fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
 }
 
 #[test]
-fn a_manual_failback_survives_an_older_site_and_a_rollback() {
+fn a_pin_survives_an_upgrade_and_a_rollback() {
     let (old, new) = (programs::other_version(), programs::mcdns());
-    let values = |join| json!({"site": {"join": join}});
-    let mut sites = Sites::install_program(&new, &[("ohio", values(false)), ("tokyo", values(true))]);
-    sites.link();
-    let replace = |site: &mut Site, program| {
-        site.mcdns.stop();
-        site.mcdns.replace(program);
-        site.mcdns.until_ready();
-    };
-    replace(&mut sites["ohio"], &old);
-    let name = format!("db.shop.galactic.svc.{APEX}");
-    let [primary, standby] = ["ohio", "tokyo"].map(|site| sites[site].address(1));
-    let apply = |sites: &Sites, site: &str, ttl: u32| {
-        let failover = json!({"tiers": [{"clusters": ["ohio"]}, {"clusters": ["tokyo"]}], "failback": "Manual"});
-        let spec = json!({"targetRefs": [{"kind": "Service", "name": "db"}], "ttl": ttl, "failover": failover});
-        sites[site].api().apply(kinds::TRAFFIC_POLICY, &traffic_policy("shop/db", &spec));
-        for site in sites.servers() {
-            until_equal("the TTL is served", &Ok(Some(ttl)), || site.mcdns.ask(&name).map(|answer| answer.ttl));
-        }
-    };
-    let status =
-        |sites: &Sites| sites["tokyo"].api().read(kinds::TRAFFIC_POLICY, "shop/db").expect("a policy")["status"].take();
-    sites["ohio"].deploy("shop/db", &primary);
-    sites["tokyo"].deploy("shop/db", &standby);
-    apply(&sites, "tokyo", 5);
-    // The newest copy now comes from the site that does not know the field.
-    apply(&sites, "ohio", 6);
-    until_equal("the policy is degraded", &true, || status(&sites)["conditions"].to_string().contains("SiteOutdated"));
+    let (mut sites, [primary, standby]) = install_database(&old);
+    apply_manual_failback(&sites, "tokyo", 5);
+    pin_to_standby(&sites, &primary);
+    let id = policy_status(&sites)["pins"][0]["id"].clone();
 
-    sites["ohio"].api().delete(kinds::SERVICE, "shop/db");
-    until_equal("the pin", &json!("Active"), || status(&sites)["pins"][0]["state"].clone());
-    sites["ohio"].deploy("shop/db", &primary);
-    sites["ohio"].mcdns.until_data(&name, &[&primary]);
-    until_equal("the primary is back", &json!(["ohio"]), || status(&sites)["pins"][0]["nextPools"].clone());
-    assert_eq!(sites["tokyo"].mcdns.ask(&name).map(|answer| answer.data), Ok(vec![standby]));
+    for (ttl, (site, program)) in (6..).zip([("ohio", &new), ("tokyo", &new), ("ohio", &old)]) {
+        replace(&mut sites[site], program);
+        apply_manual_failback(&sites, site, ttl);
+        for site in sites.servers() {
+            assert_eq!(site.mcdns.ask(DATABASE).map(|answer| answer.data), Ok(vec![standby.clone()]), "{}", site.name);
+        }
+        assert_eq!(policy_status(&sites)["pins"][0]["id"], id);
+    }
+
+    // One command ends the pin in both versions.
+    wait_for("the failback is accepted", || sites.try_run("failback db -n shop --context tokyo"));
+    for site in sites.servers() {
+        site.mcdns.until_data(DATABASE, &[&primary]);
+    }
+}
+
+#[test]
+fn a_manual_failback_survives_an_older_site_and_a_rollback() {
+    let old = programs::other_version();
+    let (mut sites, [primary, standby]) = install_database(&programs::mcdns());
+    replace(&mut sites["ohio"], &old);
+    apply_manual_failback(&sites, "tokyo", 5);
+    // The newest copy now comes from the site that does not know the field.
+    apply_manual_failback(&sites, "ohio", 6);
+    until_equal("the policy is degraded", &true, || {
+        policy_status(&sites)["conditions"].to_string().contains("SiteOutdated")
+    });
+
+    pin_to_standby(&sites, &primary);
+    sites["ohio"].mcdns.until_data(DATABASE, &[&primary]);
+    assert_eq!(sites["tokyo"].mcdns.ask(DATABASE).map(|answer| answer.data), Ok(vec![standby]));
 
     // The older release opens a state directory, a status and a report that have a pin.
     sites["tokyo"].mcdns.until_persisted();
     replace(&mut sites["tokyo"], &old);
-    sites["tokyo"].mcdns.until_data(&name, &[&primary]);
+    sites["tokyo"].mcdns.until_data(DATABASE, &[&primary]);
     let (_, findings) = sites["tokyo"].mcdns.page("/api/v1/findings").expect("findings");
     assert!(!findings.contains("state-directory"), "{findings}");
-    apply(&sites, "tokyo", 7);
+    apply_manual_failback(&sites, "tokyo", 7);
+}
+
+/// Links two sites that both run `shop/db`. Also returns the addresses of the primary in Ohio and the standby in Tokyo.
+fn install_database(program: &Path) -> (Sites, [String; 2]) {
+    // A slow restart must not withdraw the site's cluster.
+    let settings = json!({"sources": {"kubernetes": {"health": {"grace": "1h"}}}});
+    let values = |join| json!({"site": {"join": join}, "settings": settings});
+    let mut sites = Sites::install_program(program, &[("ohio", values(false)), ("tokyo", values(true))]);
+    sites.link();
+    for site in sites.servers() {
+        site.deploy("shop/db", &site.address(1));
+    }
+    let addresses = ["ohio", "tokyo"].map(|site| sites[site].address(1));
+    (sites, addresses)
+}
+
+/// Restarts a site's replica with another binary and the same state directory.
+fn replace(site: &mut Site, program: &Path) {
+    site.mcdns.stop();
+    site.mcdns.replace(program);
+    site.mcdns.until_ready();
+}
+
+/// Applies the policy of `shop/db` at one site, and waits until all sites serve its TTL.
+fn apply_manual_failback(sites: &Sites, site: &str, ttl: u32) {
+    let failover = json!({"tiers": [{"clusters": ["ohio"]}, {"clusters": ["tokyo"]}], "failback": "Manual"});
+    let spec = json!({"targetRefs": [{"kind": "Service", "name": "db"}], "ttl": ttl, "failover": failover});
+    sites[site].api().apply(kinds::TRAFFIC_POLICY, &traffic_policy("shop/db", &spec));
+    for site in sites.servers() {
+        until_equal("the TTL is served", &Ok(Some(ttl)), || site.mcdns.ask(DATABASE).map(|answer| answer.ttl));
+    }
+}
+
+/// Removes the primary until Tokyo has pinned the workload, and then restores it.
+fn pin_to_standby(sites: &Sites, primary: &str) {
+    sites["ohio"].api().delete(kinds::SERVICE, "shop/db");
+    until_equal("the pin", &json!("Active"), || policy_status(sites)["pins"][0]["state"].clone());
+    sites["ohio"].deploy("shop/db", primary);
+    until_equal("the primary is back", &json!(["ohio"]), || policy_status(sites)["pins"][0]["nextPools"].clone());
+}
+
+/// The status of the policy `shop/db` in Tokyo.
+fn policy_status(sites: &Sites) -> Value {
+    sites["tokyo"].api().read(kinds::TRAFFIC_POLICY, "shop/db").expect("a policy")["status"].take()
 }
 
 /// The name of the Service that runs only at this site.
