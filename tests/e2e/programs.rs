@@ -65,6 +65,12 @@ pub fn other_version() -> PathBuf {
     other
 }
 
+/// The last release without pins and strong digests.
+#[track_caller]
+pub fn release_0_1_2() -> PathBuf {
+    tools::RELEASE_0_1_2.path()
+}
+
 /// The top of the repository.
 pub fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")

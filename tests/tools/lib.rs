@@ -142,6 +142,8 @@ pub const CRANE: Tool = Tool {
 };
 /// The last release of mcdns, for upgrade tests.
 pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "59efd2d3", recipe: Recipe::Commit, conda: None };
+/// The last release of mcdns without pins and strong digests.
+pub const RELEASE_0_1_2: Tool = Tool { name: "mcdns", version: "660c9e76", recipe: Recipe::Commit, conda: None };
 
 /// An external program at a pinned version.
 #[derive(Debug)]

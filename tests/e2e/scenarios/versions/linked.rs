@@ -96,7 +96,7 @@ fn a_pin_survives_an_upgrade_and_a_rollback() {
 
 #[test]
 fn a_manual_failback_survives_an_older_site_and_a_rollback() {
-    let old = programs::other_version();
+    let old = programs::release_0_1_2();
     let (mut sites, [primary, standby]) = install_database(&programs::mcdns());
     replace(&mut sites["ohio"], &old);
     apply_manual_failback(&sites, "tokyo", 5);
