@@ -11,7 +11,7 @@ use crate::{console::say, e2e, process::command, steps::Step, suite};
 /// much of their time waiting, so the lints run at the same time, at the lowest CPU priority.
 pub(crate) fn run(workspace_root: &Path) -> Result<()> {
     let mut binaries = e2e::prepare(workspace_root, &e2e::Options::default())?;
-    binaries.extend(suite::peers(workspace_root)?);
+    binaries.extend(suite::peers(workspace_root, suite::Profile::Dev)?);
     let mut lints = command(workspace_root, "nice", &["-n", "19"]);
     lints.arg(env::current_exe()?).arg("test");
     for step in Step::value_variants().iter().filter(|step| **step < Step::Tests) {

@@ -144,7 +144,7 @@ pub(crate) fn run(workspace_root: &Path, options: &Options) -> anyhow::Result<Re
 
 /// Builds the selected tests, and installs their tools.
 pub(crate) fn prepare(workspace_root: &Path, options: &Options) -> anyhow::Result<Vec<Command>> {
-    let mut binaries = suite::build(workspace_root, &["--workspace", "--test", "e2e"])?;
+    let mut binaries = suite::build(workspace_root, suite::Profile::Dev, &["--workspace", "--test", "e2e"])?;
     // The test binary of `tests/e2e` takes longer than all others together, so it starts first.
     binaries.sort_by_key(|binary| binary.get_current_dir() != Some(&workspace_root.join("tests/e2e")));
     binaries.iter_mut().try_for_each(|binary| options.configure(binary))?;

@@ -11,6 +11,7 @@ mod dist;
 mod docs;
 mod e2e;
 mod features;
+mod full_scale;
 mod fuzz;
 mod generate;
 mod grafana;

@@ -3,19 +3,19 @@
 use std::{
     fmt,
     path::Path,
-    time::{Duration, Instant, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use clap::ValueEnum;
 
 use crate::{
     console::{say, time},
-    console_assets, dependencies, dist, docs, e2e, features, generate, grafana, instructions, platforms,
+    console_assets, dependencies, dist, docs, e2e, features, full_scale, generate, grafana, instructions, platforms,
     process::{cargo, command, run},
     results::Results,
     scan,
-    suite::{self, BINARIES_AT_ONCE},
+    suite::{self, BINARIES_AT_ONCE, Profile},
     workflows,
 };
 
@@ -55,9 +55,11 @@ pub(crate) enum Step {
     Macos,
     /// Build the API documentation.
     Documentation,
-    /// Repeat the steps `tests` and `peers` with a new seed for the property tests.
+    /// Repeat the steps `tests` and `peers` with all their cases and full sizes, in an optimised build.
+    FullScale,
+    /// Repeat the step `full-scale` with a new seed for the property tests.
     NewSeed,
-    /// Run the simulations of one site, of linked sites and of DNSSEC keys with many more seeds.
+    /// Run the simulations of one site, of linked sites and of DNSSEC keys with ten times as many cases.
     Simulation,
     /// Run the load tests, one at a time.
     Stress,
@@ -142,33 +144,14 @@ impl Step {
             }
             Self::Platforms => platforms::check(workspace_root),
             Self::Macos => platforms::check_macos(workspace_root),
-            Self::Tests => suite::run(suite::self_contained(workspace_root)?, BINARIES_AT_ONCE).map(add),
-            Self::Peers => suite::run(suite::peers(workspace_root)?, BINARIES_AT_ONCE).map(add),
-            Self::NewSeed => {
-                let seed = UNIX_EPOCH.elapsed()?.as_secs().to_string();
-                say(format_args!("PROPTEST_RNG_SEED={seed}"));
-                let repeat = format!("to repeat this failure, run its test with PROPTEST_RNG_SEED={seed}");
-                suite::run_with(workspace_root, &[("PROPTEST_RNG_SEED", &seed)]).context(repeat).map(add)
-            }
-            Self::Simulation => {
-                let mut binaries = suite::build(
-                    workspace_root,
-                    &["-p", "mcdns-authority", "-p", "mcdns-runtime", "--lib", "--test", "simulation"],
-                )?;
-                for binary in &mut binaries {
-                    binary
-                        .args([
-                            "single_site::no_server",
-                            "linked_sites::published_addresses",
-                            "teams::ordinary_work",
-                            "keeper::simulation",
-                        ])
-                        .env("MCDNS_SEEDS", "1500");
-                }
-                suite::run(binaries, BINARIES_AT_ONCE).map(add)
-            }
+            Self::Tests => suite::run(suite::self_contained(workspace_root, Profile::Dev)?, BINARIES_AT_ONCE).map(add),
+            Self::Peers => suite::run(suite::peers(workspace_root, Profile::Dev)?, BINARIES_AT_ONCE).map(add),
+            Self::FullScale => full_scale::run(workspace_root, &[]).map(add),
+            Self::NewSeed => full_scale::run_with_new_seed(workspace_root).map(add),
+            Self::Simulation => full_scale::run_long_simulations(workspace_root).map(add),
             Self::Stress => {
-                let mut binaries = suite::build(workspace_root, &["--workspace", "--test", "stress"])?;
+                let mut binaries =
+                    suite::build(workspace_root, Profile::Optimised, &["--workspace", "--test", "stress"])?;
                 for binary in &mut binaries {
                     binary.env("RUST_TEST_THREADS", "1");
                 }

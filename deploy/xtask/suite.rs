@@ -23,9 +23,28 @@ use crate::{
 /// How many test binaries run concurrently. With only one, as in Cargo, the cores are idle while its last tests wait.
 pub(crate) const BINARIES_AT_ONCE: usize = 2;
 
+/// How test binaries are compiled.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Profile {
+    /// As for `cargo run` and `cargo test`.
+    Dev,
+    /// With the overrides in `.cargo/optimised.toml`.
+    Optimised,
+}
+
+impl Profile {
+    fn cargo_test(self, workspace_root: &Path) -> Command {
+        match self {
+            Self::Dev => cargo(workspace_root, &["test"]),
+            Self::Optimised => cargo(workspace_root, &["test", "--config", ".cargo/optimised.toml"]),
+        }
+    }
+}
+
 /// Builds the test binaries that these arguments of `cargo test` select, and returns a command for each.
-pub(crate) fn build(workspace_root: &Path, selection: &[&str]) -> Result<Vec<Command>> {
-    let mut build = cargo(workspace_root, &["test", "--no-run", "--message-format=json-render-diagnostics"]);
+pub(crate) fn build(workspace_root: &Path, profile: Profile, selection: &[&str]) -> Result<Vec<Command>> {
+    let mut build = profile.cargo_test(workspace_root);
+    build.args(["--no-run", "--message-format=json-render-diagnostics"]);
     let messages = output(build.args(selection).stderr(Stdio::inherit()))?;
     let mut binaries: Vec<Command> = messages.lines().filter_map(test_binary).collect();
     // The largest binaries tend to take longest, so they start first.
@@ -35,18 +54,20 @@ pub(crate) fn build(workspace_root: &Path, selection: &[&str]) -> Result<Vec<Com
 }
 
 /// The test binaries and doctests of plain `cargo test`.
-pub(crate) fn self_contained(workspace_root: &Path) -> Result<Vec<Command>> {
-    let mut binaries = build(workspace_root, &[])?;
+pub(crate) fn self_contained(workspace_root: &Path, profile: Profile) -> Result<Vec<Command>> {
+    let mut binaries = build(workspace_root, profile, &[])?;
+    let mut doctests = profile.cargo_test(workspace_root);
     // `--doc` also covers the crates that set `doctest = false` because they have no example yet.
-    binaries.push(cargo(workspace_root, &["test", "--doc"]));
+    doctests.arg("--doc");
+    binaries.push(doctests);
     Ok(binaries)
 }
 
 /// The tests that need Debian packages, and the tests of the harness and of xtask.
-pub(crate) fn peers(workspace_root: &Path) -> Result<Vec<Command>> {
+pub(crate) fn peers(workspace_root: &Path, profile: Profile) -> Result<Vec<Command>> {
     tools::debian::provide(workspace_root)?;
-    let mut binaries = build(workspace_root, &["--workspace", "--test", "peers"])?;
-    binaries.extend(build(workspace_root, &["--workspace", "--exclude", "mcdns*"])?);
+    let mut binaries = build(workspace_root, profile, &["--workspace", "--test", "peers"])?;
+    binaries.extend(build(workspace_root, profile, &["--workspace", "--exclude", "mcdns*"])?);
     Ok(binaries)
 }
 
@@ -82,9 +103,9 @@ fn run_binary(mut binary: Command) -> Result<String, String> {
 }
 
 /// Runs the tests of `cargo xtask test` with additional environment variables.
-pub(crate) fn run_with(workspace_root: &Path, variables: &[(&str, &str)]) -> Result<Results> {
-    let mut binaries = peers(workspace_root)?;
-    binaries.extend(self_contained(workspace_root)?);
+pub(crate) fn run_with(workspace_root: &Path, profile: Profile, variables: &[(&str, &str)]) -> Result<Results> {
+    let mut binaries = peers(workspace_root, profile)?;
+    binaries.extend(self_contained(workspace_root, profile)?);
     for binary in &mut binaries {
         binary.envs(variables.iter().copied());
     }
@@ -108,9 +129,9 @@ fn test_binary(message: &str) -> Option<Command> {
 /// Compares with the goldens, or rewrites them.
 pub(crate) fn golden(workspace_root: &Path, update: bool) -> Result<()> {
     if !update {
-        return run_with(workspace_root, &[]).map(drop);
+        return run_with(workspace_root, Profile::Dev, &[]).map(drop);
     }
-    let result = run_with(workspace_root, &[("INSTA_UPDATE", "always"), ("UPDATE_GOLDENS", "1")]);
+    let result = run_with(workspace_root, Profile::Dev, &[("INSTA_UPDATE", "always"), ("UPDATE_GOLDENS", "1")]);
     say(format_args!("\nReview these changes before you commit them:"));
     let diff = ["--no-pager", "diff", "--stat", "--", "zones", "tests/golden", "docs", "*.snap"];
     process::run(&mut command(workspace_root, "git", &diff))?;

@@ -242,6 +242,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         /// `Some` adds an item to that lane, and `None` takes the next item.
         #[test]
         fn a_first_item_waits_for_at_most_one_turn_of_each_other_lane(

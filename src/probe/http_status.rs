@@ -100,6 +100,8 @@ mod tests {
     use crate::connection;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn a_response_in_two_parts_is_judged_as_by_hyper(
             text in "(HTTP/1\\.[01] (099|101|103|200|204|302|503) A\r?\n\

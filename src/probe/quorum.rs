@@ -33,6 +33,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn names_count_and_replicas_do_not(replicas in vec(("[a-e]", any::<bool>()), 0..12)) {
             let replicas: Vec<(Arc<str>, bool)> = replicas.into_iter().map(|(name, ok)| (name.into(), ok)).collect();

@@ -204,7 +204,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(32)))]
 
         #[test]
         fn a_batch_is_small_and_has_each_address_once(targets in btree_set((any::<u8>(), 1..9_u16), 0..300)) {

@@ -211,6 +211,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn any_history_obeys_the_thresholds(history in "(\\+{1,5}|-{1,5}|\\?{1,3}){0,60}", down in 1..5_u32, up in 1..5_u32) {
             let mut run = Run::new();

@@ -328,7 +328,7 @@ fn an_agent_over_its_limit_trims_its_largest_namespace() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(12)))]
     #[test]
     fn readers_see_whole_versions_wherever_the_writer_stops(
         rounds in vec((vec((0..1010_usize, option::of(1..4_u8)), 1..30), option::of(0..18_usize)), 1..5),

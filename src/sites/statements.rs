@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(8))]
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(8)))]
 
         #[test]
         fn statements_survive_splits_and_only_a_complete_report_withdraws_them(

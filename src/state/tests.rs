@@ -360,7 +360,9 @@ fn steps() -> impl Strategy<Value = Vec<Vec<(u8, Option<u16>)>>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(24), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     /// Checkpoints, restarts and crashes during a checkpoint never change the recovered state.
     #[test]

@@ -18,17 +18,19 @@ use rand_xoshiro::{Xoroshiro128PlusPlus, rand_core::SeedableRng as _};
 
 #[doc(hidden)]
 pub use bolero;
+#[doc(hidden)]
+pub use scale;
 
 /// Calls `$test` with a reference to each of `$count` values of `$generator`: the same ones for the same seed.
 ///
-/// Under `cargo xtask fuzz` it is bolero that chooses the values, and their number.
+/// `$count` is the number at full scale. Under `cargo xtask fuzz`, bolero chooses the values, and their number.
 #[macro_export]
 macro_rules! check {
     ($count:expr, $generator:expr, $test:expr $(,)?) => {
         if $crate::is_driven() {
             $crate::bolero::check!().with_generator($generator).for_each($test);
         } else {
-            $crate::run_briefly($count, &$generator, $test);
+            $crate::run_briefly($crate::scale::cases($count).into(), &$generator, $test);
         }
     };
 }

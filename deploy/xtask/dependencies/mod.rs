@@ -110,7 +110,7 @@ fn check_internal_dependency(
     dependency: &graph::Dependency,
     violations: &mut Vec<Violation>,
 ) {
-    if imported.name == "features" && dependency.kind == DependencyKind::Development {
+    if ["features", "scale"].contains(&imported.name.as_str()) && dependency.kind == DependencyKind::Development {
         return;
     }
     // A package without rules is reported separately.

@@ -403,7 +403,7 @@ pub(super) const RULES: &[CrateRules] = &[
     },
     CrateRules {
         directory: "tests/fuzzing",
-        may_use: NONE,
+        may_use: CrateSet::These(&["tests/scale"]),
         tests_may_use: NONE,
         purpose: Purpose::Testing,
         banned: &[],

@@ -453,7 +453,7 @@ fn a_waiting_level_does_not_refer_to_a_global_name_that_is_being_deleted() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(64)))]
 
     #[test]
     fn no_batch_is_outdated_or_leaves_a_dangling_reference(

@@ -39,7 +39,7 @@ fn registry(manager: &str) -> TxtRegistry {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 600, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(600)))]
 
     #[test]
     fn publishing_converges_keeps_foreign_records_and_reports_skips(

@@ -214,7 +214,9 @@ fn a_time_may_be_written_as_it_is_printed() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(256), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     /// Whatever fails and whenever the server restarts, the entries of a workload end in its present state, and none
     /// repeats the one before it.

@@ -169,6 +169,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn all_clients_within_a_scope_get_the_most_specific_rule(
             is_ipv6: bool,

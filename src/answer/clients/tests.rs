@@ -100,6 +100,8 @@ fn a_large_table_finds_ranges_that_span_its_index() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     /// Networks lie in the first and the last 256 addresses, where a bound can overflow.
     #[test]
     fn ranges_give_the_longest_prefix_and_the_widest_uniform_scope(

@@ -333,6 +333,8 @@ fn only_an_absolute_soa_owner_states_the_apex() {
 }
 
 proptest::proptest! {
+    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn any_text_is_read_without_a_panic(text in "([a-z0-9 \t\r\n\"\\\\().;@$é=]|IN|TXT|\\$TTL|\\$GENERATE 1-9|SOA){0,80}") {
         let (records, findings) = read_with(&text, &BTreeMap::new());

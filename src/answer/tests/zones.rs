@@ -123,6 +123,8 @@ fn a_written_zone_has_one_record_a_line_in_canonical_order() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn a_zone_made_at_once_is_the_zone_that_a_patch_makes(zone in any_zone()) {
         let text = print(&zone);

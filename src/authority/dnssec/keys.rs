@@ -308,6 +308,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn the_old_key_outlives_every_ds_that_was_seen_for_it(
             steps in vec((1..400_u64, option::of((prop::bool::weighted(0.8), 0..600_u32))), 0..40),

@@ -8,7 +8,7 @@ use serde_json::{from_value, json};
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        failure_persistence: None, ..ProptestConfig::default()
+        cases: scale::cases(256), failure_persistence: None, ..ProptestConfig::default()
     })]
 
     #[test]

@@ -42,6 +42,8 @@ fn service_record() -> RecordKey {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn objects_of_every_source_survive_the_released_form(draw in generators::draw()) {
         let original = draw.observation();

@@ -169,7 +169,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(4096))]
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(4096)))]
 
         #[test]
         fn names_compare_as_their_labels_do_from_the_right(one in names(), other in names(), below in names()) {

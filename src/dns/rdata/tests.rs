@@ -308,7 +308,7 @@ fn targets_are_read_from_the_types_that_have_one() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4096))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(4096)))]
 
     /// Octets that no type is asked to explain must come back as they were, if their text is read at all:
     /// misfits print as `\#`, which is refused where the type is known.

@@ -44,6 +44,8 @@ fn is_served(federation: &Federation, name: &str, target: &str) -> bool {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn every_entry_and_host_is_served_or_reported(
         objects in vec((select(&["test", "other"][..]), vec((select(NAMES), select(DATA), 60..62, select(ROUTING)), 1..4)), 0..5),

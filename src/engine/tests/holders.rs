@@ -312,7 +312,7 @@ fn the_stored_form_has_a_size_limit() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(64)))]
 
     #[test]
     fn a_name_moves_only_when_its_namespace_leaves_and_a_restart_changes_nothing(

@@ -362,7 +362,9 @@ fn compare_with_full_rebuilds(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(32), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn with_discovery_an_incremental_result_is_the_full_one(
@@ -412,7 +414,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(400)))]
 
     #[test]
     fn an_incremental_result_is_the_full_one_in_any_order(

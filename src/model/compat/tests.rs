@@ -32,7 +32,7 @@ fn through_json(observation: &crate::Observation) -> crate::Observation {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4096))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(4096)))]
 
     #[test]
     fn records_keep_their_order_and_their_text(one in record(), other in record()) {

@@ -254,6 +254,8 @@ fn a_replica_keeps_probing_the_clusters_of_a_stale_inventory() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn no_server_denies_a_name_that_it_has_not_read_and_all_converge(steps in vec(step(), 0..40)) {
         let mut site = Site::new();

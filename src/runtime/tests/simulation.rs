@@ -375,7 +375,9 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(48), failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn invariants_hold_and_runs_repeat(replicated: bool, (has_views, events) in views::runs(event, 60)) {
@@ -384,7 +386,9 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(16), failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn invariants_hold_with_discovery_policies_and_drains(

@@ -157,6 +157,8 @@ impl Nsd {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn a_rate_decays_as_in_nsd(steps in prop::collection::vec((0_u64..15, 1_usize..60), 1..40)) {
         let limiter = RateLimiter::new();

@@ -57,7 +57,7 @@ fn check(zones: &Snapshot, request: &[u8]) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(400)))]
 
     #[test]
     fn any_octets_cause_no_panic(request in vec(any::<u8>(), 0..600)) {

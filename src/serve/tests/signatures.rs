@@ -166,6 +166,8 @@ fn signature_errors_are_reported_and_counted() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     /// Whatever is wrong with a signed query, its answer keeps to the limit and can be read.
     #[test]
     fn damaged_signed_queries_cause_no_panic(

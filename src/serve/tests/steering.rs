@@ -492,7 +492,7 @@ fn a_pool_that_does_not_fit_is_truncated_over_udp() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(48)))]
 
     /// Clients and networks are in 10.0.0.0/20, in units of 64 addresses.
     #[test]

@@ -352,7 +352,7 @@ fn a_reader_that_stops_reading_does_not_keep_others_waiting() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(60)))]
 
     /// A secondary that applies each IXFR ends up with the primary's records, and is never sent more than the whole
     /// zone.

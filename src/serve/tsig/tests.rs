@@ -435,6 +435,8 @@ fn secrets_and_macs_are_not_shown() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     /// Changing any bit of a signed message invalidates it. The exceptions are the ID, which a forwarder may change,
     /// and the case of names.
     #[test]

@@ -203,6 +203,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn answers_come_from_the_queried_address_and_a_failed_send_affects_no_other(
             queries in prop::collection::vec((r"127\.0\.0\.(1|1|1|2|3)", prop::bool::weighted(0.1)), 1..3 * BATCH),

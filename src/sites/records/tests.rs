@@ -435,7 +435,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn config() -> ProptestConfig {
-    ProptestConfig { failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig { cases: scale::cases(256), failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {

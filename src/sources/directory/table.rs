@@ -351,6 +351,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn changes_track_each_object_in_its_first_file(
             batches in vec(vec((0..4_u8, btree_map(0..5_u8, 0..2_u32, 0..4)), 1..4), 1..10),

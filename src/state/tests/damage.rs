@@ -72,7 +72,7 @@ impl Damage {
 #[test]
 fn any_damage_is_reported_and_only_damaged_lines_are_lost() {
     let (original, served) = crashed_directory();
-    let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
+    let config = Config { cases: scale::cases(200), failure_persistence: None, ..Config::default() };
     let damages = prop::collection::btree_map(prop::sample::select(&FILES[..]), Damage::any(), 1..4);
     let outcome = TestRunner::new(config).run(&damages, |damages| {
         let directory = directory();

@@ -206,6 +206,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn the_table_has_the_steered_names_and_those_above_them(
             changes in prop::collection::vec(("(\\*\\.)?([ab]\\.){0,2}test", any::<bool>()), 1..30),

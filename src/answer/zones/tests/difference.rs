@@ -106,7 +106,7 @@ fn new_levels_of_a_zone_are_in_the_difference() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(300)))]
 
     #[test]
     fn a_difference_leads_from_one_expansion_to_the_next_and_a_walk_passes_what_is_expanded(

@@ -11,7 +11,7 @@ use crate::{Entry, Levels, Patch, Snapshot, ZonePatch};
 const APEX: &str = "example.com";
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(300)))]
 
     /// Any way to a state gives the same table as building it at once, and both answer as the RFC's algorithm does.
     #[test]

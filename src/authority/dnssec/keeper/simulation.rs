@@ -1,7 +1,7 @@
 //! A signed zone's key changes only by a rollover or a command.
 //!
 //! Three writing replicas and a host-only server run the real [`Keeper`] against one host. They are interleaved, and may
-//! crash, before and after every request. `MCDNS_SEEDS` sets the number of runs.
+//! crash, before and after every request.
 
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
@@ -260,13 +260,12 @@ impl Simulation {
     }
 }
 
-pub(super) fn config() -> ProptestConfig {
-    let cases = std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"));
-    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
+pub(super) fn config(full_cases: u32) -> ProptestConfig {
+    ProptestConfig { cases: scale::cases(full_cases), failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {
-    #![proptest_config(config())]
+    #![proptest_config(config(300))]
     #[test]
     fn a_key_changes_only_by_a_rollover_or_a_command(
         (severity, events) in prop_oneof![

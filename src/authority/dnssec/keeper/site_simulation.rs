@@ -1,7 +1,7 @@
 //! Linked sites end with the same keys, and every site signs with the key of the parent's DS.
 //!
 //! Each site has a host, and a leader, another replica and a host-only server that run the real [`Keeper`]. Offers arrive
-//! at any time or never. `MCDNS_SEEDS` sets the number of runs.
+//! at any time or never.
 
 mod mistakes;
 
@@ -466,7 +466,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: config().cases.div_ceil(5), ..config() })]
+    #![proptest_config(config(60))]
     #[test]
     fn all_sites_keep_the_key_of_the_ds_and_converge(events in vec((prop_oneof![Just(0), 0..SITES], event()), 0..200)) {
         let mut world = World::signed();

@@ -146,7 +146,7 @@ fn a_restart_and_a_new_replica_keep_the_hold_until_an_annotation_releases_it() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, ..Default::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(32)))]
 
     #[test]
     fn no_series_of_edits_removes_the_first_names_and_one_undo_ends_all_holds(edits in vec(0..5_usize, 1..6)) {

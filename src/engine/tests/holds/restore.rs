@@ -67,7 +67,7 @@ fn region(federation: &Federation) -> Option<&str> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(16))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(16)))]
 
     /// Pauses of 100 s are longer than an ordinary hold waits for the next return.
     #[test]

@@ -234,7 +234,7 @@ fn a_stored_hold_of_version_1_keeps_its_checksum_and_its_format() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 64, failure_persistence: None, ..ProptestConfig::default()
+        cases: scale::cases(64), failure_persistence: None, ..ProptestConfig::default()
     })]
 
     /// However deletions are batched and spaced, no name comes back, and each record ends up held or removed.

@@ -64,7 +64,7 @@ fn by_rank(mut pools: Vec<RoutedPool>) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(64)))]
 
     #[test]
     fn the_first_tier_of_the_best_class_answers(has_check: bool, steps in vec(vec(select(vec![

@@ -300,7 +300,7 @@ fn any_ruled_policy() -> impl Strategy<Value = Policy> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(96)))]
 
     #[test]
     fn a_client_that_must_stay_never_gets_another_pool(first in any_ruled_policy(), steps in vec(prop_oneof![

@@ -222,7 +222,7 @@ fn any_policy() -> impl Strategy<Value = Policy> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(128)))]
 
     #[test]
     fn a_family_is_never_empty_while_a_pool_could_answer_it(

@@ -76,7 +76,7 @@ pub(super) fn fail(federation: &mut Federation, bits: u8) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(96)))]
 
     #[test]
     fn the_incremental_result_equals_the_full_one(changes in vec((any_observation(), any::<u8>()), 1..12)) {

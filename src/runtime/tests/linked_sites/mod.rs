@@ -1,5 +1,5 @@
 //! Simulates three servers, an agent and a provider, under links, unlinks, lost regions, restores, one-way partitions
-//! and paused writers. `MCDNS_SEEDS`, divided by ten, sets the number of runs. The invariants are:
+//! and paused writers. The invariants are:
 //!
 //! 1. No ready server denies a name of a site that it can know to be linked, and the provider loses none.
 //! 2. The provider never goes back to an older address, and no ready server has an older one than a copy in its reach.
@@ -39,10 +39,7 @@ use proptest::{prelude::*, sample::select};
 use tempfile::TempDir;
 use world::{AGENT, Host, SITES, World, apex, name_of, policy, policy_key, services, site_of};
 
-use crate::{
-    single_site::{replica, seeds},
-    views,
-};
+use crate::{single_site::replica, views};
 
 /// The seconds in which every running process reads and writes once.
 const ROUND: u64 = 5;
@@ -416,7 +413,9 @@ impl Federation {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds() / 10, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(15), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn published_addresses_never_regress_and_some_site_publishes((has_views, steps) in views::runs(step, 25)) {

@@ -327,7 +327,7 @@ fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(12)))]
 
     #[test]
     fn all_sites_agree_after_any_actions_and_partitions(steps in prop::collection::vec((0..10_u8, 0..3_usize), 1..16)) {

@@ -1,6 +1,5 @@
 //! Simulates a site with two replicas, a host-only server, two members and a provider, under crashes, starts without
-//! state, stale and forbidden watches, unreachable members, lost objects and clock steps. `MCDNS_SEEDS` sets the number
-//! of runs. The invariants are:
+//! state, stale and forbidden watches, unreachable members, lost objects and clock steps. The invariants are:
 //!
 //! 1. A ready server never denies a name, or answers with a standby, because of something that it has not read.
 //! 2. Nothing is withdrawn at the provider or in a DNSEndpoint without a cause.
@@ -366,12 +365,10 @@ fn set(members: &mut BTreeSet<usize>, member: usize, is_in: bool) {
     members.extend(is_in.then_some(member));
 }
 
-pub(crate) fn seeds() -> u32 {
-    std::env::var("MCDNS_SEEDS").map_or(150, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"))
-}
-
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds(), failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(150), failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn no_server_is_ready_and_wrong_and_all_converge((has_views, steps) in views::runs(step, 40)) {

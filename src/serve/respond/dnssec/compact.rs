@@ -106,6 +106,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
         #[test]
         fn the_next_name_is_valid_and_follows_the_name(
             labels in vec(vec(prop_oneof![Just(b'@'), Just(0xff), Just(b'z')], 59..=63), 1..5),

@@ -170,7 +170,7 @@ fn nothing_is_dropped_silently() {
     let count = objects().len();
     let (correct_paths, correct) = scan(&Tree::new(), &vec![Change::None; count]);
     assert_eq!(correct.findings, []);
-    let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
+    let config = Config { cases: scale::cases(200), failure_persistence: None, ..Config::default() };
     let mut runner = TestRunner::new(config);
     let result = runner.run(&prop::collection::vec(change(), count), |changes| {
         let (paths, batch) = scan(&Tree::new(), &changes);

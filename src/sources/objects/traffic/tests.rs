@@ -357,6 +357,8 @@ fn node_networks_are_parsed() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     /// Any health check is either rejected with a finding, or has a host and path that are safe in an HTTP request.
     #[test]
     fn an_accepted_check_is_safe(

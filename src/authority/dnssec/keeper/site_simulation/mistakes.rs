@@ -65,7 +65,7 @@ fn ordinary_events() -> impl Strategy<Value = Vec<(usize, Event)>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: config().cases.div_ceil(10), ..config() })]
+    #![proptest_config(config(30))]
     #[test]
     fn with_site_join_everywhere_no_ready_server_fails_validation(
         mistakes in vec((0..SITES, mistake(), ordinary_events()), 1..10),

@@ -31,7 +31,7 @@ impl Federation {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(8))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(8)))]
 
     #[test]
     fn steps_of_any_clock_change_nothing(

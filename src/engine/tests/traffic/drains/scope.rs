@@ -26,7 +26,7 @@ fn any_drain() -> impl Strategy<Value = Drain> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn the_index_agrees_with_the_definition(

@@ -149,6 +149,8 @@ fn a_pin_follows_its_pools_and_keeps_its_tier_without_them() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn the_order_of_reports_does_not_matter(
         reports in vec((1..5_u8, any::<bool>()), 1..8).prop_flat_map(|all| (Just(all.clone()), Just(all).prop_shuffle())),

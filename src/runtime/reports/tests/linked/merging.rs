@@ -641,7 +641,7 @@ fn the_dnsendpoint_of_a_record_follows_known_addresses_while_a_report_is_missing
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn servers_follow_a_cluster_while_any_of_them_reads_it(steps in vec((1..4_usize, 0..6_usize), 1..8)) {

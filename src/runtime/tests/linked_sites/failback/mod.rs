@@ -16,7 +16,6 @@ use network::{Network, PRIMARY, Pod, STANDBY};
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::world::PORT;
-use crate::single_site::seeds;
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -169,7 +168,9 @@ fn failback() -> impl Strategy<Value = Failback> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds() / 10, failure_persistence: None, max_shrink_iters: 40, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(15), failure_persistence: None, max_shrink_iters: 40, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn servers_fail_back_together_and_only_a_person_ends_a_pin(

@@ -7,8 +7,8 @@
 //! * **Findings.** While the mistake is held or makes sites differ, some server has a finding that names the object.
 //! * **Recovery.** After the undo, all answers are right, and no hold or finding remains.
 //!
-//! Each mistake runs once per 300 of `MCDNS_SEEDS`, in alternating modes of `site.copies`. The simulation of keys
-//! in `mcdns-authority` covers signatures.
+//! The mistakes run in alternating modes of `site.copies`. The simulation of keys in `mcdns-authority` covers
+//! signatures.
 
 mod mistakes;
 
@@ -24,7 +24,7 @@ use mcdns_model::{ResourceKind, check::Reason, site::CopyMode};
 use mistakes::{Mistake, add_hosts, apply_manifests, edit_harmlessly, manifests};
 
 use super::{
-    Federation, ROUND, Step, seeds,
+    Federation, ROUND, Step,
     world::{AGENT, RECORDS, SITES, Values, World, apex, services},
 };
 
@@ -293,7 +293,7 @@ fn run_all(cases: impl IntoIterator<Item = Case>) {
 }
 
 fn simulate(mistakes: &[Mistake]) {
-    let rounds = (0..seeds().div_ceil(300)).flat_map(|round| (round..).zip(mistakes).map(move |one| (round, one)));
+    let rounds = (0..scale::cases(1)).flat_map(|round| (round..).zip(mistakes).map(move |one| (round, one)));
     run_all(rounds.map(|(round, (turn, mistake))| {
         Case::new(*mistake, if turn.is_multiple_of(2) { CopyMode::Newest } else { CopyMode::Own }, round)
     }));

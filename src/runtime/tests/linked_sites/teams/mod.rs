@@ -6,7 +6,6 @@
 //! 3. **Standby.** For IPv4 and IPv6 separately, a standby gets no traffic while its primary is at least as healthy.
 //!
 //! Frozen answers would pass these, so every change must also lead to [`Team::expected_answer`] everywhere.
-//! `MCDNS_SEEDS`, divided by 100, sets the number of runs.
 //!
 //! A *pool* is a team's Service in one cluster. Its *class* ranks its health, from healthy to having no Pods.
 
@@ -25,7 +24,7 @@ use proptest::{collection::vec, option, prelude::*, sample::select};
 use team::{BLOG, Claim, Family, Mistake, Pool, REPLICAS, SHOP, Team, WIKI, origin};
 
 use super::{
-    Federation, ROUND, SETTLE, replica, seeds,
+    Federation, ROUND, SETTLE, replica,
     world::{AGENT, SITES, World},
 };
 use crate::views;
@@ -305,7 +304,9 @@ fn deleted_policies_move_no_traffic() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(2), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn ordinary_work_costs_no_team_its_name((has_views, steps) in views::runs(step, 12)) {

@@ -15,7 +15,7 @@ use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::{
     super::{
-        Federation, ROUND, SETTLE, seeds,
+        Federation, ROUND, SETTLE,
         world::{AGENT, SITES, World, name_of},
     },
     NEW_PODS, PROPAGATION, Restart,
@@ -286,7 +286,9 @@ fn a_server_that_starts_when_the_first_public_address_appears_learns_that_the_ho
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds().div_ceil(100), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(2), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn a_host_survives_prunes_guests_challenges_and_moves((has_views, steps) in views::runs(step, 10)) {

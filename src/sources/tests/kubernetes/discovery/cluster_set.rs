@@ -353,7 +353,7 @@ fn a_domain_keeps_its_zone_and_restricts_one_below_it() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn views_depend_on_the_objects_and_not_on_their_history(

@@ -321,7 +321,7 @@ fn versions() -> Vec<Vec<String>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(32)))]
 
     #[test]
     fn any_order_of_changes_gives_the_result_of_a_rebuild(

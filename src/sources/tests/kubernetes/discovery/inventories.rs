@@ -199,6 +199,8 @@ fn entry((inventory, name, version): (usize, bool, u8)) -> Observation {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(256)))]
+
     #[test]
     fn the_order_of_changes_does_not_matter(changes in prop::collection::vec((0..4_usize, any::<bool>(), 0..3_u8), 0..20)) {
         let changes: Vec<Observation> = changes.into_iter().map(entry).collect();

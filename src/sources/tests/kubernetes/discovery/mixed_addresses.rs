@@ -167,7 +167,9 @@ fn a_view_with_all_addresses_keeps_both_kinds_beside_a_public_view() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(16), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     /// Replaces load balancers in place, cluster by cluster.
     #[test]

@@ -98,7 +98,7 @@ fn names_are_converted_and_collisions_reported() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn the_result_depends_only_on_the_last_report_of_each_service(

@@ -142,7 +142,7 @@ fn a_loop_is_reported_until_it_is_broken() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn changes_of_chained_targets_equal_a_full_computation(

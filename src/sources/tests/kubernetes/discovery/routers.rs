@@ -307,7 +307,7 @@ fn deleting_a_dependency_of_many_virtual_services_is_held(#[values(1, 2, 3)] los
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(8))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(8)))]
 
     /// Three Services can match the Gateway's selector. Service 0 wins because it is in the Gateway's namespace, and
     /// otherwise Service 2 because it is the oldest.

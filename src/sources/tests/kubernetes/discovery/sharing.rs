@@ -457,7 +457,7 @@ fn change(shared: &mut SharedHost, (object, aspect): (usize, usize), value: u8) 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn any_order_of_changes_gives_the_result_of_a_rebuild(

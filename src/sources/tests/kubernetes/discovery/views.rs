@@ -326,7 +326,7 @@ fn a_router_without_addresses_does_not_displace_that_of_another_view() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(scale::cases(24)))]
 
     #[test]
     fn no_address_leaks_and_changes_equal_a_full_computation(

@@ -267,7 +267,9 @@ fn a_replica_follows_a_leader_that_saw_the_public_address_first() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scale::cases(16), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     /// Replaces load balancers in place, an hour apart.
     #[test]
