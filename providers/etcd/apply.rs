@@ -22,6 +22,7 @@ use std::{
 use etcd_client::{Compare, CompareOp};
 use futures::StreamExt as _;
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{CollectBTree as _, SortedSet};
 use mcdns_plan::{Change, CurrentName, Group, Ownership};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
@@ -111,7 +112,7 @@ impl Etcd {
                 unknown.insert(change.owner().clone(), Outcome::Unknown(message));
             }
         }
-        let own: BTreeSet<&OwnerName> = batch.changes.iter().map(Change::owner).collect();
+        let own: BTreeSet<&OwnerName> = batch.changes.iter().map(Change::owner).collect_btree();
         let moves = names.moves(added_or_removed).into_iter().filter(|one| !own.contains(one.group.owner())).collect();
         (writes, unknown, moves)
     }
@@ -311,9 +312,9 @@ fn plan_write(
     for pair in wanted.iter().filter(|pair| !in_range(&pair.key) && !existing.contains(&pair.key)) {
         compares.push(Compare::create_revision(pair.key.clone(), CompareOp::Equal, 0));
     }
-    let keys: BTreeSet<&[u8]> = wanted.iter().map(|pair| &*pair.key).collect();
+    let keys: SortedSet<&[u8]> = wanted.iter().map(|pair| &*pair.key).collect();
     let deletes: Vec<Vec<u8>> = existing.into_iter().filter(|key| !keys.contains(&**key)).collect();
-    let known: BTreeSet<Pair> = known.into_iter().collect();
+    let known: SortedSet<Pair> = known.into_iter().collect();
     let puts: Vec<_> = wanted.into_iter().filter(|pair| !known.contains(pair)).map(Pair::into_parts).collect();
     let transaction = Transaction { compares, puts, deletes };
     let transactions = if transaction.fits(limit) { vec![transaction] } else { split(transaction, limit) };

@@ -11,9 +11,8 @@
 //!
 //! Adding or removing a name can therefore move the CNAMEs of its ancestors and children.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{SortedMap, SortedSet};
 use mcdns_plan::{CurrentName, Group, Ownership, RecordSet};
 use mcdns_skydns::Prefix;
 
@@ -25,9 +24,9 @@ pub(crate) struct NameIndex {
     prefix: Prefix,
     apex: Vec<u8>,
     /// The names, indexed by their etcd key.
-    by_key: BTreeMap<Vec<u8>, IndexedName>,
+    by_key: SortedMap<Vec<u8>, IndexedName>,
     /// The records of other writers. Most names have none.
-    foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
+    foreign_sets: SortedMap<OwnerName, Vec<(RecordSet, Ownership)>>,
 }
 
 #[derive(Debug, Clone)]
@@ -49,7 +48,7 @@ pub(crate) struct CnameMove {
 impl NameIndex {
     pub(crate) fn new(prefix: &Prefix, apex: &OwnerName) -> Self {
         let key = prefix.key(apex).unwrap_or_default();
-        Self { prefix: prefix.clone(), apex: key, by_key: BTreeMap::new(), foreign_sets: BTreeMap::new() }
+        Self { prefix: prefix.clone(), apex: key, by_key: SortedMap::new(), foreign_sets: SortedMap::new() }
     }
 
     /// Where an alias of this name belongs.
@@ -136,7 +135,7 @@ impl NameIndex {
 
     /// Aliases that have to move because these names were added or removed, each once.
     pub(crate) fn moves<'a>(&self, changed: impl IntoIterator<Item = &'a OwnerName>) -> Vec<CnameMove> {
-        let mut near: BTreeSet<&[u8]> = BTreeSet::new();
+        let mut near: SortedSet<&[u8]> = SortedSet::new();
         for owner in changed {
             let Some(key) = self.prefix.key(owner) else { continue };
             let below = [&*key, b"/"].concat();

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{SortedMap, StableSort as _};
 use mcdns_plan::{Content, CurrentName, CurrentZone, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 
@@ -34,7 +35,7 @@ pub(crate) struct Reader<'a> {
     children: Vec<OwnerName>,
     /// The etcd lease that keys should be attached to; 0 for none.
     lease: i64,
-    items: BTreeMap<OwnerName, Vec<ParsedKey>>,
+    items: SortedMap<OwnerName, Vec<ParsedKey>>,
     invalid: Vec<InvalidKey>,
 }
 
@@ -48,7 +49,7 @@ struct ParsedKey {
 impl<'a> Reader<'a> {
     pub(crate) fn new(codec: &'a Codec, apex: &OwnerName, zones: &[OwnerName], lease: i64) -> Self {
         let children = zones.iter().filter(|zone| zone.is_below(apex)).cloned().collect();
-        Self { codec, apex: apex.clone(), children, lease, items: BTreeMap::new(), invalid: Vec::new() }
+        Self { codec, apex: apex.clone(), children, lease, items: SortedMap::new(), invalid: Vec::new() }
     }
 
     /// Parses a page of keys.
@@ -153,7 +154,7 @@ impl<'a> Reader<'a> {
 
     /// Builds the current state of a name. Given `names`, it also checks whether the keys need to be rewritten.
     fn current_name(&self, owner: &OwnerName, items: &[ParsedKey], names: Option<&NameIndex>) -> Option<CurrentName> {
-        let mut sets: BTreeMap<(RecordType, &Ownership), (RecordSet, Properties<'_>)> = BTreeMap::new();
+        let mut sets: SortedMap<(RecordType, &Ownership), (RecordSet, Properties<'_>)> = SortedMap::new();
         let mut is_owned = false;
         for item in items {
             is_owned |= item.ownership == Ownership::Ours;
@@ -200,7 +201,7 @@ impl<'a> Reader<'a> {
     fn is_as_written(&self, group: &Group, items: &[ParsedKey], placement: Placement) -> bool {
         let mut owned: Vec<&StoredKey> =
             items.iter().filter(|item| item.ownership == Ownership::Ours).map(|item| &item.stored).collect();
-        owned.sort_by(|a, b| a.key.cmp(&b.key));
+        owned.stable_sort_by(|a, b| a.key.cmp(&b.key));
         let written = self.codec.pairs(&self.apex, group, placement);
         let same = |(stored, pair): (&&StoredKey, &crate::wire::Pair)| {
             stored.key == pair.key && stored.value == pair.value.as_bytes() && stored.lease == self.lease

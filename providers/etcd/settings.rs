@@ -2,7 +2,7 @@
 //! configured the CoreDNS provider of Kubernetes Federation v1.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
@@ -10,7 +10,12 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{bounded, redact, units::TimeSpan};
+use mcdns_model::{
+    bounded,
+    collections::{CollectBTree as _, SortedMap},
+    redact,
+    units::TimeSpan,
+};
 use mcdns_publish::{Overlap, SettingError, parse_section};
 use serde::Deserialize;
 use serde_json::Value;
@@ -48,8 +53,9 @@ pub const HELP: [(&str, &str); 15] = [
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     let prefix = |section: &Section| section.prefix.as_deref().unwrap_or(PREFIX).trim_matches('/').to_owned();
-    let endpoints =
-        |section: &Section| -> BTreeSet<String> { section.endpoints.iter().flat_map(OneOrMany::endpoints).collect() };
+    let endpoints = |section: &Section| -> BTreeSet<String> {
+        section.endpoints.iter().flat_map(OneOrMany::endpoints).collect_btree()
+    };
     // One shared endpoint means the same etcd cluster.
     let is_same_store = !endpoints(&one).is_disjoint(&endpoints(&other))
         || one.config_file.is_some() && one.config_file == other.config_file;
@@ -67,7 +73,7 @@ pub(crate) struct Settings {
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
     pub(crate) server_name: Option<String>,
     pub(crate) lease: Option<Duration>,
-    pub(crate) name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
+    pub(crate) name_servers: SortedMap<String, BTreeSet<IpAddr>>,
     pub(crate) max_txn_ops: usize,
 }
 
@@ -87,7 +93,7 @@ struct Section {
     key_file: Option<PathBuf>,
     server_name: Option<String>,
     lease: Option<Text>,
-    name_servers: BTreeMap<String, OneOrMany>,
+    name_servers: SortedMap<String, OneOrMany>,
     max_txn_ops: Option<usize>,
     config_file: Option<PathBuf>,
 }
@@ -115,7 +121,7 @@ struct ProviderFile {
     key_file: Option<PathBuf>,
     ca_file: Option<PathBuf>,
     zones: Vec<OwnerName>,
-    name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
+    name_servers: SortedMap<String, BTreeSet<IpAddr>>,
 }
 
 impl Settings {
@@ -352,9 +358,9 @@ fn check_endpoints(endpoints: &[String]) -> Result<(), SettingError> {
 }
 
 fn read_name_servers(
-    written: &BTreeMap<String, OneOrMany>,
-) -> Result<BTreeMap<String, BTreeSet<IpAddr>>, SettingError> {
-    let mut servers = BTreeMap::new();
+    written: &SortedMap<String, OneOrMany>,
+) -> Result<SortedMap<String, BTreeSet<IpAddr>>, SettingError> {
+    let mut servers = SortedMap::new();
     for (label, addresses) in written {
         let fits = |octet: u8| octet.is_ascii_lowercase() || octet.is_ascii_digit() || octet == b'-';
         if label.is_empty() || label.len() > 30 || label == "any" || !label.bytes().all(fits) {

@@ -3,13 +3,11 @@
 //! An etcd watch on the zone detects changes by other writers. It starts at the revision last read, and skips the
 //! revisions that this process wrote.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use mcdns_dns::OwnerName;
 use mcdns_etcd_client::Position;
+use mcdns_model::collections::{SortedMap, SortedSet};
 use tokio::sync::{RwLock, watch};
 
 use crate::{cname_placement::NameIndex, wire::Codec};
@@ -20,7 +18,7 @@ const OWN_REVISIONS: usize = 4_096;
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
-    zones: Mutex<BTreeMap<OwnerName, Zone>>,
+    zones: Mutex<SortedMap<OwnerName, Zone>>,
     /// Writes hold the shared lock. The watcher takes the exclusive lock to wait until their revisions are recorded.
     pub(crate) writing: Arc<RwLock<()>>,
 }
@@ -31,18 +29,18 @@ pub(crate) struct Zone {
     /// The etcd revision and cluster ID of the last zone read, from which the watch starts.
     position: watch::Sender<Option<Position>>,
     /// The revisions that this process wrote.
-    own: BTreeSet<i64>,
+    own: SortedSet<i64>,
 }
 
 impl Zone {
     /// A zone that has not been read yet.
     pub(crate) fn new(codec: &Codec, apex: &OwnerName) -> Self {
-        Self { names: NameIndex::new(&codec.prefix, apex), position: watch::Sender::new(None), own: BTreeSet::new() }
+        Self { names: NameIndex::new(&codec.prefix, apex), position: watch::Sender::new(None), own: SortedSet::new() }
     }
 }
 
 impl State {
-    pub(crate) fn zones(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Zone>> {
+    pub(crate) fn zones(&self) -> MutexGuard<'_, SortedMap<OwnerName, Zone>> {
         self.zones.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -74,10 +72,9 @@ impl State {
     }
 
     /// Removes and returns the revisions up to `seen` that this process wrote.
-    pub(crate) fn own_revisions(&self, apex: &OwnerName, seen: i64) -> BTreeSet<i64> {
+    pub(crate) fn own_revisions(&self, apex: &OwnerName, seen: i64) -> SortedSet<i64> {
         let mut zones = self.zones();
-        let Some(zone) = zones.get_mut(apex) else { return BTreeSet::new() };
-        let later = zone.own.split_off(&seen.saturating_add(1));
-        std::mem::replace(&mut zone.own, later)
+        let Some(zone) = zones.get_mut(apex) else { return SortedSet::new() };
+        zone.own.remove_if(|revision| *revision <= seen).collect()
     }
 }

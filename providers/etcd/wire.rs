@@ -19,12 +19,13 @@
 //! * if the apex has no address, an alias to itself prevents address queries from being answered with the whole zone.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fmt::Write as _,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_model::collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _};
 use mcdns_plan::{Content, Group, ManagerId, Ownership, RecordSet, WantedName};
 use mcdns_publish::Unpublishable;
 use mcdns_skydns::{Prefix, Service, Target, is_target_label, text_rdata};
@@ -46,7 +47,7 @@ pub(crate) struct Codec {
     pub(crate) prefix: Prefix,
     pub(crate) manager: ManagerId,
     /// Name servers of every zone, by the label in front of `ns.dns.<zone>`.
-    pub(crate) name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
+    pub(crate) name_servers: SortedMap<String, BTreeSet<IpAddr>>,
 }
 
 /// A key with its value.
@@ -125,7 +126,7 @@ impl Codec {
                             return Err(Unpublishable(format!("CoreDNS treats {address} as an IPv4 address")));
                         }
                         let sources = wanted.targets.iter().filter(|target| target.addresses.contains(&address));
-                        let clusters: BTreeSet<&str> = sources.map(|target| target.cluster.as_ref()).collect();
+                        let clusters: BTreeSet<&str> = sources.map(|target| target.cluster.as_ref()).collect_btree();
                         if !clusters.is_empty() {
                             let clusters: Vec<&str> = clusters.into_iter().collect();
                             set.properties.insert(format!("{CLUSTER}{address}"), clusters.join(","));
@@ -182,7 +183,7 @@ impl Codec {
         for (label, addresses) in &self.name_servers {
             data.insert(servers.child(label.as_bytes()).map_err(too_long)?.as_wire().into());
             // Sort them as strings, which is the order in which they are read back.
-            let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect();
+            let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect_btree();
             let addresses: Vec<String> = addresses.into_iter().collect();
             set.properties.insert(format!("{ADDRESS}{label}"), addresses.join(","));
         }
@@ -272,7 +273,7 @@ impl Codec {
             let service = Service { host: text.clone(), targetstrip: 1, ..service(0) };
             pairs.extend(self.pair(addresses, RecordType::CNAME, &text, &service));
         }
-        pairs.sort();
+        pairs.stable_sort();
         pairs.dedup_by(|a, b| a.key == b.key);
         pairs
     }
@@ -442,7 +443,7 @@ fn text_as_answered(data: &[u8]) -> Result<Box<[u8]>, Unpublishable> {
 
 /// CoreDNS treats weight 0 as 100, so it is stored as 1 if another record of the same priority has a weight.
 fn weights_as_stored(data: &[Box<[u8]>]) -> Vec<Box<[u8]>> {
-    let weighted: BTreeSet<u16> = data.iter().filter(|data| number(data, 2) > 0).map(|data| number(data, 0)).collect();
+    let weighted: SortedSet<u16> = data.iter().filter(|data| number(data, 2) > 0).map(|data| number(data, 0)).collect();
     let stored = data.iter().map(|data| {
         let mut data = data.clone();
         if number(&data, 2) == 0 && weighted.contains(&number(&data, 0)) {

@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aws_sdk_route53::types::{Change as RawChange, ChangeAction, ResourceRecordSet};
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use mcdns_plan::{Change, CurrentName, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
@@ -64,7 +65,7 @@ pub(crate) struct NameChange {
 }
 
 /// The stored form of sets whose text differs from our encoding. A DELETE must repeat it exactly.
-pub(crate) type StoredForms = BTreeMap<(OwnerName, RecordSet), ResourceRecordSet>;
+pub(crate) type StoredForms = SortedMap<(OwnerName, RecordSet), ResourceRecordSet>;
 
 /// The cached zone data that is needed to encode a change.
 pub(crate) struct ZoneContext<'a> {
@@ -264,7 +265,7 @@ fn precondition_sets<'a>(
     after: &'a Group,
     step: &'a MarkStep,
 ) -> Option<Vec<(&'a OwnerName, &'a RecordSet)>> {
-    let types = |group: &Group| group.sets().iter().map(|set| set.record_type).collect::<BTreeSet<_>>();
+    let types = |group: &Group| group.sets().iter().map(|set| set.record_type).collect_btree::<BTreeSet<_>>();
     if types(before) != types(after) {
         return None;
     }

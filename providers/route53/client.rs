@@ -33,6 +33,7 @@ use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use mcdns_aws::{Partition, http_client};
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use mcdns_publish::Budget;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
@@ -64,7 +65,7 @@ pub(crate) const MAX_TAG_RESOURCES: usize = 10;
 pub(crate) const MAX_PAGES: usize = 100_000;
 
 /// Accounts in use.
-static ACCOUNTS: LazyLock<Mutex<BTreeMap<Access, Weak<Account>>>> = LazyLock::new(Mutex::default);
+static ACCOUNTS: LazyLock<Mutex<SortedMap<Access, Weak<Account>>>> = LazyLock::new(Mutex::default);
 
 /// The client, rate limits and hosted zone cache of an AWS account.
 pub(crate) struct Account {
@@ -77,7 +78,7 @@ pub(crate) struct Account {
     /// The token bucket for record changes, which the publishing loop waits for.
     pub budget: Budget,
     cache: tokio::sync::Mutex<HostedZoneCache>,
-    writing: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    writing: Mutex<SortedMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The known hosted zones.
@@ -86,10 +87,10 @@ struct HostedZoneCache {
     /// All zones of the account.
     all: Option<(Instant, Arc<[HostedZone]>)>,
     /// Zones that were requested by id.
-    by_id: BTreeMap<String, (Instant, Option<HostedZone>)>,
-    tags: BTreeMap<String, (Instant, BTreeMap<String, String>)>,
+    by_id: SortedMap<String, (Instant, Option<HostedZone>)>,
+    tags: SortedMap<String, (Instant, BTreeMap<String, String>)>,
     /// Name servers by zone ID. They never change, so they do not expire.
-    servers: BTreeMap<String, Vec<OwnerName>>,
+    servers: SortedMap<String, Vec<OwnerName>>,
 }
 
 /// The position at which a listing of record sets starts.
@@ -189,7 +190,7 @@ impl Account {
             for set in sets {
                 let tags = set.tags.iter().flatten();
                 let tags = tags.filter_map(|tag| Some((tag.key.clone()?, tag.value.clone().unwrap_or_default())));
-                cache.tags.insert(set.resource_id.clone().unwrap_or_default(), (Instant::now(), tags.collect()));
+                cache.tags.insert(set.resource_id.clone().unwrap_or_default(), (Instant::now(), tags.collect_btree()));
             }
         }
         let of = |id: &String| Some((id.clone(), cache.tags.get(id)?.1.clone()));

@@ -12,11 +12,15 @@
 
 #![allow(deprecated, reason = "publishers receive the released spec")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;
 use mcdns_engine::{NamePolicy, RoutedPool, RoutedRule};
-use mcdns_model::{check::Severity, traffic::ClientRule};
+use mcdns_model::{
+    check::Severity,
+    collections::{SortedMap, SortedSet},
+    traffic::ClientRule,
+};
 use mcdns_plan::{Group, RecordSet, WantedName};
 use mcdns_publish::{RoutedName, RulesAtName};
 
@@ -40,7 +44,7 @@ pub(crate) struct Located {
     /// As in [`Native::sets`](crate::policy::Native::sets).
     pub sets: Option<Vec<RecordSet>>,
     /// What Route 53 cannot express, each as `FIELD: what happens instead`.
-    pub limitations: BTreeMap<String, Severity>,
+    pub limitations: SortedMap<String, Severity>,
 }
 
 /// The clients of one rule, or with `None`, all others.
@@ -51,7 +55,7 @@ struct Audience<'a> {
 }
 
 /// The tree of each address family that an audience has.
-type Trees = BTreeMap<RecordType, Node>;
+type Trees = SortedMap<RecordType, Node>;
 
 /// One attempt to build all sets of a name.
 struct Attempt<'a> {
@@ -297,7 +301,7 @@ pub(crate) fn restore_strict_sets(published: &Group, reduced: Group) -> Group {
     if pending.is_empty() {
         return reduced;
     }
-    let mut sets: BTreeSet<_> = reduced.sets().iter().collect();
+    let mut sets: SortedSet<_> = reduced.sets().iter().collect();
     while let Some(set) = pending.pop() {
         if sets.insert(set) {
             pending.extend(nested::sets_behind(published, set));

@@ -2,7 +2,7 @@
 //! Every change batch of the holder deletes the old value and creates a new one, and so fails after a takeover.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{MutexGuard, PoisonError},
     time::Duration,
 };
@@ -10,6 +10,7 @@ use std::{
 use aws_sdk_route53::types::{Change, ChangeAction, ResourceRecordSet, RrType};
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::SortedMap;
 use mcdns_publish::{
     Batch, PublishError,
     lease::{Fence, LeaseRecord, LeaseStore, Swap, Write, from_txt, no_record_name, record_name, to_txt},
@@ -93,7 +94,7 @@ impl Route53 {
         deletions.chain(changes.into_iter().map(Ok)).chain([creation]).collect()
     }
 
-    fn leases(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<ResourceRecordSet>>> {
+    fn leases(&self) -> MutexGuard<'_, SortedMap<OwnerName, Vec<ResourceRecordSet>>> {
         self.leases.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -66,7 +66,10 @@ use std::{
 use aws_sdk_route53::types::{ChangeAction, ResourceRecordSet};
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::check::Severity;
+use mcdns_model::{
+    check::Severity,
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome, PublishError, Publisher, ReadName,
@@ -111,16 +114,16 @@ struct Route53 {
     limits: Limits,
     registry: TxtRegistry,
     account: Arc<Account>,
-    cache: Mutex<BTreeMap<OwnerName, ZoneCache>>,
+    cache: Mutex<SortedMap<OwnerName, ZoneCache>>,
     /// Managed health checks by apex. Lock it after `cache`.
-    checks: Mutex<BTreeMap<OwnerName, Checks>>,
+    checks: Mutex<SortedMap<OwnerName, Checks>>,
     /// Held while checks are listed, created or deleted, so that a listing cannot overwrite newer results.
     checking: tokio::sync::Mutex<()>,
     /// Ids of the hosted zones chosen for apexes that match both a public and a private one.
     chosen_zones: Mutex<BTreeMap<OwnerName, String>>,
     /// The publishing lease of each zone as last read. A DELETE must repeat the record exactly, even if it is
     /// malformed.
-    leases: Mutex<BTreeMap<OwnerName, Vec<ResourceRecordSet>>>,
+    leases: Mutex<SortedMap<OwnerName, Vec<ResourceRecordSet>>>,
     /// Whether the missing `GetChange` permission has been logged.
     has_logged_denial: AtomicBool,
 }
@@ -138,9 +141,9 @@ struct ZoneCache {
     /// See [`Publisher::hiding_zones`].
     hiding: Vec<OwnerName>,
     stored_forms: StoredForms,
-    foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
+    foreign_sets: SortedMap<OwnerName, Vec<(RecordSet, Ownership)>>,
     /// The number of consecutive write conflicts at each name.
-    outdated: BTreeMap<OwnerName, u32>,
+    outdated: SortedMap<OwnerName, u32>,
     /// Owned sets from at most two names, as stored, for testing the write permission.
     samples: Vec<ResourceRecordSet>,
     /// The names that IAM denied individually while it allowed other writes.
@@ -253,7 +256,7 @@ impl Publisher for Route53 {
             let eligible = zones::eligible(&self.settings, &all);
             let tags = self.tags(&eligible, None, age).await.map_err(convert)?;
             let tagged = eligible.iter().filter(|zone| zones::tagged(&self.settings, &tags, zone));
-            let names: BTreeSet<OwnerName> = tagged.map(|zone| zone.name.clone()).collect();
+            let names: BTreeSet<OwnerName> = tagged.map(|zone| zone.name.clone()).collect_btree();
             Ok(names.into_iter().collect())
         })
     }
@@ -297,7 +300,7 @@ impl Publisher for Route53 {
                 hiding,
                 stored_forms,
                 foreign_sets,
-                outdated: BTreeMap::new(),
+                outdated: SortedMap::new(),
                 samples,
                 forbidden,
             };
@@ -648,7 +651,7 @@ impl Route53 {
         report: &mut ApplyReport,
     ) -> Vec<Vec<NameChange>> {
         let all = texts.join("; ");
-        let mut rejected: BTreeMap<usize, (bool, String)> = BTreeMap::new();
+        let mut rejected: SortedMap<usize, (bool, String)> = SortedMap::new();
         for error in parse_errors(texts) {
             let Some(at) = find_change(&parts, &error.subject) else { continue };
             let (outdated, message) = rejected.entry(at).or_insert((true, String::new()));
@@ -687,7 +690,7 @@ impl Route53 {
         if *times > MAX_CONFLICTS { Outcome::Refused(message) } else { Outcome::Unknown(message) }
     }
 
-    fn cache(&self) -> MutexGuard<'_, BTreeMap<OwnerName, ZoneCache>> {
+    fn cache(&self) -> MutexGuard<'_, SortedMap<OwnerName, ZoneCache>> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,9 +13,8 @@
 //! helpers are thus planned together and replaced in one request, and no helper is left behind. In Route 53, a helper's
 //! sets have ownership records like any other set. A helper refers only to helpers with lower numbers.
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::SortedMap;
 use mcdns_plan::{Content, CurrentName, CurrentZone, Group, Ownership, RecordSet};
 
 /// The property with the first label of the helper that holds a set.
@@ -80,7 +79,7 @@ pub(crate) fn sets_behind<'a>(group: &'a Group, set: &RecordSet) -> Vec<&'a Reco
 
 /// Splits a group into one group per DNS name, in creation order: the helpers, then the name itself.
 pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
-    let (mut helpers, mut own) = (BTreeMap::<u32, Vec<RecordSet>>::new(), Vec::new());
+    let (mut helpers, mut own) = (SortedMap::<u32, Vec<RecordSet>>::new(), Vec::new());
     for set in group.sets().iter().cloned() {
         match helper_of(&set) {
             Some(number) => helpers.entry(number).or_default().push(unfold_set(set)),

@@ -15,17 +15,14 @@
 
 #![allow(deprecated, reason = "publishers receive the released spec")]
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::{borrow::Cow, collections::BTreeSet, net::IpAddr};
 
 use aws_sdk_route53::types::ResourceRecordSetRegion;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{NamePolicy, RoutedPool};
 use mcdns_model::{
     check::shorten,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     compat::HealthCheck,
     steering::ClusterTarget,
     traffic::{AddedField, Affinity},
@@ -124,7 +121,7 @@ fn unsupported_failover_fields(policy: &NamePolicy) -> Vec<&'static str> {
 /// Describes the fields that Route 53 cannot express by any [`Method`].
 pub(crate) fn unsupported_fields(policy: &NamePolicy) -> BTreeSet<String> {
     let of_failover = unsupported_failover_fields(policy).into_iter();
-    let mut limitations: BTreeSet<_> = of_failover.map(|field| format!("{field}: {NEEDS_MCDNS}")).collect();
+    let mut limitations: BTreeSet<_> = of_failover.map(|field| format!("{field}: {NEEDS_MCDNS}")).collect_btree();
     if policy.spec.affinity != Affinity::None {
         limitations.insert("spec.affinity: no pool is picked, and weights only remove pools of weight 0".to_owned());
     }
@@ -198,7 +195,7 @@ impl Translator<'_> {
     fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &HealthCheck) -> Vec<RoutedPool> {
         let mut pools = policy.candidates.clone();
         let Some(existing) = self.checks else { return pools };
-        let passing: BTreeSet<_> =
+        let passing: SortedSet<_> =
             policy.healthy.iter().flat_map(|pool| &pool.targets).flat_map(|one| &one.addresses).collect();
         pools.retain_mut(|pool| {
             let has_aliases = self.aliases(owner, pool).is_some();
@@ -278,7 +275,7 @@ impl<'a> Builder<'a> {
 
     /// Builds the tree of one address family; `None` if no pool has it.
     pub(crate) fn tree(&mut self, record_type: RecordType, pools: &[RoutedPool]) -> Result<Option<Node>, String> {
-        let mut ranks: BTreeMap<usize, Vec<&RoutedPool>> = BTreeMap::new();
+        let mut ranks: SortedMap<usize, Vec<&RoutedPool>> = SortedMap::new();
         for pool in pools {
             ranks.entry(pool.rank).or_default().push(pool);
         }
@@ -314,7 +311,7 @@ impl<'a> Builder<'a> {
         if pools.is_empty() {
             return Ok(None);
         }
-        let mut regions: BTreeMap<Option<&str>, Vec<&RoutedPool>> = BTreeMap::new();
+        let mut regions: SortedMap<Option<&str>, Vec<&RoutedPool>> = SortedMap::new();
         for pool in &pools {
             for region in &pool.regions {
                 regions.entry(region.as_deref()).or_default().push(pool);
@@ -379,7 +376,7 @@ impl<'a> Builder<'a> {
     /// The addresses of these pools. With a check, each is a set of its own, so that it fails alone.
     fn resolved(&self, pools: &[&RoutedPool]) -> Result<Node, String> {
         let targets = pools.iter().flat_map(|pool| &pool.targets);
-        let addresses: BTreeSet<IpAddr> = targets.flat_map(|target| self.addresses(target)).collect();
+        let addresses: BTreeSet<IpAddr> = targets.flat_map(|target| self.addresses(target)).collect_btree();
         let data = |address: &IpAddr| match address {
             IpAddr::V4(address) => Box::from(address.octets()),
             IpAddr::V6(address) => Box::from(address.octets()),

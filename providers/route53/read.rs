@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aws_sdk_route53::types::{ResourceRecordSet, RrType};
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::SortedMap;
 use mcdns_plan::{Content, CurrentZone, Ownership, RecordSet};
 use mcdns_publish::ownership::TxtRegistry;
 use tracing::warn;
@@ -31,7 +32,7 @@ pub(crate) struct ParsedZone {
     /// The stored form of sets whose text differs from our encoding.
     pub stored_forms: StoredForms,
     /// Records of other writers, by name.
-    pub foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
+    pub foreign_sets: SortedMap<OwnerName, Vec<(RecordSet, Ownership)>>,
 }
 
 /// Interprets record sets; `apex` is that of our zone, which may be below that of the hosted zone.
@@ -122,7 +123,7 @@ pub(crate) async fn name(
     checks: &Descriptions,
 ) -> Result<Option<ParsedZone>, ApiError> {
     let mut listing =
-        PartialListing { account, zone, found: BTreeMap::new(), fetched: BTreeSet::new(), ranges: Vec::new() };
+        PartialListing { account, zone, found: SortedMap::new(), fetched: BTreeSet::new(), ranges: Vec::new() };
     listing.fetch(owner).await?;
     let sets: Vec<RecordSet> = listing.of(owner).filter_map(|raw| decode(raw).ok()).collect();
     let aliased =
@@ -166,7 +167,7 @@ pub(crate) async fn name(
 struct PartialListing<'a> {
     account: &'a Account,
     zone: &'a str,
-    found: BTreeMap<OwnerName, Vec<ResourceRecordSet>>,
+    found: SortedMap<OwnerName, Vec<ResourceRecordSet>>,
     fetched: BTreeSet<OwnerName>,
     /// The half-open ranges of sort keys that have been read completely. An end of `None` is the end of the zone.
     ranges: Vec<(String, Option<String>)>,
@@ -179,7 +180,7 @@ impl PartialListing<'_> {
             return Ok(());
         }
         let mut start = Some(PageStart::name(name));
-        let mut found: BTreeMap<OwnerName, Vec<ResourceRecordSet>> = BTreeMap::new();
+        let mut found: SortedMap<OwnerName, Vec<ResourceRecordSet>> = SortedMap::new();
         let mut last = None;
         for _ in 0..MAX_PAGES {
             let page = self.account.page(self.zone, start.as_ref(), Some(NAME_PAGE_SIZE)).await?;

@@ -7,7 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::{Routing, check::shorten};
+use mcdns_model::{
+    Routing,
+    check::shorten,
+    collections::{CollectBTree as _, SortedSet},
+};
 use mcdns_plan::{Content, RecordSet};
 use mcdns_publish::{RoutedName, Unpublishable};
 
@@ -74,7 +78,7 @@ impl Translator<'_> {
             let unused = rest.keys().map(|property| format!("{} has no effect in Route 53", shorten(property)));
             ignored.extend(unused.map(|why| format!("{}: {}", set.record_type, label(&why))));
         }
-        for record_type in sets.iter().map(|set| set.record_type).collect::<BTreeSet<_>>() {
+        for record_type in sets.iter().map(|set| set.record_type).collect_btree::<BTreeSet<_>>() {
             let mut siblings: Vec<_> = sets.iter_mut().filter(|set| set.record_type == record_type).collect();
             let note = reconcile(&mut siblings).map_err(Unpublishable)?;
             ignored.extend(note.map(|note| format!("{record_type}: {note}")));
@@ -203,7 +207,7 @@ fn take_policy(rest: &mut BTreeMap<String, String>) -> Result<BTreeMap<String, S
 
 /// Makes the sets of one type consistent, as Route 53 requires, and describes any adjustment.
 fn reconcile(sets: &mut [&mut RecordSet]) -> Result<Option<String>, String> {
-    let kinds: BTreeSet<_> = sets.iter().map(|set| policy(set)).collect();
+    let kinds: SortedSet<_> = sets.iter().map(|set| policy(set)).collect();
     if kinds.len() > 1 {
         let kinds: Vec<_> = kinds.iter().map(|kind| kind.unwrap_or("simple")).collect();
         return Err(format!("the entries mix {} routing; use one policy for all", kinds.join(" and ")));
@@ -222,10 +226,10 @@ fn reconcile(sets: &mut [&mut RecordSet]) -> Result<Option<String>, String> {
     if sets.len() > limit {
         return Err(format!("it has {} sets, but at most {limit} are possible", sets.len()));
     }
-    if sets.iter().map(|set| &set.identifier).collect::<BTreeSet<_>>().len() < sets.len() {
+    if sets.iter().map(|set| &set.identifier).collect::<SortedSet<_>>().len() < sets.len() {
         return Err("two entries have the same setIdentifier".to_owned());
     }
-    let ttls: BTreeSet<_> = sets.iter().filter_map(|set| set.ttl).collect();
+    let ttls: SortedSet<_> = sets.iter().filter_map(|set| set.ttl).collect();
     let Some(&lowest) = ttls.first().filter(|_| ttls.len() > 1 && kinds.contains(&Some("weighted"))) else {
         return Ok(None);
     };

@@ -9,7 +9,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::units::TimeSpan;
+use mcdns_model::{collections::SortedMap, units::TimeSpan};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap, SettingError,
@@ -70,7 +70,7 @@ pub(crate) struct Settings {
     /// `EvaluateTargetHealth` of our aliases.
     pub evaluate_target_health: bool,
     /// Overrides `evaluate_target_health` at and below these names.
-    pub target_health: BTreeMap<OwnerName, bool>,
+    pub target_health: SortedMap<OwnerName, bool>,
     /// Publish a single host name as a CNAME instead of an alias.
     pub prefer_cname: bool,
     /// The hosted zone IDs of alias targets, by host name suffix. They extend the built-in table in `alias.rs`.
@@ -153,7 +153,7 @@ impl Default for Settings {
             zone_tags: BTreeMap::new(),
             zones_cache: ZONES_CACHE,
             evaluate_target_health: true,
-            target_health: BTreeMap::new(),
+            target_health: SortedMap::new(),
             prefer_cname: false,
             alias_zones: BTreeMap::new(),
             health_checks: BTreeMap::new(),

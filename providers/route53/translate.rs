@@ -13,14 +13,14 @@
 //! with nothing, so it is left out if another load balancer has that family. A CNAME to a host name that AWS knows
 //! becomes an ALIAS as well; at the apex it must.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
 use mcdns_aws::Partition;
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
-use mcdns_model::steering::Target;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    steering::Target,
+};
 use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::{RoutedName, Translation, Unpublishable, ownership::TxtRegistry};
 
@@ -129,14 +129,14 @@ impl Translator<'_> {
     /// out a CNAME.
     fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
         let hosts = hosts(wanted)?;
-        let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect();
+        let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect_btree();
         if self.settings.prefer_cname {
             let [host] = distinct.into_iter().collect::<Vec<_>>()[..] else { return None };
             let alone = is_unrouted && wanted.rrsets.iter().all(|rrset| is_address(rrset.record_type));
             let cname = RecordSet::data(RecordType::CNAME, wanted.ttl, [host.as_wire().into()]);
             return (alone && !wanted.is_apex()).then(|| vec![cname]);
         }
-        let aliases: BTreeMap<&OwnerName, RecordSet> = distinct
+        let aliases: SortedMap<&OwnerName, RecordSet> = distinct
             .into_iter()
             .map(|host| Some((host, self.alias(&wanted.owner, host, self.alias_zone(host)?))))
             .collect::<Option<_>>()?;
@@ -147,7 +147,7 @@ impl Translator<'_> {
         }
         let of_cluster = |cluster: &str| hosts.iter().filter(|(other, _)| other == cluster).count();
         let identify = |(cluster, host): &(String, OwnerName)| identifier(cluster, host, of_cluster(cluster) == 1);
-        if hosts.len() > MAX_SETS || hosts.iter().map(identify).collect::<BTreeSet<_>>().len() < hosts.len() {
+        if hosts.len() > MAX_SETS || hosts.iter().map(identify).collect_btree::<BTreeSet<_>>().len() < hosts.len() {
             return None;
         }
         let mut sets = Vec::new();
@@ -197,7 +197,7 @@ impl Translator<'_> {
 fn hosts_with(wanted: &WantedName, record_type: RecordType) -> BTreeSet<OwnerName> {
     let is_of_type = |address: &IpAddr| address.is_ipv4() == (record_type == RecordType::A);
     let targets = wanted.targets.iter().filter(|one| one.addresses.iter().any(is_of_type));
-    targets.filter_map(|one| host_name(&one.target)).collect()
+    targets.filter_map(|one| host_name(&one.target)).collect_btree()
 }
 
 pub(crate) fn host_name(target: &Target) -> Option<OwnerName> {
@@ -209,7 +209,7 @@ pub(crate) fn host_name(target: &Target) -> Option<OwnerName> {
 
 /// The host names behind all addresses of a name, each once and with its cluster; `None` if some address has no host
 /// name.
-fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
+fn hosts(wanted: &WantedName) -> Option<SortedSet<(String, OwnerName)>> {
     if let Some(cname) = wanted.rrset(RecordType::CNAME) {
         let target = rdata_target(RecordType::CNAME, cname.data().first()?)?;
         return Some([(String::new(), target)].into());
@@ -223,7 +223,7 @@ fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
 /// True if the name has addresses, and all belong to its load balancer targets. Only then can sets built from the
 /// targets replace the address records without losing an address.
 pub(crate) fn has_only_targets(wanted: &WantedName) -> bool {
-    let known: BTreeSet<IpAddr> = wanted.targets.iter().flat_map(|one| one.addresses.iter().copied()).collect();
+    let known: BTreeSet<IpAddr> = wanted.targets.iter().flat_map(|one| one.addresses.iter().copied()).collect_btree();
     let mut data = wanted.rrsets.iter().filter(|rrset| is_address(rrset.record_type)).flat_map(Rrset::data).peekable();
     data.peek().is_some() && data.all(|data| address(data).is_some_and(|address| known.contains(&address)))
 }

@@ -20,7 +20,10 @@ use aws_sdk_route53::types::{
     ResourceRecordSetFailover, ResourceRecordSetRegion, RrType,
 };
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_rdata_text};
-use mcdns_model::Routing;
+use mcdns_model::{
+    Routing,
+    collections::{CollectBTree as _, StableSort as _},
+};
 use mcdns_plan::{Content, RecordSet};
 
 /// Hosted zone of the target of an alias.
@@ -133,7 +136,7 @@ pub(crate) fn same_representation(a: &ResourceRecordSet, b: &ResourceRecordSet) 
         let mut raw = raw.clone();
         raw.name.clear();
         if let Some(records) = &mut raw.resource_records {
-            records.sort_by(|a, b| a.value.cmp(&b.value));
+            records.stable_sort_by(|a, b| a.value.cmp(&b.value));
         }
         raw.resource_records = raw.resource_records.filter(|records| !records.is_empty());
         raw
@@ -259,7 +262,7 @@ pub(crate) fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
         (HEALTH_CHECK, raw.health_check_id.clone()),
         (TRAFFIC_POLICY, raw.traffic_policy_instance_id.clone()),
     ];
-    found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect_btree()
 }
 
 fn coordinates(text: &str) -> Result<Coordinates, String> {

@@ -11,12 +11,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use mcdns_publish::PublishError;
 
 use crate::settings::{Settings, ZoneType};
 
 /// Tags of hosted zones by id.
-pub(crate) type Tags = BTreeMap<String, BTreeMap<String, String>>;
+pub(crate) type Tags = SortedMap<String, BTreeMap<String, String>>;
 
 /// Number of zones that an error lists; the rest are counted.
 const MAX_LISTED_ZONES: usize = 5;
@@ -44,7 +45,7 @@ pub(crate) fn eligible<'a>(settings: &Settings, zones: &'a [HostedZone]) -> Vec<
 /// Ids of the zones whose tags are needed to choose one for this apex.
 pub(crate) fn to_tag(zones: &[&HostedZone], apex: Option<&OwnerName>) -> BTreeSet<String> {
     let above = |zone: &&&HostedZone| apex.is_none_or(|apex| apex.is_at_or_below(&zone.name));
-    zones.iter().filter(above).map(|zone| zone.id.clone()).collect()
+    zones.iter().filter(above).map(|zone| zone.id.clone()).collect_btree()
 }
 
 /// True if a zone has all tags of the settings.

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::check::{said, shorten};
+use mcdns_model::{
+    check::{said, shorten},
+    collections::SortedMap,
+};
 use mcdns_plan::{Group, RecordSet, type_family};
 use mcdns_publish::{PublishError, RoutedName, Translation, Unpublishable};
 
@@ -95,7 +98,7 @@ impl Webhook {
 fn valid_sets(name: &RoutedName) -> Group {
     let plain = name.unrouted();
     let mut sets: Vec<RecordSet> = plain.rrsets.iter().map(RecordSet::of_rrset).collect();
-    let mut families: BTreeMap<RecordType, RoutedName> = BTreeMap::new();
+    let mut families: SortedMap<RecordType, RoutedName> = SortedMap::new();
     for set in &name.routed {
         families.entry(type_family(set.record_type)).or_insert_with(|| plain.clone().into()).routed.push(set.clone());
     }

@@ -13,12 +13,13 @@ mod trial;
 mod ttl;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::{Duration, Instant},
 };
 
 use hyper::StatusCode;
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{CollectBTree as _, Entry, SortedMap};
 use mcdns_plan::{Change, Content, CurrentZone, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
@@ -44,12 +45,12 @@ const NOT_STORED: &str = "the provider answered 204, but did not store the chang
 type SetKey = (OwnerName, RecordType, Option<String>);
 
 /// The edits of one name and of its ownership records.
-type NameEdits = BTreeMap<SetKey, Edit>;
+type NameEdits = SortedMap<SetKey, Edit>;
 
 /// The provider's current records, as sets for comparing and as endpoints for sending.
 struct Snapshot {
     zone: CurrentZone,
-    by_key: BTreeMap<SetKey, (RecordSet, Endpoint)>,
+    by_key: SortedMap<SetKey, (RecordSet, Endpoint)>,
 }
 
 /// A record set before and after a change, with the labels to send.
@@ -261,7 +262,7 @@ impl Webhook {
                 }
             }
         }
-        if by_name.values().all(BTreeMap::is_empty) {
+        if by_name.values().all(SortedMap::is_empty) {
             return Ok(Attempt { outcomes, sent: Vec::new(), response: Ok(()) });
         }
         if !batch.leadership.holds() {
@@ -309,7 +310,7 @@ impl Webhook {
 
     fn snapshot(&self, apex: &OwnerName, listing: Listing) -> Snapshot {
         let zone = self.zone(apex, &listing);
-        let mut by_key = BTreeMap::new();
+        let mut by_key = SortedMap::new();
         for (owner, set, endpoint) in listing.sets {
             match by_key.entry(set_key(&owner, &set)) {
                 Entry::Vacant(entry) => {
@@ -358,7 +359,7 @@ impl Webhook {
             return Err(Outcome::Unknown("it has changed in the meantime".to_owned()));
         }
         let known: Vec<&Mark> = change.before().into_iter().flat_map(|before| &before.marks).collect();
-        let mut edits = BTreeMap::new();
+        let mut edits = SortedMap::new();
         for set in change.before().into_iter().flat_map(|before| before.group.sets()) {
             snapshot.begin(&mut edits, owner, set);
         }
@@ -401,7 +402,7 @@ impl Webhook {
         let before = snapshot.zone.names.get(owner);
         let marks = before.into_iter().flat_map(|before| &before.marks).map(|mark| &mark.owner);
         let around: BTreeSet<&OwnerName> =
-            edits.keys().map(|(owner, _, _)| owner).chain(marks).chain([owner]).collect();
+            edits.keys().map(|(owner, _, _)| owner).chain(marks).chain([owner]).collect_btree();
         let kept = around.into_iter().flat_map(|owner| snapshot.at(owner)).filter(|(key, _)| !edits.contains_key(key));
         let kept = kept.map(|(key, (set, _))| (key.0.clone(), set.clone()));
         let new = edits.values().filter_map(|edit| edit.after.as_ref());

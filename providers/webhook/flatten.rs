@@ -6,13 +6,11 @@
 //! exist. With copies, a failover changes no record type. The *planner* compares desired and stored records. This
 //! wrapper shows it each copy as the original CNAME, so planning works the same with and without the setting.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    iter,
-};
+use std::{collections::BTreeSet, iter};
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
+use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, WantedName, level};
 use mcdns_publish::{
     Applied, ApplyReport, Batch, Capabilities, Drift, Outcome, PublishError, Publisher, RoutedName, Translation,
@@ -34,7 +32,7 @@ struct Fallback {
 }
 
 /// The fallbacks of a zone, by name.
-struct Fallbacks(BTreeMap<OwnerName, Fallback>);
+struct Fallbacks(SortedMap<OwnerName, Fallback>);
 
 impl Fallback {
     /// Returns the fallback that `group` represents, whether it is stored as a CNAME or as a copy.
@@ -126,7 +124,7 @@ impl Flattening {
                 *after = fallbacks.stored(&fallbacks.0[after.owner()], &zone);
             }
         }
-        let named: BTreeSet<_> = batch.changes.iter().map(Change::owner).collect();
+        let named: BTreeSet<_> = batch.changes.iter().map(Change::owner).collect_btree();
         let follows = |name: &OwnerName| !named.contains(name) && fallbacks.chain(name).any(|one| named.contains(one));
         changes.extend(fallbacks.updates(&zone).filter(|change| follows(change.owner())));
         let copies = outcomes(apply_changes(&self.0, apex, &batch.manager, &batch.leadership, changes).await);

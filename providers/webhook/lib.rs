@@ -46,7 +46,10 @@ use client::{Client, Response};
 use filter::Filter;
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::check::said;
+use mcdns_model::{
+    check::said,
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_plan::{CurrentZone, Group, ManagerId, RecordSet, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, SettingError, Translation,
@@ -107,10 +110,10 @@ struct State {
     /// The negotiated filter; forgotten when the provider fails, since it may restart with a different filter.
     filter: Option<Filter>,
     /// For each name, the sets that were sent to `/adjustendpoints`, and the provider's response.
-    adjusted: BTreeMap<OwnerName, (Group, Result<Group, String>)>,
+    adjusted: SortedMap<OwnerName, (Group, Result<Group, String>)>,
     /// The desired records of each name whose change failed while other writes succeeded. Such a change is retried
     /// alone, which usually takes two listings and one write.
-    suspect_changes: BTreeMap<OwnerName, Option<Group>>,
+    suspect_changes: SortedMap<OwnerName, Option<Group>>,
     /// For each name, the new records that the provider refused when they were last tested at a temporary name.
     rejected: BTreeMap<OwnerName, Vec<RecordSet>>,
     /// Number of consecutive batches that were answered with 500, and the time of the last.
@@ -206,7 +209,7 @@ impl Webhook {
         let sets = listing.sets.iter().filter(|(owner, _, _)| self.is_in(apex, owner));
         let mut zone = self.registry.read(apex, sets.map(|(owner, set, _)| (owner.clone(), set.clone())));
         let unreadable = listing.unreadable.iter().filter(|(owner, _)| self.is_in(apex, owner));
-        zone.unreadable = unreadable.map(|(owner, why)| (owner.clone(), why.clone())).collect();
+        zone.unreadable = unreadable.map(|(owner, why)| (owner.clone(), why.clone())).collect_btree();
         zone.names.retain(|owner, _| !zone.unreadable.contains_key(owner));
         zone
     }

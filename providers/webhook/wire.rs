@@ -12,7 +12,11 @@
 use std::{collections::BTreeMap, fmt};
 
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_rdata_text, parse_txt};
-use mcdns_model::{Routing, check::said};
+use mcdns_model::{
+    Routing,
+    check::said,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+};
 use mcdns_plan::{Content, RecordSet};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
@@ -142,7 +146,7 @@ pub(crate) fn to_set(endpoint: &Endpoint) -> Result<(OwnerName, RecordSet), Stri
         identifier: Some(endpoint.set_identifier.clone()).filter(|identifier| !identifier.is_empty()),
         ttl: u32::try_from(endpoint.record_ttl).ok().filter(|&ttl| ttl > 0),
         content,
-        properties: properties.collect(),
+        properties: properties.collect_btree(),
     };
     Ok((owner, set))
 }
@@ -172,8 +176,8 @@ impl Endpoint {
     /// Azure's provider stores only the first value, and Cloudflare's deletes a value whose spelling changes.
     pub(crate) fn keep_listed_texts(&mut self, listed: &Self) {
         let normal = |text: &str| Some(to_target(RecordType::TXT, &to_data(RecordType::TXT, text).ok()?));
-        let spellings: BTreeMap<_, _> = listed.targets.iter().filter_map(|one| Some((normal(one)?, one))).collect();
-        self.targets.sort_by_key(|target| !spellings.contains_key(target));
+        let spellings: SortedMap<_, _> = listed.targets.iter().filter_map(|one| Some((normal(one)?, one))).collect();
+        self.targets.stable_sort_by_key(|target| !spellings.contains_key(target));
         for target in &mut self.targets {
             if let Some(&spelling) = spellings.get(target) {
                 target.clone_from(spelling);

@@ -3,11 +3,10 @@
 //! One outage causes many problems. Only the *root*, which no other problem explains, gets an item, and the others are
 //! listed in it as its consequences.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     ObjectRef, Timestamp,
     check::{Cause, Reason, Severity},
+    collections::{SortedMap, StableSort as _},
 };
 use mcdns_runtime::internal::{Audience, Extent, MAX_CONSEQUENCES, Problem, ProblemList, Root, Topic};
 use serde::{Deserialize, Serialize};
@@ -95,7 +94,7 @@ impl Attention {
 pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Extent) -> Vec<Attention> {
     let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun);
     let dry_runs = dry_runs.map(|problem| Root { problem, other_clusters: Vec::new(), consequences: Vec::new() });
-    let mut by_check = BTreeMap::<_, Vec<_>>::new();
+    let mut by_check = SortedMap::<_, Vec<_>>::new();
     for root in list.roots(audience, extent).into_iter().chain(dry_runs) {
         by_check.entry(&root.problem.check).or_default().push(root);
     }
@@ -104,13 +103,13 @@ pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Exten
         let items = roots.iter().map(|root| Attention::of(root, extent));
         all.extend(shortened(items, extent, check, "problems", "/ui/findings"));
     }
-    all.sort_by_key(|one| one.severity);
+    all.stable_sort_by_key(|one| one.severity);
     all
 }
 
 /// Returns the cordons and drains, given whether each cluster is cordoned.
 pub(crate) fn of_operations(
-    clusters: &BTreeMap<&str, bool>,
+    clusters: &SortedMap<&str, bool>,
     drains: &[DrainSummary],
     extent: Extent,
 ) -> Vec<Attention> {

@@ -12,6 +12,7 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Timestamp,
     check::OneLine,
+    collections::CollectBTree as _,
     site::operations::Order,
     traffic::{Drain, DrainPhase, DrainStatus},
     units::TimeSpan,
@@ -151,8 +152,8 @@ impl DrainSummary {
             name: name.into(),
             cluster: spec.cluster.clone(),
             to: spec.to.clone(),
-            namespaces: spec.namespaces.iter().cloned().collect(),
-            records: spec.records.iter().cloned().collect(),
+            namespaces: spec.namespaces.iter().cloned().collect_btree(),
+            records: spec.records.iter().cloned().collect_btree(),
             over: TimeSpan(spec.over).to_string(),
             source,
             phase: status.map_or(NOT_STARTED, |status| status.phase.as_str()).to_owned(),
@@ -324,7 +325,7 @@ fn entries(list: &str) -> BTreeSet<Arc<str>> {
     if list.is_empty() {
         return BTreeSet::new();
     }
-    list.split(',').map(Arc::from).collect()
+    list.split(',').map(Arc::from).collect_btree()
 }
 
 fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {

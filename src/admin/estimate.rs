@@ -12,7 +12,11 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Engine, PublishingEstimate, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation};
-use mcdns_model::{check::OneLine, units::TimeSpan};
+use mcdns_model::{
+    check::OneLine,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    units::TimeSpan,
+};
 use mcdns_plan::{
     Content, CurrentName, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Urgency, active_targets,
     level, plan, type_family, urgencies,
@@ -58,7 +62,7 @@ pub(crate) fn simulate(
     })?;
     let is_failure = matches!(scenario, Scenario::Fail { .. });
     let failed_over = simulation.names.iter().filter(|one| is_failure && one.outcome == SimulatedOutcome::Moved);
-    let failed_over: BTreeSet<_> = failed_over.map(|one| (one.view.as_deref(), &one.name)).collect();
+    let failed_over: SortedSet<_> = failed_over.map(|one| (one.view.as_deref(), &one.name)).collect();
 
     let mut planned = Vec::new();
     for ((destination, apex), before) in zones.into_iter().zip(before) {
@@ -113,9 +117,9 @@ fn wanted_names(
     views: &PublisherViews,
     destination: &Destination,
     apex: &OwnerName,
-) -> BTreeMap<OwnerName, RoutedName> {
+) -> SortedMap<OwnerName, RoutedName> {
     let capabilities = destination.publisher.capabilities();
-    let Some(view) = views.engine(engine, destination.publisher.name()) else { return BTreeMap::new() };
+    let Some(view) = views.engine(engine, destination.publisher.name()) else { return SortedMap::new() };
     let omitted = views.omitted(destination.publisher.name());
     let names = NamesToPublish(&view, destination.empty_levels, omitted).routed(apex, None).into_iter().flatten();
     let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
@@ -168,7 +172,7 @@ fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEst
             }
         }
         let blocked = plan.skipped.iter().filter(|one| matches!(one.why, SkipReason::Policy(_)));
-        estimate.blocked_names += blocked.map(|one| &one.owner).collect::<BTreeSet<_>>().len();
+        estimate.blocked_names += blocked.map(|one| &one.owner).collect_btree::<BTreeSet<_>>().len();
         estimate.automatic_names += automatic.len();
         estimate.health_checks += publisher.missing_checks(&plan.zone, &plan.changes);
         estimate.publishers.insert(plan.publisher.clone());

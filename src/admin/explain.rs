@@ -9,6 +9,7 @@ use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, OneLine, hints},
+    collections::StableSort as _,
 };
 use mcdns_runtime::State;
 use mcdns_serve::Condition;
@@ -253,7 +254,7 @@ fn add_publishers(admin: &Admin, explained: &mut ExplainedName) {
 pub(crate) fn changes_behind(state: &State, name: &OwnerName) -> Vec<Arc<Change>> {
     let global = state.engine().inspect().prefix_target(name);
     let mut changes: Vec<_> = global.iter().chain([name]).flat_map(|name| state.history().of(name)).collect();
-    changes.sort_by_key(|change| std::cmp::Reverse(change.at));
+    changes.stable_sort_by_key(|change| std::cmp::Reverse(change.at));
     changes
 }
 

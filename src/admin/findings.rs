@@ -3,6 +3,7 @@
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity},
+    collections::StableSort as _,
 };
 use mcdns_runtime::internal::Problem;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use crate::{Admin, error::Result};
 /// Returns all findings, sorted. This visits all records.
 pub(crate) async fn all(admin: &Admin) -> Result<Vec<Diagnostic>> {
     let mut all: Vec<_> = admin.problems(true).await?.iter().map(|one| one.diagnostic.clone()).collect();
-    all.sort();
+    all.stable_sort();
     Ok(all)
 }
 

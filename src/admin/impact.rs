@@ -2,12 +2,17 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
 use mcdns_engine::{PoolFault, WorkloadState};
-use mcdns_model::{ClusterName, ObjectRef, RecordId, Timestamp, check::Severity, health::Participation};
+use mcdns_model::{
+    ClusterName, ObjectRef, RecordId, Timestamp,
+    check::Severity,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    health::Participation,
+};
 use mcdns_runtime::internal::{Audience, ProblemList, TOGETHER_MILLIS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -150,7 +155,7 @@ pub(crate) fn all(health: &Health, problems: &ProblemList, audience: &Audience, 
 
 /// Returns the outages of clusters that are unready and not cordoned. With a namespace, only its workloads count.
 pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timestamp) -> Vec<Impact> {
-    let mut by_place = BTreeMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
+    let mut by_place = SortedMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
     for (name, cluster) in
         health.clusters.iter().filter(|(_, cluster)| cluster.participation != Participation::Cordoned)
     {
@@ -159,10 +164,10 @@ pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timesta
         }
     }
     let mut outages = Vec::new();
-    let mut outage_of = BTreeMap::new();
+    let mut outage_of = SortedMap::new();
     for (since, clusters) in by_place.into_values().flat_map(group_by_start) {
         outage_of.extend(clusters.iter().map(|name| (*name, outages.len())));
-        let clusters = clusters.into_iter().cloned().collect();
+        let clusters = clusters.into_iter().cloned().collect_btree();
         outages.push(Outage { since, severity: Severity::Warning, clusters, workloads: HashMap::new() });
     }
     if outages.is_empty() {
@@ -186,7 +191,7 @@ fn of_workloads(
     namespace: Option<&str>,
     now: Timestamp,
 ) -> Vec<Impact> {
-    let mut by_fault = BTreeMap::<&str, Vec<_>>::new();
+    let mut by_fault = SortedMap::<&str, Vec<_>>::new();
     for (key, record) in affected_records(health, namespace) {
         // If the settings accept a record's warning, its severity is `Info`, and it is not reported as an outage.
         let severity = severities.get(key).copied().unwrap_or(Severity::Warning);
@@ -255,7 +260,7 @@ fn severities(problems: &ProblemList) -> HashMap<RecordId, Severity> {
 /// Groups items by their start time: a group has the items that began within `TOGETHER_MILLIS` of its first one.
 /// Returns each group with that first time.
 fn group_by_start<T>(mut items: Vec<(Timestamp, T)>) -> Vec<(Timestamp, Vec<T>)> {
-    items.sort_by_key(|(since, _)| *since);
+    items.stable_sort_by_key(|(since, _)| *since);
     let mut groups: Vec<(Timestamp, Vec<T>)> = Vec::new();
     for (since, item) in items {
         match groups.last_mut() {
@@ -267,7 +272,9 @@ fn group_by_start<T>(mut items: Vec<(Timestamp, T)>) -> Vec<(Timestamp, Vec<T>)>
 }
 
 fn sorted(mut impacts: Vec<Impact>) -> Vec<Impact> {
-    impacts.sort_by_key(|one| (one.severity, Reverse((one.down, one.served_elsewhere + one.still_served, one.since))));
+    impacts.stable_sort_by_key(|one| {
+        (one.severity, Reverse((one.down, one.served_elsewhere + one.still_served, one.since)))
+    });
     impacts
 }
 

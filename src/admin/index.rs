@@ -5,12 +5,17 @@
 //! which parts a commit has outdated. The next request fetches those in short reads, between which the engine works.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     sync::{Arc, Mutex, PoisonError},
 };
 
 use mcdns_engine::{Engine, NameState, RecordSummary, ServedView};
-use mcdns_model::{ClusterName, RecordId, check::Severity, view::View};
+use mcdns_model::{
+    ClusterName, RecordId,
+    check::Severity,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    view::View,
+};
 use mcdns_runtime::{
     State,
     internal::{Commit, Problem, ProblemList},
@@ -59,9 +64,9 @@ pub(crate) struct Index {
 #[derive(Default)]
 pub(crate) struct ViewIndex {
     pub(crate) view: Option<View>,
-    records: BTreeMap<RecordId, Arc<IndexedRecord>>,
+    records: SortedMap<RecordId, Arc<IndexedRecord>>,
     /// By the text of the name.
-    pub(crate) names: BTreeMap<String, Arc<IndexedRecord>>,
+    pub(crate) names: SortedMap<String, Arc<IndexedRecord>>,
     /// Names that belong to no record, such as those of master files and DNSEndpoints; some may be in `names` too.
     pub(crate) other_names: BTreeSet<String>,
     pub(crate) totals: Totals,
@@ -83,7 +88,7 @@ pub(crate) struct IndexedRecord {
 pub(crate) struct Totals {
     pub(crate) pools: HashMap<ClusterName, PoolTotal>,
     /// The number of names in each state.
-    pub(crate) states: BTreeMap<NameState, usize>,
+    pub(crate) states: SortedMap<NameState, usize>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -160,7 +165,8 @@ impl Admin {
         let mut index = self.index().await?;
         if !index.pending.keeps_findings {
             let mut findings = self.problems(false).await?.into_problems();
-            findings.sort_by(|one, other| (one.severity, &one.diagnostic).cmp(&(other.severity, &other.diagnostic)));
+            findings
+                .stable_sort_by(|one, other| (one.severity, &one.diagnostic).cmp(&(other.severity, &other.diagnostic)));
             index.findings = findings;
             index.pending.keeps_findings = true;
         }
@@ -192,7 +198,7 @@ impl Admin {
 
     async fn fetch_all(&self, index: &mut ViewIndex) -> Result<()> {
         let mut after: Option<RecordId> = None;
-        let mut gone: BTreeSet<RecordId> = index.records.keys().cloned().collect();
+        let mut gone: BTreeSet<RecordId> = index.records.keys().cloned().collect_btree();
         loop {
             let slice = move |engine: &Engine, view: &ServedView<'_>| {
                 summaries(engine, view, view.record_ids_after(after.as_ref()).take(SLICE))
@@ -216,15 +222,16 @@ impl Admin {
             if !pending.keeps_other_names {
                 let names =
                     self.read(index, |_, view| view.names_without_record().cloned().collect::<Vec<_>>()).await?;
-                index.other_names = names.iter().map(ToString::to_string).collect();
+                index.other_names = names.iter().map(ToString::to_string).collect_btree();
             }
             return Ok(());
         }
         let snapshot = Arc::clone(&self.runtime.store().load());
         let generation = Some(snapshot.generation().0);
         if index.generation != generation {
-            let list =
-                move || snapshot.zones().flat_map(|zone| zone.entries().map(|(name, _)| name.to_string())).collect();
+            let list = move || {
+                snapshot.zones().flat_map(|zone| zone.entries().map(|(name, _)| name.to_string())).collect_btree()
+            };
             index.other_names = tokio::task::spawn_blocking(list).await.map_err(|_| ApiError::internal())?;
             index.generation = generation;
         }

@@ -4,6 +4,7 @@ use std::{collections::HashSet, net::IpAddr, slice, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation, WorkloadState};
+use mcdns_model::collections::{CollectBTree as _, StableSort as _};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -153,7 +154,8 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         if query.spans_views() { &index.views[..] } else { slice::from_ref(index.in_view(query.view.as_deref())?) };
     let unhealthy = admin.monitor().health.unhealthy_workloads();
     let in_state = query.workload.map(|state| admin.monitor().health.records_in(state));
-    let failing = query.failing.as_deref().map(|pools| admin.monitor().health.failing_in(&pools.split(',').collect()));
+    let failing =
+        query.failing.as_deref().map(|pools| admin.monitor().health.failing_in(&pools.split(',').collect_btree()));
     let workload_state =
         |record: &IndexedRecord| unhealthy.get(&record.key.without_host()).copied().unwrap_or(WorkloadState::Healthy);
     let is_selected = |record: &IndexedRecord| {
@@ -176,7 +178,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         found.extend(of_records.chain(others).filter(matches).map(|(name, record)| (name, record, view.name())));
     }
     // A name that several views have is listed with the view in which it is worst.
-    found.sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state)));
+    found.stable_sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state)));
     found.dedup_by_key(|(name, ..)| *name);
     let records = found.iter().filter_map(|(_, record, _)| *record);
     let names_of_workloads = records.clone().count();

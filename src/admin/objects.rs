@@ -14,6 +14,7 @@ use mcdns_engine::{Engine, Explanation};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
     check::{Diagnostic, shorten},
+    collections::CollectBTree as _,
     health::Health,
 };
 use mcdns_runtime::SourceId;
@@ -135,7 +136,7 @@ impl ExplainedObject {
     pub fn new<'d>(engine: &Engine, workload: &WorkloadRef, findings: impl Iterator<Item = &'d Diagnostic>) -> Self {
         let inspector = engine.inspect();
         let records = inspector.records_of_workload(workload);
-        let selected: BTreeSet<_> = records.iter().flat_map(|key| inspector.selected_clusters(key)).collect();
+        let selected: BTreeSet<_> = records.iter().flat_map(|key| inspector.selected_clusters(key)).collect_btree();
         let mut reasons = BTreeMap::new();
         for key in records.iter().take(MAX_LISTED) {
             let own = inspector.claimed_names(key).into_iter().find(|name| inspector.supplies(key, name));
@@ -165,7 +166,7 @@ impl ExplainedObject {
                 .iter()
                 .filter(|key| !inspector.is_only_in_other_views(key, &view))
                 .flat_map(|key| view.claimed_names(key))
-                .collect();
+                .collect_btree();
             names.extend(claimed.into_iter().take(MAX_LISTED).map(|name| {
                 let Explanation { zone, verdict, record, .. } = view.explain_brief(&name);
                 let is_own = zone.is_some() && view.owner_of(&name).is_some_and(|owner| records.contains(&owner));

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use mcdns_engine::ClusterState;
 use mcdns_model::{
     Timestamp,
+    collections::CollectBTree as _,
     health::{Health, Participation},
 };
 use mcdns_runtime::{State, now};
@@ -142,7 +143,7 @@ impl Pools {
                 cluster.status = status_of_ready(cluster);
             }
         }
-        let external_targets = totals.iter().map(|(name, total)| (name.to_string(), percent(total))).collect();
+        let external_targets = totals.iter().map(|(name, total)| (name.to_string(), percent(total))).collect_btree();
         let views = index.views.iter().filter_map(|one| one.view.as_ref());
         let views = views.map(|view| ViewSummary::new(view, admin)).collect();
         Ok(Self { clusters, external_targets, drains, view, views })

@@ -1,11 +1,12 @@
 //! Exports the current problems as metrics. Only problems that need an alert get a series, so that one outage alerts
 //! each owner (the operators, or a namespace's team) once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     ObjectRef,
     check::{Cause, Severity},
+    collections::{SortedMap, SortedSet, StableSort as _},
     turns::in_turns,
 };
 use mcdns_runtime::internal::{Audience, Problem, ProblemList, Topic};
@@ -32,8 +33,8 @@ pub(crate) fn collect(list: &ProblemList, families: &mut Families) {
         .value(&[("scope", "installation")], verdicts.installation as u64)
         .value(&[("scope", "namespaces")], verdicts.namespaces as u64);
 
-    let mut installation = BTreeSet::new();
-    let mut workloads = BTreeMap::new();
+    let mut installation = SortedSet::new();
+    let mut workloads = SortedMap::new();
     for problem in list.iter().filter(|one| one.needs_alert()) {
         let rank = (problem.severity, problem.reason.as_str());
         if let Some(workload) = workload(problem) {
@@ -81,14 +82,14 @@ fn select<'a, T>(
     limit: usize,
 ) -> Vec<T> {
     let mut problems: Vec<T> = problems.into_iter().collect();
-    problems.sort_by_key(|problem| describe(problem).1);
+    problems.stable_sort_by_key(|problem| describe(problem).1);
     if problems.len() <= limit {
         return problems;
     }
     let mut seen = BTreeSet::new();
     let (worst, rest): (Vec<T>, Vec<T>) = problems.into_iter().partition(|one| seen.insert(describe(one).0));
     let mut rest: Vec<T> = in_turns(rest, |problem| describe(problem).0.into()).collect();
-    rest.sort_by_key(|problem| describe(problem).1);
+    rest.stable_sort_by_key(|problem| describe(problem).1);
     worst.into_iter().chain(rest).take(limit).collect()
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ServedView;
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_publish::{PublishedCondition, Publishing, ZoneHandle, ZoneReport, delegation::Delegation};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -80,7 +81,7 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
             published: report.published,
             pending: report.pending,
             held: report.held.iter().map(|held| held.changes.len()).sum(),
-            problems: refused.chain(skipped).take(MAX_PROBLEMS).collect(),
+            problems: refused.chain(skipped).take(MAX_PROBLEMS).collect_btree(),
             last_error: report.last_error,
             delegations,
         }

@@ -1,8 +1,7 @@
 //! Metrics of the DNS server.
 
-use std::collections::BTreeMap;
-
 use mcdns_answer::Snapshot;
+use mcdns_model::collections::SortedMap;
 use mcdns_serve::{
     Counters, LATENCY_BOUNDS, PoolTotals, RCODES, SIZE_BOUNDS, TapTotals, Totals, Transport, TransportTotals,
     ZoneOutcome, ZoneTotals, rcode_name,
@@ -72,7 +71,7 @@ fn collect_zones(totals: &Totals, snapshot: &Snapshot, families: &mut Families) 
     let help = "Answers by zone and outcome";
     let mut family = families.counter("mcdns_dns_zone_answers_total", help);
     // The names of zones that are no longer served are not known.
-    let apexes: BTreeMap<u64, String> = snapshot.zones().map(|zone| (zone.tag(), zone.apex().to_string())).collect();
+    let apexes: SortedMap<u64, String> = snapshot.zones().map(|zone| (zone.tag(), zone.apex().to_string())).collect();
     let mut put = |zone: &str, totals: &ZoneTotals, with_zeros: bool| {
         for (outcome, total) in ZoneOutcome::ALL.into_iter().zip(*totals) {
             if total > 0 || with_zeros {

@@ -4,11 +4,13 @@
 //! Each site sends the others heartbeats and a *report*, which has its clusters and configuration. Several sites can
 //! have a copy of one configuration object, and the newest copy normally applies.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use mcdns_engine::{PublisherSurvival, Scenario, Simulation, Simulator, Survival, UnknownLocation};
 use mcdns_model::{
-    Resource, Timestamp, level_label,
+    Resource, Timestamp,
+    collections::{SortedMap, StableSort as _},
+    level_label,
     report::SiteReport,
     site::{Contact, Link, SiteName, SiteRole, operations::Publication},
 };
@@ -144,7 +146,7 @@ impl SiteSummary {
         };
         let mut clusters: Vec<_> =
             report.into_iter().flat_map(SiteReport::clusters).map(|(name, _)| name.to_string()).collect();
-        clusters.sort();
+        clusters.stable_sort();
         let mut publishes = Vec::new();
         let mut standby = Vec::new();
         for Publication { publisher, zone, holder, .. } in sites.operations.publications(name) {
@@ -264,7 +266,7 @@ impl Topology {
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
         let regions: Vec<_> = regions.iter().filter_map(|region| level_label(region)).collect();
         let mut survival = Survival::default();
-        let mut writers = BTreeMap::<_, Vec<String>>::new();
+        let mut writers = SortedMap::<_, Vec<String>>::new();
         for SiteLocation { summary: site, host, publications, is_name_server_broken } in &self.0 {
             let region = site.region.as_deref().and_then(level_label);
             let is_running = site.is_server() && site.contact != SiteContact::Silent && site.sequence.is_some();

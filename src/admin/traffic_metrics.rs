@@ -1,9 +1,7 @@
 //! Metrics of traffic policies and drains.
 
-use std::collections::BTreeMap;
-
 use mcdns_engine::{TrafficCounts, TrafficEventKind};
-use mcdns_model::traffic::DrainPhase;
+use mcdns_model::{collections::SortedMap, traffic::DrainPhase};
 use mcdns_runtime::{State, internal::Commit, now};
 
 use crate::{
@@ -21,7 +19,7 @@ const TRANSITIONS: [(TrafficEventKind, &str); 4] = [
 /// Values that are copied from the engine when it reports changes, so that a scrape need not wait for the engine.
 #[derive(Debug, Default)]
 pub(crate) struct TrafficMetrics {
-    transitions: BTreeMap<TrafficEventKind, u64>,
+    transitions: SortedMap<TrafficEventKind, u64>,
     counts: TrafficCounts,
     drain_phases: Vec<String>,
 }

@@ -3,12 +3,15 @@
 //! A zone's records and its keys are each one *document*, with a task of its own. A *view* here is not a split-horizon
 //! view, but the information that one such task gets.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
-use mcdns_model::site::{
-    SiteName,
-    records::{KeyHistory, KeyState},
+use mcdns_model::{
+    collections::SortedMap,
+    site::{
+        SiteName,
+        records::{KeyHistory, KeyState},
+    },
 };
 use mcdns_runtime::{
     State,
@@ -48,9 +51,9 @@ pub(crate) struct SiteView {
     /// Since the start, the Sites and the tokens for the other servers have been read.
     pub(crate) has_read_links: bool,
     /// For keys: the key state of each other server. A server without a report is assumed to have keys.
-    pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
+    pub(crate) servers: SortedMap<SiteName, Option<KeyState>>,
     /// For keys: the keys that each other server has replaced.
-    pub(crate) histories: BTreeMap<SiteName, Arc<KeyHistory>>,
+    pub(crate) histories: SortedMap<SiteName, Arc<KeyHistory>>,
     /// For records: the identity of this site's link, which changes when it is linked anew.
     pub(crate) link: Option<OwnLink>,
     /// For records: the ledger of each other server, that is, its records with a version for each addition and

@@ -31,7 +31,10 @@ use kube::{
 use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::{
+    check::{Diagnostic, Reason},
+    collections::CollectBTree as _,
+};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, error_chain,
     internal::{Change, Input, SourceEvent, SourceStatus},
@@ -207,7 +210,7 @@ impl Stored {
 
     /// Returns this document with the lines of `text` added to [`SET_ASIDE_KEY`]. The next write stores them.
     pub(crate) fn with_set_aside(&self, text: &str) -> Self {
-        let lines: BTreeSet<_> = self.set_aside().chain(text.lines()).collect();
+        let lines: BTreeSet<_> = self.set_aside().chain(text.lines()).collect_btree();
         let mut this = self.clone();
         if let Some(object) = &mut this.object {
             object.data["data"][SET_ASIDE_KEY] =

@@ -23,7 +23,7 @@
 
 use std::{
     cmp::Ordering,
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     sync::Arc,
 };
 
@@ -31,6 +31,7 @@ use mcdns_answer::{AuthoritativeZone, ZoneDifference, ZonePatch};
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::{
     Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     zone_serial::{PublishedSerial, ZoneDigest},
 };
 
@@ -52,7 +53,7 @@ pub(crate) type ZoneViews = Arc<[Arc<AuthoritativeZone>]>;
 /// The published generation of every zone, and the states since.
 #[derive(Debug, Default)]
 pub(crate) struct Generations {
-    zones: BTreeMap<OwnerName, Generation>,
+    zones: SortedMap<OwnerName, Generation>,
     /// Zones that get no new generation.
     pub(crate) paused: BTreeSet<OwnerName>,
 }
@@ -231,7 +232,7 @@ impl Generation {
         let before = self.adopted.as_ref().filter(|_| views.len() == 1).map(|adopted| &adopted.views[0]);
         let difference = before.map(|before| match state.names {
             Some(names) => {
-                let names = names.into_iter().map(|name| (name, None)).collect();
+                let names = names.into_iter().map(|name| (name, None)).collect_btree();
                 ZoneDifference::of_patch(before, &views[0], &ZonePatch { names, ..ZonePatch::default() })
             }
             None => ZoneDifference::between(before, &views[0]),

@@ -36,7 +36,7 @@ use mcdns_answer::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, ServedView, Update, ZoneDigests};
-use mcdns_model::{Timestamp, view::definitions, zone_serial::ZoneDigest};
+use mcdns_model::{Timestamp, collections::CollectBTree as _, view::definitions, zone_serial::ZoneDigest};
 use mcdns_serve::SnapshotStore;
 use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
 use serde::de::DeserializeOwned;
@@ -163,7 +163,7 @@ impl Catalog {
     ) -> Result<(), PatchError> {
         self.digests.record(update);
         self.replication.track_domains(engine, update);
-        let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
+        let mut changed: Apexes = update.patch.zones.keys().cloned().collect_btree();
         let mut zones = changed.clone();
         let mut removed = update.patch.removed_zones.clone();
         let next = engine.default_view().snapshot();

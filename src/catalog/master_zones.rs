@@ -3,13 +3,14 @@
 //! A copy is served if the file has a new error after a restart. It also shows what changed while the server was down,
 //! so that incremental transfers continue. If the copy is missing or damaged, secondaries need a full transfer.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, ZoneDifference, assembly::ZoneContents};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{both_zone_digests, zone_digest};
 use mcdns_model::{
     check::{Finding, FindingCode},
+    collections::SortedMap,
     zone_serial::ZoneDigest,
 };
 use mcdns_state::StateDirectory;
@@ -23,8 +24,8 @@ pub type Note = (String, serde_json::Value);
 pub(crate) struct MasterZones {
     /// Zones that are served as they are, without the engine.
     whole: Snapshot,
-    findings: BTreeMap<OwnerName, Finding>,
-    unsaved: BTreeMap<OwnerName, (UnsavedZone, Note)>,
+    findings: SortedMap<OwnerName, Finding>,
+    unsaved: SortedMap<OwnerName, (UnsavedZone, Note)>,
 }
 
 #[derive(Debug)]

@@ -12,7 +12,9 @@ use std::{
 use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_engine::{Engine, Update};
-use mcdns_model::{ObjectKey, Observation, ResourceKind, Timestamp, zone_serial::PublishedSerial};
+use mcdns_model::{
+    ObjectKey, Observation, ResourceKind, Timestamp, collections::SortedMap, zone_serial::PublishedSerial,
+};
 
 use crate::{
     Catalog,
@@ -29,10 +31,10 @@ pub(crate) struct Replication {
     enabled: bool,
     generations: Generations,
     /// The generation last seen on each Domain.
-    seen: BTreeMap<String, Option<PublishedSerial>>,
+    seen: SortedMap<String, Option<PublishedSerial>>,
     /// The generations in the site's report, of Domains that exist or existed only at other sites.
-    reported: BTreeMap<String, PublishedSerial>,
-    shown: BTreeMap<String, PublishedSerial>,
+    reported: SortedMap<String, PublishedSerial>,
+    shown: SortedMap<String, PublishedSerial>,
     /// Domains that come from files. They cannot be annotated, so each replica numbers their zones itself.
     local: BTreeSet<Arc<str>>,
 }

@@ -12,6 +12,7 @@ use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, Reason},
+    collections::CollectBTree as _,
 };
 use serde_json::Value;
 
@@ -127,7 +128,7 @@ impl Catalog {
 
 /// The zones that had computed serials before the restart.
 pub(crate) fn numbered_zones(notes: &BTreeMap<String, Value>) -> Apexes {
-    notes.keys().filter_map(|key| key.strip_prefix(NUMBERED_NOTES)?.parse().ok()).collect()
+    notes.keys().filter_map(|key| key.strip_prefix(NUMBERED_NOTES)?.parse().ok()).collect_btree()
 }
 
 /// The first serial of a zone: Unix time, or the successor of `shown` if that is ahead of Unix time. Date serials such

@@ -1,12 +1,9 @@
 //! The `clients` settings: where DNS clients are located, for proximity routing.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
-};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use mcdns_answer::clients::{ClientNetwork, Coordinates};
-use mcdns_model::level_label;
+use mcdns_model::{collections::SortedSet, level_label};
 
 use super::{
     field::Field,
@@ -28,7 +25,7 @@ pub struct ClientSettings {
 
 /// Reads everything under `clients`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Clients) -> ClientSettings {
-    let (mut networks, mut prefixes) = (Vec::new(), BTreeSet::new());
+    let (mut networks, mut prefixes) = (Vec::new(), SortedSet::new());
     for entry in section.networks.iter() {
         let Some(network) = read_network(layers, entry) else { continue };
         if !prefixes.insert(network.cidr) {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::clients::stable_hash;
 use mcdns_engine::{DEFAULT_TTL, EmptyLevels};
-use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, view::definitions};
+use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, collections::CollectBTree as _, view::definitions};
 
 use super::{Grant, Settings, ZoneSettings};
 
@@ -28,7 +28,7 @@ pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
         (format!("levels of publisher {}", publisher.name), [set(settings.publisher_levels(&publisher.name))].into())
     });
     let topics = topics(settings).into_iter().map(|(topic, lines)| (topic.to_owned(), lines));
-    topics.chain(publishers).chain(levels).map(|(topic, lines)| (topic, digest(&lines))).collect()
+    topics.chain(publishers).chain(levels).map(|(topic, lines)| (topic, digest(&lines))).collect_btree()
 }
 
 fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
@@ -56,11 +56,11 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
     }
     vec![
         ("discovery", discovery(settings)),
-        ("zones", settings.zones.iter().flat_map(zone).collect()),
-        ("signing", signing.collect()),
-        ("updates", updates.collect()),
+        ("zones", settings.zones.iter().flat_map(zone).collect_btree()),
+        ("signing", signing.collect_btree()),
+        ("updates", updates.collect_btree()),
         ("answers", answers),
-        ("views", definitions(settings.views()).collect()),
+        ("views", definitions(settings.views()).collect_btree()),
     ]
 }
 
@@ -79,7 +79,7 @@ fn selector(name: &str, selector: &LabelSelector) -> Lines {
         LabelOperator::Exists => format!("{name} {key}"),
         LabelOperator::DoesNotExist => format!("{name} !{key}"),
     };
-    selector.requirements.iter().map(line).collect()
+    selector.requirements.iter().map(line).collect_btree()
 }
 
 /// The lines to hash for a zone. File paths and secondaries are omitted, because they do not affect answers.
@@ -87,7 +87,7 @@ fn zone(ZoneSettings { apex, file, name_servers, soa, .. }: &ZoneSettings) -> Li
     let timers =
         [("refresh", soa.refresh), ("retry", soa.retry), ("expire", soa.expire), ("negativeTtl", soa.negative_ttl)];
     let mut lines: Lines =
-        timers.into_iter().filter_map(|(name, time)| Some(format!("{apex} {name} {}", time?))).collect();
+        timers.into_iter().filter_map(|(name, time)| Some(format!("{apex} {name} {}", time?))).collect_btree();
     lines.extend(soa.contact.iter().map(|contact| format!("{apex} contact {contact}")));
     lines.extend(file.is_some().then(|| format!("{apex} file")));
     lines.extend(name_servers.iter().map(|server| format!("{apex} ns {} {}", server.name, set(&server.addresses))));
@@ -96,7 +96,7 @@ fn zone(ZoneSettings { apex, file, name_servers, soa, .. }: &ZoneSettings) -> Li
 
 /// Joins the items of a list whose order has no meaning.
 fn set<T: ToString>(items: &[T]) -> String {
-    let sorted: Lines = items.iter().map(ToString::to_string).collect();
+    let sorted: Lines = items.iter().map(ToString::to_string).collect_btree();
     sorted.into_iter().collect::<Vec<_>>().join(",")
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     LabelSelector,
+    collections::CollectBTree as _,
     discovery::{ClusterSetOptions, DiscoveryOptions, InventoryOptions, SourceKind},
 };
 
@@ -78,7 +79,7 @@ impl DiscoverySettings {
             (!self.nacos.is_empty()).then_some(SourceKind::Nacos),
         ];
         DiscoveryOptions {
-            sources: self.from.value.iter().copied().chain(sections.into_iter().flatten()).collect(),
+            sources: self.from.value.iter().copied().chain(sections.into_iter().flatten()).collect_btree(),
             domain: self.domain.value.as_deref().unwrap_or_default().into(),
             selector: self.selector.value.clone(),
             cluster_set: self.cluster_set.clone(),

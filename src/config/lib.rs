@@ -64,6 +64,7 @@ use mcdns_engine::{DEFAULT_TTL, EmptyLevels, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     discovery::DiscoveryOptions,
     redact,
     traffic::ProbeLimits,
@@ -345,7 +346,7 @@ impl Settings {
                 ..settings
             })
         } else {
-            layers.findings.sort_by(|left, right| {
+            layers.findings.stable_sort_by(|left, right| {
                 let position = |finding: &Finding| (finding.place.is_none(), finding.place.clone());
                 position(left).cmp(&position(right))
             });
@@ -405,7 +406,7 @@ impl Settings {
             cookies: server.cookie_secrets(),
             rate_limit: server.rate_limit,
             keys: KeyRing::new(self.keys.iter().cloned()),
-            zones: self.zones.iter().map(zone).collect(),
+            zones: self.zones.iter().map(zone).collect_btree(),
             other_zones: ZonePolicy { notify, ..self.transfer.clone() },
             condition: Condition::Ready,
         }
@@ -524,7 +525,7 @@ impl Settings {
         let Document { sources, serve, log, .. } = document;
         let (mut keys, zones);
         let mut warnings = Vec::new();
-        let mut publish_scopes = BTreeMap::new();
+        let mut publish_scopes = SortedMap::new();
         Self {
             state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
             directory: layers.optional(&sources.directory, flag("DIR", flags.directory.clone())),

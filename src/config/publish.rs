@@ -11,7 +11,10 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::EmptyLevels;
-use mcdns_model::redact;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap},
+    redact,
+};
 use mcdns_plan::{ManagerId, PlanOptions, Policy};
 use serde_json::Value;
 
@@ -72,7 +75,7 @@ pub(crate) enum Mode {
 }
 
 /// The scope of each entry, by its name.
-pub(super) type DestinationScopes = BTreeMap<String, DestinationScope>;
+pub(super) type DestinationScopes = SortedMap<String, DestinationScope>;
 
 impl Settings {
     /// `view` of the entry of `publish.to` with this name.
@@ -104,7 +107,7 @@ impl Settings {
                 && !self.signing.contains_key(*zone)
                 && !entries().any(delegates)
         };
-        entries().flat_map(|entry| &entry.zones).filter(is_provider_zone).cloned().collect()
+        entries().flat_map(|entry| &entry.zones).filter(is_provider_zone).cloned().collect_btree()
     }
 
     /// `levels` of the entry of `publish.to` with this name.
@@ -273,7 +276,7 @@ fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) ->
     let path = layers.path(field).to_owned();
     show(layers, &path, node);
     let keys = if let Content::Map(entries) = &node.content { &entries[..] } else { &[] };
-    let places = keys.iter().map(|(key, _)| (key.text.clone(), (key.line, key.column))).collect();
+    let places = keys.iter().map(|(key, _)| (key.text.clone(), (key.line, key.column))).collect_btree();
     Some(ProviderSection { word, value: value(node), file: layers.file.clone(), path, line: node.line, places })
 }
 

@@ -1,6 +1,7 @@
 //! `site`: the name and role of this installation among linked sites.
 
 use mcdns_model::{
+    collections::CollectBTree as _,
     discovery::NacosFact,
     site::{CopyMode, SiteOptions, SiteRole, facts::Registry},
 };
@@ -61,7 +62,7 @@ impl Settings {
                 .iter()
                 .filter(|destination| !self.is_dry_run(&destination.name))
                 .map(|destination| destination.name.clone())
-                .collect(),
+                .collect_btree(),
         }
     }
 }

@@ -7,10 +7,7 @@
 //! The objects are complete, so a writer only has to apply them. They have no timestamps, so an unchanged result causes
 //! no write. Fields follow KubeFed v0.6.1, with conditions added to the status.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{borrow::Cow, collections::BTreeMap};
 
 use mcdns_api::{
     ClusterDns, Condition, DnsEndpoint, EndpointItem, IngressDnsRecord, IngressDnsRecordSpec, IngressDnsRecordStatus,
@@ -18,7 +15,10 @@ use mcdns_api::{
     ServiceDnsRecordStatus,
 };
 use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition, ServedView};
-use mcdns_model::{ClusterName, NamespacedName, Object, RecordId, RecordKind, Requester, Resource};
+use mcdns_model::{
+    ClusterName, NamespacedName, Object, RecordId, RecordKind, Requester, Resource,
+    collections::{CollectBTree as _, SortedSet, StableSort as _},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -214,7 +214,7 @@ pub(crate) fn without_additions(mut published: Vec<EndpointItem>, amended: &[End
 fn workload_endpoint(view: &ServedView<'_>, name: &str) -> Option<DnsEndpoint> {
     let records = Some(view.records_written_to(name)).filter(|records| !records.is_empty())?;
     let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| view.endpoints_of(key)).flatten().collect();
-    rrsets.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
+    rrsets.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
     let metadata = Metadata::named(&*view.facts().options().system_namespace, name);
     Some(DnsEndpoint::new(metadata, rrsets.into_iter().map(endpoint_item).collect()))
 }
@@ -269,7 +269,7 @@ pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &st
 /// Conditions of every Domain, without timestamps.
 pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condition>> {
     let domains = engine.inspect().domain_statuses().into_iter();
-    domains.map(|(key, (object, own))| (key, own.iter().map(|one| condition(one, object)).collect())).collect()
+    domains.map(|(key, (object, own))| (key, own.iter().map(|one| condition(one, object)).collect())).collect_btree()
 }
 
 /// The members' conditions other than health, without timestamps: `Held`, and unreadable kinds. Only true conditions
@@ -310,10 +310,12 @@ pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObj
 pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
     let view = endpoint_view(engine, view);
     let keys: Vec<&RecordId> = engine.inspect().record_ids().collect();
-    let mut workloads = BTreeSet::new();
+    let mut workloads = SortedSet::new();
     let once = keys.iter().filter(|key| key.workload().is_none_or(|workload| workloads.insert(workload)));
     let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(view.as_ref()?, key)).collect();
-    endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
+    endpoints.stable_sort_by(|a, b| {
+        (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name))
+    });
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
     // The keys are already sorted by kind: IngressDNSRecords, then ServiceDNSRecords.
     let records = keys.iter().filter_map(|key| record(engine, key));

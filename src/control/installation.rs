@@ -1,11 +1,14 @@
 //! The checks of `mcdns status` that need only the host's API server, not a running replica.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use kube::Client;
 use mcdns_api::crd;
-use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, Verdict};
+use mcdns_model::{
+    check::checklist::{Check, HEALTHY_CONDITION, Verdict},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+};
 use serde_json::Value;
 
 use crate::replicas::{Replica, ReplicaError, get, is_ready, items, list_own};
@@ -14,7 +17,7 @@ const START_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
 
 /// Checks that the CRDs are installed, and not older than this program.
 pub async fn check_crds(client: &Client) -> Check {
-    let (mut check, mut missing, mut versions) = (Check::new("CRDs", ""), Vec::new(), BTreeSet::new());
+    let (mut check, mut missing, mut versions) = (Check::new("CRDs", ""), Vec::new(), SortedSet::new());
     let all = crd::crds();
     for name in all.iter().map(|crd| text(&crd["metadata"]["name"])) {
         let path = format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}");
@@ -68,7 +71,7 @@ pub async fn check_pods(
         starting.filter(|pod| pod["status"]["phase"] == "Running").filter_map(|pod| Replica::of(client, pod));
     let reasons =
         join_all(replicas.map(async |replica| Some((replica.name.clone(), unready_reason(replica).await?)))).await;
-    let reasons = reasons.into_iter().flatten().collect();
+    let reasons = reasons.into_iter().flatten().collect_btree();
     Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads, &reasons)))
 }
 
@@ -81,7 +84,7 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     let desired = workloads.iter().filter_map(|one| one["spec"]["replicas"].as_u64()).reduce(u64::saturating_add);
     let (desired, ready) =
         (desired.unwrap_or(pods.len() as u64), pods.iter().filter(|pod| is_ready(pod)).count() as u64);
-    let mut images = BTreeMap::<_, usize>::new();
+    let mut images = SortedMap::<_, usize>::new();
     for pod in pods {
         *images
             .entry(text(&pod["spec"]["containers"][0]["image"]).rsplit('/').next().unwrap_or_default())

@@ -2,17 +2,14 @@
 //!
 //! Nothing is stored, so a new leader repeats the Events once. A member's errors delay only its own Events.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use futures::future::{BoxFuture, join_all};
 use kube::Client;
 use mcdns_model::{
     ClusterName, Scope, WorkloadRef,
     check::{Severity, causes},
+    collections::SortedMap,
 };
 use mcdns_publish::Leadership;
 use mcdns_runtime::{RuntimeHandle, State, internal::ProblemList};
@@ -72,7 +69,7 @@ struct History {
 
 impl History {
     /// Returns the Events to write now.
-    fn due(&mut self, wanted: BTreeMap<Subject, String>, now: Instant) -> Vec<(Subject, String)> {
+    fn due(&mut self, wanted: SortedMap<Subject, String>, now: Instant) -> Vec<(Subject, String)> {
         self.written.retain(|_, at| now < *at + REPEAT_AFTER);
         let limit = if self.paused_until.is_some_and(|end| now < end) { 0 } else { BATCH };
         wanted.into_iter().filter(|(subject, _)| !self.written.contains_key(subject)).take(limit).collect()
@@ -82,7 +79,7 @@ impl History {
 impl MemberEvents {
     /// Runs until the runtime stops.
     pub async fn run(self) {
-        let (mut histories, is_agent) = (BTreeMap::<ClusterName, History>::new(), self.is_agent);
+        let (mut histories, is_agent) = (SortedMap::<ClusterName, History>::new(), self.is_agent);
         loop {
             self.leadership.until(true).await;
             sleep(PERIOD).await;
@@ -158,8 +155,8 @@ pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Res
 }
 
 /// Returns the message of each Event to write, by member.
-fn wanted(problems: &ProblemList, state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subject, String>> {
-    let mut wanted = BTreeMap::<_, BTreeMap<_, _>>::new();
+fn wanted(problems: &ProblemList, state: &State, is_agent: bool) -> SortedMap<ClusterName, SortedMap<Subject, String>> {
+    let mut wanted = SortedMap::<_, SortedMap<_, _>>::new();
     for finding in problems.iter().filter(|one| one.severity != Severity::Info && needs_event(one)) {
         let is_valid = !is_agent || finding.key().is_some_and(|key| key.scope != Scope::Host);
         let subject = finding.subject.as_ref().filter(|_| is_valid);
@@ -187,9 +184,9 @@ mod tests {
     fn an_event_is_repeated_after_half_an_hour_even_if_its_finding_flaps() {
         let subject =
             (WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", "web") }, String::new());
-        let (start, wanted) = (Instant::now(), BTreeMap::from([(subject.clone(), String::new())]));
+        let (start, wanted) = (Instant::now(), SortedMap::from([(subject.clone(), String::new())]));
         let mut history = History { written: [(subject, start)].into(), paused_until: None };
-        assert_eq!(history.due(BTreeMap::new(), start).len(), 0);
+        assert_eq!(history.due(SortedMap::new(), start).len(), 0);
         let due = [29, 30].map(|minutes| history.due(wanted.clone(), start + Duration::from_mins(minutes)).len());
         assert_eq!(due, [0, 1]);
     }

@@ -10,6 +10,7 @@ use kube::Client;
 use mcdns_engine::CORDON_ANNOTATION;
 use mcdns_model::{
     check::{OneLine, causes},
+    collections::CollectBTree as _,
     site::operations::Order,
 };
 use mcdns_runtime::{
@@ -96,7 +97,7 @@ impl OrderStore {
 
     /// Adds orders to the host's own Site.
     pub async fn submit(&self, site: &str, orders: &[Order]) -> Result<(), OrderError> {
-        let annotations: BTreeMap<_, _> = orders.iter().map(Order::annotation).collect();
+        let annotations: BTreeMap<_, _> = orders.iter().map(Order::annotation).collect_btree();
         if annotations.is_empty() {
             return Ok(());
         }

@@ -5,7 +5,7 @@ use std::{pin::pin, time::Duration};
 use futures::future::{Either, select};
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Pod};
 use kube::{Api, Client, api::PostParams, client::UpgradeConnectionError};
-use mcdns_model::check::OneLine;
+use mcdns_model::{check::OneLine, collections::StableSort as _};
 use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
 
@@ -76,7 +76,7 @@ pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<R
     let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{lease}");
     let lease = get(client, "read the Lease", &path).await.unwrap_or_default();
     let leader = lease["spec"]["holderIdentity"].as_str().and_then(|holder| Some(holder.rsplit_once('_')?.0));
-    pods.sort_by_key(|pod| (pod["metadata"]["name"].as_str() != leader, !is_ready(pod)));
+    pods.stable_sort_by_key(|pod| (pod["metadata"]["name"].as_str() != leader, !is_ready(pod)));
     Ok(pods.iter().filter_map(|pod| Replica::of(client, pod)).collect())
 }
 

@@ -20,7 +20,7 @@ use std::{
 
 use mcdns_api::report::{KIND, SiteReportSpec};
 use mcdns_config::Settings;
-use mcdns_model::{ObjectKey, report::SiteReport, site::StatementKey};
+use mcdns_model::{ObjectKey, collections::SortedSet, report::SiteReport, site::StatementKey};
 use mcdns_publish::Leadership;
 use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
@@ -77,7 +77,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Pending {
     exporters: BTreeSet<ObjectKey>,
-    statements: BTreeSet<StatementKey>,
+    statements: SortedSet<StatementKey>,
     clusters: bool,
     is_unusable: bool,
 }

@@ -40,7 +40,6 @@ mod names;
 mod options;
 mod output;
 mod simulation;
-mod small;
 mod store;
 mod traffic;
 mod update;

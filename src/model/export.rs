@@ -4,15 +4,13 @@
 //! source, such as the Gateway API or Karmada, has an adapter in the engine that converts its objects to exports.
 //! *Host* means a host name here.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterName, LoadBalancerItem, NamespacedName,
+    collections::{SortedMap, SortedSet},
     discovery::SourceKind,
     shared::{Recent, Shared},
     traffic::Policy,
@@ -62,9 +60,9 @@ pub struct Forwarding {
     pub gateways: BTreeSet<NamespacedName>,
     /// The addresses that controllers report. Unlike the targets in an annotation, the object's author cannot choose
     /// them.
-    pub load_balancers: Shared<BTreeSet<LoadBalancerItem>>,
+    pub load_balancers: Shared<SortedSet<LoadBalancerItem>>,
     /// The backend Services whose endpoints are counted. A long list is incomplete.
-    pub services: BTreeMap<NamespacedName, EndpointCount>,
+    pub services: SortedMap<NamespacedName, EndpointCount>,
     /// What lies between its addresses and those Services.
     pub path: Path,
 }
@@ -77,9 +75,9 @@ pub struct Path {
     /// The Services that select the Pods of the proxy.
     pub proxies: BTreeSet<NamespacedName>,
     /// What is known of the hops.
-    pub hops: BTreeSet<Hop>,
+    pub hops: SortedSet<Hop>,
     /// The addresses behind which a hop is down. They are used only if no cluster has an address that is not blocked.
-    pub blocked: Shared<BTreeSet<LoadBalancerItem>>,
+    pub blocked: Shared<SortedSet<LoadBalancerItem>>,
     /// Whether all addresses are cluster IPs of the proxy.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_internal: bool,
@@ -213,7 +211,7 @@ impl Export {
 #[derive(Debug, Default)]
 pub struct RecentLists {
     addresses: Recent<Shared<Vec<LoadBalancerItem>>>,
-    sets: Recent<Shared<BTreeSet<LoadBalancerItem>>>,
+    sets: Recent<Shared<SortedSet<LoadBalancerItem>>>,
 }
 
 impl RecentLists {

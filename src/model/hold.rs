@@ -7,14 +7,12 @@
 //! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason the
 //! guards of publishers and of dynamic records keep their own checksum algorithms.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     ObjectKey, Timestamp,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     stored,
 };
 
@@ -77,7 +75,7 @@ pub fn for_namespace(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> D
 
 /// Returns a warning for each application namespace whose deleted objects are held.
 pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namespace: &str) -> Vec<Diagnostic> {
-    let mut by_namespace = BTreeMap::new();
+    let mut by_namespace = SortedMap::new();
     for key in keys.iter().filter(|key| is_application_namespace(&key.namespace, system_namespace)) {
         by_namespace.entry(&key.namespace).or_insert((key, 0_usize)).1 += 1;
     }

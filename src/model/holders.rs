@@ -3,22 +3,23 @@
 //! A name is *contested* if several namespaces ask for it. The namespace that has the name is its *holder*. Servers
 //! store and exchange the holders, so that they agree on them, also after a restart.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use serde::{Deserialize, Serialize};
 
-use crate::{RecordId, Timestamp, turns::in_turns};
+use crate::{
+    RecordId, Timestamp,
+    collections::{SortedMap, SortedSet},
+    turns::in_turns,
+};
 
 /// The namespace that keeps each name in one view.
-pub type ViewHolders = BTreeMap<OwnerName, Arc<str>>;
+pub type ViewHolders = SortedMap<OwnerName, Arc<str>>;
 
 /// The holders by the name of their view. The empty name stands for all views together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NameHolders<H = Arc<str>>(Arc<BTreeMap<Arc<str>, BTreeMap<OwnerName, H>>>);
+pub struct NameHolders<H = Arc<str>>(Arc<SortedMap<Arc<str>, SortedMap<OwnerName, H>>>);
 
 /// The namespaces that may take a name back.
 pub type FormerNameHolders = NameHolders<FormerHolder>;
@@ -119,9 +120,9 @@ impl<H: Holder> NameHolders<H> {
     where
         H: 'a,
     {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let distinct = entries.into_iter().filter(|(view, name, _)| seen.insert((*view, *name)));
-        let mut views = BTreeMap::<Arc<str>, BTreeMap<OwnerName, H>>::new();
+        let mut views = SortedMap::<Arc<str>, SortedMap<OwnerName, H>>::new();
         let mut bytes = 0;
         for (view, name, holder) in in_turns(distinct, |(.., holder)| Arc::clone(holder.namespace())) {
             bytes += name.as_wire().len() + holder.bytes();
@@ -144,7 +145,7 @@ impl<H: Holder> NameHolders<H> {
     }
 
     /// Returns the holders of one view.
-    pub fn in_view(&self, view: &str) -> BTreeMap<OwnerName, H> {
+    pub fn in_view(&self, view: &str) -> SortedMap<OwnerName, H> {
         self.0.get(view).cloned().unwrap_or_default()
     }
 

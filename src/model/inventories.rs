@@ -6,14 +6,12 @@
 //! A source reads an entry under the key of its own kind, with a [`Resource::Cluster`]. [`Inventories`] chooses one
 //! entry for each name and gives it the key of a KubeFedCluster, so the engine knows only one kind of cluster.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     ClusterFact, ClusterName, Inventory, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     discovery::{CLUSTER_NAME_LABEL, INVENTORY_LABEL},
 };
 
@@ -21,10 +19,10 @@ use crate::{
 #[derive(Debug)]
 pub struct Inventories {
     system_namespace: Arc<str>,
-    entries: BTreeMap<ObjectKey, Arc<Object>>,
+    entries: SortedMap<ObjectKey, Arc<Object>>,
     /// By entry: the address of its API server, and the UID of its namespace `kube-system`.
-    identities: BTreeMap<ObjectKey, (String, Option<String>)>,
-    chosen: BTreeMap<ClusterName, (ObjectKey, Arc<Object>)>,
+    identities: SortedMap<ObjectKey, (String, Option<String>)>,
+    chosen: SortedMap<ClusterName, (ObjectKey, Arc<Object>)>,
     /// The entries that were set since the last refresh.
     touched: BTreeSet<ObjectKey>,
     findings: Vec<Diagnostic>,
@@ -35,9 +33,9 @@ impl Inventories {
     pub fn new(system_namespace: &str) -> Self {
         Self {
             system_namespace: system_namespace.into(),
-            entries: BTreeMap::new(),
-            identities: BTreeMap::new(),
-            chosen: BTreeMap::new(),
+            entries: SortedMap::new(),
+            identities: SortedMap::new(),
+            chosen: SortedMap::new(),
             touched: BTreeSet::new(),
             findings: Vec::new(),
         }
@@ -130,9 +128,9 @@ impl Inventories {
             return BTreeSet::new();
         }
         let mut ranked: Vec<_> = self.entries.iter().collect();
-        ranked.sort_by_key(|(key, object)| (key.kind.inventory(), object.created.is_none(), object.created));
-        let mut chosen: BTreeMap<ClusterName, (ObjectKey, Arc<Object>)> = BTreeMap::new();
-        let mut identified: BTreeMap<&String, ClusterName> = BTreeMap::new();
+        ranked.stable_sort_by_key(|(key, object)| (key.kind.inventory(), object.created.is_none(), object.created));
+        let mut chosen: SortedMap<ClusterName, (ObjectKey, Arc<Object>)> = SortedMap::new();
+        let mut identified: SortedMap<&String, ClusterName> = SortedMap::new();
         self.findings.clear();
         for (key, object) in ranked {
             let Some(fact) = cluster_fact(object) else { continue };
@@ -174,7 +172,7 @@ impl Inventories {
         let gone = before.keys().filter(|name| !self.chosen.contains_key(*name));
         let changed =
             self.chosen.iter().filter(|(name, one)| touched.contains(&one.0) || before.get(*name) != Some(*one));
-        gone.chain(changed.map(|(name, _)| name)).cloned().collect()
+        gone.chain(changed.map(|(name, _)| name)).cloned().collect_btree()
     }
 
     /// Replaces the entries among sorted observations by the clusters that follow from them.
@@ -188,7 +186,7 @@ impl Inventories {
             let object = self.chosen(&name).map(|(_, object)| object.clone());
             observations.push(Observation { key, object });
         }
-        observations.sort_by(|one, other| one.key.cmp(&other.key));
+        observations.stable_sort_by(|one, other| one.key.cmp(&other.key));
         observations
     }
 }

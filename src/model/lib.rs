@@ -7,6 +7,7 @@
 
 pub mod bounded;
 pub mod check;
+pub mod collections;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 pub mod compat;
 pub mod discovery;

@@ -8,16 +8,13 @@
 //! A *list* is all objects of one kind in one cluster. The report says which lists the site has read, so that a reader
 //! can tell an absent object from an unknown one. An *inventory* is a system that lists clusters, such as Karmada.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use ipnet::IpNet;
 
 use crate::{
     ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    collections::{SortedMap, SortedSet},
     export::{ClientPolicy, EndpointCount, Export},
     site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
 };
@@ -131,7 +128,7 @@ pub struct Exporter {
 }
 
 /// A part of the entries. Versions of a report share the shards that have not changed.
-pub type Shard = BTreeMap<ObjectKey, Arc<Entry>>;
+pub type Shard = SortedMap<ObjectKey, Arc<Entry>>;
 
 /// One complete version of a site's report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -141,7 +138,7 @@ pub struct SiteReport {
     /// The Domain for the global, region and availability-zone names of Services.
     pub domain: Arc<str>,
     /// What the site has read of the host and of each member.
-    pub scopes: BTreeMap<Scope, ScopeReport>,
+    pub scopes: SortedMap<Scope, ScopeReport>,
     /// The entries.
     pub shards: Vec<Arc<Shard>>,
     /// The author, if it is a linked site.
@@ -168,10 +165,10 @@ pub struct ScopeReport {
     /// When that version was written.
     pub changed: Option<Timestamp>,
     /// The state of each list. The site has no names from a kind that is missing here.
-    pub lists: BTreeMap<ResourceKind, ListState>,
+    pub lists: SortedMap<ResourceKind, ListState>,
     /// The lists that a linked site cannot read now and carries over from an earlier version of its report, each with
     /// the sequence number of that version.
-    pub repeated: BTreeMap<ResourceKind, u64>,
+    pub repeated: SortedMap<ResourceKind, u64>,
 }
 
 /// Which lists a server takes from the report, and which it does not know at all.
@@ -180,9 +177,9 @@ pub struct Substitution {
     /// The report; empty if there is none.
     pub report: Arc<SiteReport>,
     /// The lists for which the server uses the report's entries instead of its own objects.
-    pub lists: BTreeSet<ListId>,
+    pub lists: SortedSet<ListId>,
     /// The lists that may hold published names, and are neither read nor reported.
-    pub unknown: BTreeSet<ListId>,
+    pub unknown: SortedSet<ListId>,
     /// The state of each list that the site reports.
     pub states: BTreeMap<ListId, ListState>,
     /// The site's own link, which limits the report of an agent.

@@ -19,6 +19,7 @@ use crate::{
     ClusterFact, ClusterName, DomainFact, DomainRules, EndpointEntry, EndpointsFact, HostAddressesFact,
     IngressRecordFact, LoadBalancerItem, NodeFact, ObjectKey, Origin, PlacementFact, ResourceKind, Restored, Scope,
     ServiceRecordFact, Timestamp,
+    collections::CollectBTree as _,
     discovery::{
         FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeObject, RouterObject,
         ServiceObject, SliceFact,
@@ -300,6 +301,6 @@ impl InventoryReport {
     pub fn of(observations: &[Observation]) -> Self {
         let keys = observations.iter().map(|one| &one.key);
         let clusters = keys.filter(|key| key.scope == Scope::Host && key.kind == ResourceKind::Cluster);
-        Self { reported: clusters.map(|key| key.name.clone()).collect(), ..Self::default() }
+        Self { reported: clusters.map(|key| key.name.clone()).collect_btree(), ..Self::default() }
     }
 }

@@ -12,12 +12,7 @@
 
 mod policy;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    num::NonZeroU32,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, time::Duration};
 
 use mcdns_dns::Ttl;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -25,6 +20,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use self::policy::PolicyAdditions;
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
+    collections::SortedMap,
     compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
@@ -80,8 +76,8 @@ pub struct StoredObject {
     retry_interval: Option<Duration>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_host: bool,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    ingress_backends: BTreeMap<String, HostBackends>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    ingress_backends: SortedMap<String, HostBackends>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     status_lost: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -89,8 +85,8 @@ pub struct StoredObject {
     /// The IPv6 tier states of the records in a policy's status, by the index of the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ipv6_tiers: Vec<(usize, Box<TierState>)>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    status_views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    status_views: SortedMap<Arc<str>, Vec<RecordHealth>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sharing: Option<Arc<Sharing>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,7 +105,7 @@ pub struct StoredObject {
     is_excluded_node: bool,
     /// The client rules of the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    status_rules: Vec<(usize, BTreeMap<Arc<str>, HealthView>)>,
+    status_rules: Vec<(usize, SortedMap<Arc<str>, HealthView>)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -267,11 +263,11 @@ impl From<&Object> for StoredObject {
             policy_ttl: None,
             retry_interval: None,
             is_host: false,
-            ingress_backends: BTreeMap::new(),
+            ingress_backends: SortedMap::new(),
             status_lost: None,
             gateway_details: None,
             ipv6_tiers: Vec::new(),
-            status_views: BTreeMap::new(),
+            status_views: SortedMap::new(),
             sharing: sharing.clone(),
             views: views.clone(),
             min_endpoints: None,

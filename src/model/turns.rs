@@ -6,7 +6,9 @@
 //! Any queue or cap that namespaces share must use this module, and have a row in the table "What namespaces share" of
 //! `docs/reference/limits.md`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
+
+use crate::collections::SortedMap;
 
 /// The name of a lane: usually a namespace.
 pub type Lane = Arc<str>;
@@ -16,9 +18,9 @@ pub type Lane = Arc<str>;
 /// A new lane joins at the back, so its first item waits for at most one item of each other lane.
 #[derive(Debug, Clone)]
 pub struct Turns<T> {
-    lanes: BTreeMap<Lane, LaneItems<T>>,
+    lanes: SortedMap<Lane, LaneItems<T>>,
     /// The lanes that have items, by their next turn.
-    order: BTreeMap<u64, Lane>,
+    order: SortedMap<u64, Lane>,
     last_turn: u64,
     last_position: u64,
     len: usize,
@@ -27,12 +29,12 @@ pub struct Turns<T> {
 #[derive(Debug, Clone)]
 struct LaneItems<T> {
     turn: u64,
-    items: BTreeMap<u64, T>,
+    items: SortedMap<u64, T>,
 }
 
 impl<T> Default for Turns<T> {
     fn default() -> Self {
-        Self { lanes: BTreeMap::new(), order: BTreeMap::new(), last_turn: 0, last_position: 0, len: 0 }
+        Self { lanes: SortedMap::new(), order: SortedMap::new(), last_turn: 0, last_position: 0, len: 0 }
     }
 }
 
@@ -50,7 +52,7 @@ impl<T> Turns<T> {
         let entry = self.lanes.entry(lane.clone()).or_insert_with(|| {
             self.last_turn += 1;
             self.order.insert(self.last_turn, lane.clone());
-            LaneItems { turn: self.last_turn, items: BTreeMap::new() }
+            LaneItems { turn: self.last_turn, items: SortedMap::new() }
         });
         if entry.items.insert(position, item).is_none() {
             self.len += 1;
@@ -141,13 +143,13 @@ pub fn has_share(own: usize, used: usize, capacity: usize) -> bool {
 pub struct Slots {
     capacity: usize,
     used: usize,
-    by_lane: BTreeMap<Lane, usize>,
+    by_lane: SortedMap<Lane, usize>,
 }
 
 impl Slots {
     /// All slots are free.
     pub fn new(capacity: usize) -> Self {
-        Self { capacity, used: 0, by_lane: BTreeMap::new() }
+        Self { capacity, used: 0, by_lane: SortedMap::new() }
     }
 
     /// Whether the lane may take another slot; see [`has_share`].
@@ -231,11 +233,12 @@ impl<'a> FromIterator<&'a Arc<str>> for Users {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeSet, VecDeque};
+    use std::collections::VecDeque;
 
     use proptest::prelude::*;
 
     use super::*;
+    use crate::collections::SortedSet;
 
     fn lane(number: u8) -> Lane {
         number.to_string().into()
@@ -250,9 +253,9 @@ mod tests {
             steps in prop::collection::vec(prop::option::weighted(0.6, 0_u8..5), 0..200),
         ) {
             let mut turns = Turns::default();
-            let mut expected: BTreeMap<u8, VecDeque<usize>> = BTreeMap::new();
+            let mut expected: SortedMap<u8, VecDeque<usize>> = SortedMap::new();
             // The lanes that were served while the first item of each lane has waited.
-            let mut served: BTreeMap<u8, BTreeSet<u8>> = BTreeMap::new();
+            let mut served: SortedMap<u8, SortedSet<u8>> = SortedMap::new();
             for (index, step) in steps.into_iter().enumerate() {
                 if let Some(number) = step {
                     turns.push(&lane(number), (number, index));

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, str::FromStr, sync::Arc};
 
 use ipnet::IpNet;
 
-use crate::check::shorten;
+use crate::{check::shorten, collections::CollectBTree as _};
 
 /// The annotation that confines an object to the views that it lists.
 pub const VIEW_ANNOTATION: &str = "mcdns.io/view";
@@ -36,7 +36,8 @@ pub enum AddressRange {
 
 /// Parses the value of [`VIEW_ANNOTATION`]. An invalid or empty name is kept, so that a mistake exposes the object nowhere.
 pub fn parse_annotation(value: &str) -> ViewNames {
-    let names: BTreeSet<_> = value.split(',').map(str::trim).filter(|name| !name.is_empty()).map(Arc::from).collect();
+    let names: BTreeSet<_> =
+        value.split(',').map(str::trim).filter(|name| !name.is_empty()).map(Arc::from).collect_btree();
     Arc::new(if names.is_empty() { [Arc::from("")].into() } else { names })
 }
 
@@ -44,7 +45,7 @@ pub fn parse_annotation(value: &str) -> ViewNames {
 /// text must not change.
 pub fn definitions<'a>(views: impl IntoIterator<Item = &'a View>) -> impl Iterator<Item = String> {
     let show = |ranges: &Vec<AddressRange>| {
-        let sorted: BTreeSet<_> = ranges.iter().map(ToString::to_string).collect();
+        let sorted: BTreeSet<_> = ranges.iter().map(ToString::to_string).collect_btree();
         Vec::from_iter(sorted).join(",")
     };
     views.into_iter().enumerate().map(move |(index, View { name, clients, addresses })| {

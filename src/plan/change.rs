@@ -8,7 +8,7 @@
 use std::fmt::Write as _;
 
 use mcdns_dns::OwnerName;
-use mcdns_model::check::FindingCode;
+use mcdns_model::{check::FindingCode, collections::StableSort as _};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 use sha2::{Digest, Sha256};
 
@@ -175,11 +175,11 @@ impl Change {
 impl Plan {
     /// A plan of these changes, which are sorted here; computes the checksum.
     pub fn new(publisher: &str, zone: OwnerName, mut changes: Vec<Change>, mut skipped: Vec<Skipped>) -> Self {
-        changes.sort_by(|a, b| {
+        changes.stable_sort_by(|a, b| {
             let creates = |change: &Change| matches!(change, Change::Create { .. });
             (creates(a), a.owner()).cmp(&(creates(b), b.owner()))
         });
-        skipped.sort_by(|a, b| a.owner.cmp(&b.owner));
+        skipped.stable_sort_by(|a, b| a.owner.cmp(&b.owner));
         let checksum = checksum(publisher, &zone, &changes);
         Self { publisher: publisher.to_owned(), zone, changes, skipped, held: Vec::new(), checksum }
     }

@@ -12,6 +12,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::CollectBTree as _;
 use serde::{Deserialize, Serialize};
 
 use self::name::NamePlanner;
@@ -80,7 +81,7 @@ pub fn plan(
     desired: &BTreeMap<OwnerName, Desired>,
     options: PlanOptions,
 ) -> Plan {
-    let names: BTreeSet<&OwnerName> = current.names.keys().chain(desired.keys()).collect();
+    let names: BTreeSet<&OwnerName> = current.names.keys().chain(desired.keys()).collect_btree();
     plan_names(publisher, zone, current, desired, names, options)
 }
 

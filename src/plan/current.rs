@@ -10,6 +10,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::CollectBTree as _;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -204,7 +205,7 @@ impl CurrentZone {
     /// A zone with these names.
     pub fn new(states: impl IntoIterator<Item = CurrentName>) -> Self {
         let names = states.into_iter().map(|state| (state.group.owner().clone(), state));
-        Self { names: names.collect(), ..Self::default() }
+        Self { names: names.collect_btree(), ..Self::default() }
     }
 
     /// Sets the apex of the zone.
@@ -225,6 +226,6 @@ impl CurrentZone {
 
     /// All names, including unreadable names and those of other owners.
     pub fn all(&self) -> BTreeSet<&OwnerName> {
-        self.names.keys().chain(self.unreadable.keys()).collect()
+        self.names.keys().chain(self.unreadable.keys()).collect_btree()
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata, folded_rdata, rdata_target};
+use mcdns_model::collections::{CollectBTree as _, SortedMap, StableSort as _};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 
 /// All record sets of one name, which change atomically.
@@ -67,11 +68,11 @@ impl Group {
     /// Sorts the sets into a group. Sets with the same type and identifier are merged: their records are combined, and
     /// the first set supplies the TTL and properties.
     pub fn new(owner: OwnerName, sets: impl IntoIterator<Item = RecordSet>) -> Self {
-        let mut by_key: BTreeMap<(RecordType, Option<String>), RecordSet> = BTreeMap::new();
+        let mut by_key: SortedMap<(RecordType, Option<String>), RecordSet> = SortedMap::new();
         for mut set in sets {
             // Only PTR data preserves the case of names, but many providers do not, so it is lowercased here.
             if let (RecordType::PTR, Content::Data(data)) = (set.record_type, &mut set.content) {
-                *data = data.iter().map(|one| folded_rdata(set.record_type, one).into()).collect();
+                *data = data.iter().map(|one| folded_rdata(set.record_type, one).into()).collect_btree();
             }
             match by_key.get_mut(&(set.record_type, set.identifier.clone())) {
                 Some(known) => {
@@ -163,7 +164,7 @@ impl RecordSet {
             record_type,
             identifier: None,
             ttl: Some(ttl),
-            content: Content::Data(data.into_iter().collect()),
+            content: Content::Data(data.into_iter().collect_btree()),
             properties: BTreeMap::new(),
         }
     }
@@ -190,7 +191,7 @@ impl RecordSet {
         match &self.content {
             Content::Data(data) => {
                 let mut values: Vec<String> = data.iter().map(|data| display_rdata(self.record_type, data)).collect();
-                values.sort();
+                values.stable_sort();
                 values
             }
             Content::Alias(target) => vec![format!("ALIAS {}", target.fqdn())],

@@ -16,10 +16,13 @@
 //! Only the losses are held; the rest of the plan, and the plans of other zones, are applied. An operator releases held
 //! changes with their checksum, which works once. If more is lost meanwhile, the checksum differs.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+};
 
 use super::{Change, Content, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet, takeover::discarded};
 
@@ -112,7 +115,7 @@ impl Guard {
 
     /// Moves unsafe changes to [`Plan::held`]. The remaining changes count as applied.
     pub fn check(&mut self, plan: Plan, context: World<'_>, now: Timestamp) -> Plan {
-        self.check_new(plan, context, now, &|_| false, BTreeMap::new())
+        self.check_new(plan, context, now, &|_| false, SortedMap::new())
     }
 
     /// Like [`Guard::check`], for a publisher with a backlog. Changes for which `is_queued` is true have passed an
@@ -125,9 +128,10 @@ impl Guard {
         context: World<'_>,
         now: Timestamp,
         is_queued: &dyn Fn(&Change) -> bool,
-        mut why: BTreeMap<OwnerName, HeldWhy>,
+        mut why: SortedMap<OwnerName, HeldWhy>,
     ) -> Plan {
-        let queued: BTreeSet<_> = plan.changes.iter().filter(|change| is_queued(change)).map(Change::owner).collect();
+        let queued: BTreeSet<_> =
+            plan.changes.iter().filter(|change| is_queued(change)).map(Change::owner).collect_btree();
         self.just_used.clear();
         let window = now.plus_seconds(-self.options.window);
         self.lost.retain(|loss| loss.at > window);
@@ -140,13 +144,13 @@ impl Guard {
         self.lost.retain(|loss| !is_restored(loss));
         let owned = if losses.is_empty() { 0 } else { context.current.ours().count() };
         // Each lost name is attributed to the cause of the change that breaks it.
-        let mut by_cause: BTreeMap<String, BTreeSet<&OwnerName>> = BTreeMap::new();
+        let mut by_cause: SortedMap<String, BTreeSet<&OwnerName>> = SortedMap::new();
         for (lost, by) in &losses {
             by_cause.entry((context.cause)(by)).or_default().insert(lost);
         }
         for (cause, lost) in &by_cause {
             let earlier = self.lost.iter().filter(|loss| loss.cause == *cause).map(|loss| &loss.owner);
-            let all: BTreeSet<&OwnerName> = earlier.chain(lost.iter().copied()).collect();
+            let all: BTreeSet<&OwnerName> = earlier.chain(lost.iter().copied()).collect_btree();
             let (names, of) = (all.len(), owned + self.count_deleted(context.current));
             let too_many = of >= self.options.from && names * 100 > self.options.percent * of;
             let reason = if !context.zone_known {
@@ -165,7 +169,8 @@ impl Guard {
         }
         why.retain(|owner, _| !queued.contains(owner));
         let by_reason = self.held(&plan, &why);
-        let held: BTreeSet<&OwnerName> = by_reason.iter().flat_map(|(_, changes)| changes).map(Change::owner).collect();
+        let held: BTreeSet<&OwnerName> =
+            by_reason.iter().flat_map(|(_, changes)| changes).map(Change::owner).collect_btree();
         for (lost, by) in &losses {
             if !held.contains(by) && !why.contains_key(*by) {
                 self.lost.push_back(Loss { at: now, cause: (context.cause)(by), owner: (*lost).clone() });
@@ -180,8 +185,8 @@ impl Guard {
     }
 
     /// Held changes by reason, without those that are released now.
-    fn held(&mut self, plan: &Plan, why: &BTreeMap<OwnerName, HeldWhy>) -> Vec<(HeldWhy, Vec<Change>)> {
-        let mut by_reason: BTreeMap<&HeldWhy, Vec<Change>> = BTreeMap::new();
+    fn held(&mut self, plan: &Plan, why: &SortedMap<OwnerName, HeldWhy>) -> Vec<(HeldWhy, Vec<Change>)> {
+        let mut by_reason: SortedMap<&HeldWhy, Vec<Change>> = SortedMap::new();
         for change in &plan.changes {
             if let Some(reason) = why.get(change.owner()) {
                 by_reason.entry(reason).or_default().push(change.clone());
@@ -203,14 +208,14 @@ impl Guard {
 
     /// Number of names that were lost within the window and are still gone.
     fn count_deleted(&self, current: &CurrentZone) -> usize {
-        let names: BTreeSet<&OwnerName> = self.lost.iter().map(|loss| &loss.owner).collect();
+        let names: BTreeSet<&OwnerName> = self.lost.iter().map(|loss| &loss.owner).collect_btree();
         names.into_iter().filter(|name| !current.names.contains_key(*name)).count()
     }
 }
 
 /// The zone as it would be after the plan.
 struct PlannedZone<'a> {
-    changed: BTreeMap<&'a OwnerName, Option<&'a Group>>,
+    changed: SortedMap<&'a OwnerName, Option<&'a Group>>,
     current: &'a CurrentZone,
 }
 
@@ -257,13 +262,13 @@ impl<'a> PlannedZone<'a> {
         if direct.is_empty() {
             return Vec::new();
         }
-        let mut aliases: BTreeMap<OwnerName, Vec<&OwnerName>> = BTreeMap::new();
+        let mut aliases: SortedMap<OwnerName, Vec<&OwnerName>> = SortedMap::new();
         for (owner, existing) in current.names.iter().filter(|(_, existing)| existing.ownership == Ownership::Ours) {
             if let Some(target) = existing.group.cname() {
                 aliases.entry(target).or_default().push(owner);
             }
         }
-        let mut lost: BTreeMap<&OwnerName, &OwnerName> = direct.iter().map(|owner| (*owner, *owner)).collect();
+        let mut lost: SortedMap<&OwnerName, &OwnerName> = direct.iter().map(|owner| (*owner, *owner)).collect();
         let mut open = direct;
         while let Some(owner) = open.pop() {
             let by = lost[owner];

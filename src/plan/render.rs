@@ -1,8 +1,9 @@
 //! Renders plans as text, JSON and Markdown.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use mcdns_model::check::{Finding, OneLine};
+use mcdns_model::{
+    check::{Finding, OneLine},
+    collections::{SortedMap, SortedSet},
+};
 use serde::Serialize;
 
 use super::{Change, Group, Plan, RecordSet, group::describe, type_family};
@@ -115,7 +116,7 @@ pub fn to_markdown(plans: &[Plan]) -> String {
 /// Like [`describe`], with the properties that a reviewer needs. `other_side` has the sets before the change if `set`
 /// is new, and those after it if `set` is old.
 fn with_properties(set: &RecordSet, other_side: &[RecordSet]) -> String {
-    let mut shown = BTreeMap::new();
+    let mut shown = SortedMap::new();
     if set.identifier.is_some() {
         shown.extend(set.routing_properties());
     }
@@ -142,7 +143,7 @@ fn counterpart<'a>(set: &RecordSet, other_side: &'a [RecordSet]) -> Option<&'a R
 /// Describes a difference: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
 pub(super) fn difference(before: &Group, after: &Group) -> String {
     let key = |set: &RecordSet| (set.record_type, set.identifier.clone());
-    let keys: BTreeSet<_> = before.sets().iter().chain(after.sets()).map(key).collect();
+    let keys: SortedSet<_> = before.sets().iter().chain(after.sets()).map(key).collect();
     let mut parts = Vec::new();
     for (record_type, identifier) in keys {
         let name = match &identifier {
@@ -171,7 +172,7 @@ fn changed_attributes(name: &str, old: &RecordSet, new: &RecordSet) -> Vec<Strin
         let [old, new] = [old, new].map(|set| set.ttl.map_or(UNSET.to_owned(), |ttl| ttl.to_string()));
         parts.push(format!("TTL of {name} {old} → {new}"));
     }
-    let properties: BTreeSet<_> = old.properties.keys().chain(new.properties.keys()).collect();
+    let properties: SortedSet<_> = old.properties.keys().chain(new.properties.keys()).collect();
     for property in properties.into_iter().filter(|one| old.properties.get(*one) != new.properties.get(*one)) {
         let [old, new] = [old, new].map(|set| set.properties.get(property).map_or(UNSET, String::as_str));
         parts.push(format!("{property} of {name} {old} → {new}"));

@@ -3,12 +3,10 @@
 //! A service has names at three *levels*: global, per region and per availability zone. Removing a failed target is
 //! most urgent at the widest level.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{CollectBTree as _, SortedMap, SortedSet};
 
 use super::{Change, Content, Group, type_family};
 
@@ -53,8 +51,8 @@ impl RateLimit {
     }
 
     /// When the last change of each urgency is sent, given the cost of each change and a full bucket.
-    pub fn estimate(self, work: impl IntoIterator<Item = (Urgency, u32)>) -> BTreeMap<Urgency, Duration> {
-        let mut costs = BTreeMap::<Urgency, u64>::new();
+    pub fn estimate(self, work: impl IntoIterator<Item = (Urgency, u32)>) -> SortedMap<Urgency, Duration> {
+        let mut costs = SortedMap::<Urgency, u64>::new();
         for (urgency, cost) in work {
             *costs.entry(urgency).or_default() += u64::from(cost);
         }
@@ -69,7 +67,8 @@ impl RateLimit {
 
 /// The urgency of each change of a zone. Any target that a name loses is assumed to be failing.
 pub fn urgencies(apex: &OwnerName, changes: &[Change]) -> Vec<Urgency> {
-    let deleted: BTreeSet<_> = changes.iter().filter(|change| change.after().is_none()).map(Change::owner).collect();
+    let deleted: BTreeSet<_> =
+        changes.iter().filter(|change| change.after().is_none()).map(Change::owner).collect_btree();
     let urgency = |change: &Change| {
         let before = active_targets(&change.before()?.group);
         let after = change.after().map(active_targets).unwrap_or_default();
@@ -98,8 +97,8 @@ pub fn level(apex: &OwnerName, owner: &OwnerName) -> Option<(Urgency, OwnerName)
 }
 
 /// The addresses and host names of a group in wire format, except those with weight 0.
-pub fn active_targets(group: &Group) -> BTreeSet<&[u8]> {
-    let mut targets = BTreeSet::new();
+pub fn active_targets(group: &Group) -> SortedSet<&[u8]> {
+    let mut targets = SortedSet::new();
     for set in group.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A) {
         match &set.content {
             _ if set.properties.get("aws/weight").is_some_and(|weight| weight == "0") => {}

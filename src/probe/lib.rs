@@ -30,7 +30,7 @@ mod tls;
 mod tracker;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     io,
     net::SocketAddr,
     path::PathBuf,
@@ -43,6 +43,7 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     traffic::Probe,
     turns::Lane,
 };
@@ -129,7 +130,7 @@ struct Shared {
 
 #[derive(Default)]
 struct Findings {
-    by_subject: BTreeMap<String, Diagnostic>,
+    by_subject: SortedMap<String, Diagnostic>,
     is_changed: bool,
 }
 
@@ -179,7 +180,7 @@ impl Prober {
 
     /// Starts the probes that map to true, and stops the others. Those that start together are spread over at most one
     /// interval.
-    fn apply(&mut self, probes: &BTreeMap<Probe, bool>, lanes: &BTreeMap<Probe, Lane>) {
+    fn apply(&mut self, probes: &SortedMap<Probe, bool>, lanes: &SortedMap<Probe, Lane>) {
         let Some(thread) = &self.thread else { return };
         for (probe, lane) in lanes {
             if let Some(running) = self.tasks.get(&ProbeId::of(probe)) {

@@ -4,13 +4,16 @@
 
 use std::{cmp::Ordering, sync::Arc};
 
-use mcdns_model::traffic::{AddressVerdict, Vote};
+use mcdns_model::{
+    collections::StableSort as _,
+    traffic::{AddressVerdict, Vote},
+};
 
 /// Returns one vote per vantage point, sorted by name, from the results of replicas. A vantage point votes healthy if
 /// the probe passes at any of its replicas.
 pub(crate) fn votes<'a>(replicas: impl Iterator<Item = (&'a Arc<str>, bool)>) -> Vec<Vote> {
     let mut votes: Vec<_> = replicas.map(|(name, healthy)| Vote { vantage_point: name.clone(), healthy }).collect();
-    votes.sort_by(|a, b| a.vantage_point.cmp(&b.vantage_point).then(b.healthy.cmp(&a.healthy)));
+    votes.stable_sort_by(|a, b| a.vantage_point.cmp(&b.vantage_point).then(b.healthy.cmp(&a.healthy)));
     votes.dedup_by(|later, first| later.vantage_point == first.vantage_point);
     votes
 }

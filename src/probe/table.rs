@@ -6,7 +6,7 @@
 //! because it has flapped.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::HashSet,
     hash::{BuildHasher as _, RandomState},
     num::ParseIntError,
     ops::RangeInclusive,
@@ -14,7 +14,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_model::traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult};
+use mcdns_model::{
+    collections::SortedMap,
+    traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -71,7 +74,7 @@ pub(crate) struct Table {
     /// `None` if this server takes part in no quorum.
     vantage_point: Option<Arc<str>>,
     replica: u64,
-    entries: BTreeMap<ProbeId, Entry>,
+    entries: SortedMap<ProbeId, Entry>,
     /// Other servers; the last one was heard most recently.
     replicas: Vec<Replica>,
     /// Probes whose result the runtime does not have yet.
@@ -99,7 +102,7 @@ struct Replica {
     id: u64,
     vantage_point: Arc<str>,
     /// The result of each probe, and until when that counts.
-    results: BTreeMap<ProbeId, (RawResult, Instant)>,
+    results: SortedMap<ProbeId, (RawResult, Instant)>,
 }
 
 impl Table {
@@ -107,7 +110,7 @@ impl Table {
         Self {
             vantage_point: vantage_point.map(Into::into),
             replica: RandomState::new().hash_one(()),
-            entries: BTreeMap::new(),
+            entries: SortedMap::new(),
             replicas: Vec::new(),
             changed: HashSet::new(),
             totals: Statistics::default(),

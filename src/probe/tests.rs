@@ -1,6 +1,6 @@
 //! Probes and the peer exchange against real servers on loopback.
 
-use std::{fs, future::pending};
+use std::{collections::BTreeMap, fs, future::pending};
 
 use http::Response;
 use hyper::body::Bytes;
@@ -317,7 +317,7 @@ impl Server {
     }
 
     fn start<'a>(mut self, keys: impl IntoIterator<Item = &'a Probe>) -> Self {
-        self.prober.apply(&keys.into_iter().map(|key| (key.clone(), true)).collect(), &BTreeMap::new());
+        self.prober.apply(&keys.into_iter().map(|key| (key.clone(), true)).collect(), &SortedMap::new());
         self
     }
 
@@ -354,7 +354,7 @@ async fn results_follow_the_target_until_the_probe_is_stopped() {
     let totals = server.source.statistics().protocols[&Protocol::Tcp];
     assert!(totals.failed >= 3 && totals.passed >= 2, "{totals:?}");
     let task = server.prober.tasks.values().next().unwrap().task.clone();
-    server.prober.apply(&[(key, false)].into(), &BTreeMap::new());
+    server.prober.apply(&[(key, false)].into(), &SortedMap::new());
     server.until(|server| task.is_finished() && server.source.statistics().targets.is_empty()).await;
 }
 
@@ -413,7 +413,7 @@ async fn hanging_probes_of_one_namespace_leave_connections_for_another() {
     let hanging = (0..20).map(|n| (key(CheckPolicy { path: format!("/{n}"), ..hanging.clone() }), Lane::from("ci")));
     let dead = key(check(Protocol::Tcp, port(&closed)));
     let mut server = Server::with_connections(|| Connections::new(8));
-    let lanes: BTreeMap<Probe, Lane> = hanging.collect();
+    let lanes: SortedMap<Probe, Lane> = hanging.collect();
     server.prober.apply(&lanes.keys().map(|probe| (probe.clone(), true)).collect(), &lanes);
     server.until(|server| server.findings.contains("namespace ci")).await;
     server.prober.apply(&[(dead.clone(), true)].into(), &[(dead.clone(), "shop".into())].into());

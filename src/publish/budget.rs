@@ -5,13 +5,13 @@
 //! The zone is granted the tokens that remain after the claims of higher priority.
 
 use std::{
-    collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{SortedMap, StableSort as _};
 use mcdns_plan::{RateLimit, Urgency};
 use tokio::time::Instant;
 
@@ -33,7 +33,7 @@ struct Bucket {
     /// Tokens of batches in flight.
     granted: u64,
     /// The waiting claims, keyed by publisher, zone apex and urgency.
-    claims: BTreeMap<(String, OwnerName, Urgency), Claim>,
+    claims: SortedMap<(String, OwnerName, Urgency), Claim>,
     classes: [Class; 4],
 }
 
@@ -72,7 +72,7 @@ impl Budget {
     pub fn new(limit: RateLimit) -> Self {
         let now = Instant::now();
         let classes = [Class { served: now, paused_until: now, throttled: 0 }; 4];
-        Self(Mutex::new(Bucket { limit, full_at: now, granted: 0, claims: BTreeMap::new(), classes }))
+        Self(Mutex::new(Bucket { limit, full_at: now, granted: 0, claims: SortedMap::new(), classes }))
     }
 
     /// The size and rate of the bucket.
@@ -135,7 +135,7 @@ impl Bucket {
                 queue.push((rank, claim, *urgency, name == publisher && zone == apex && class.paused_until <= now));
             }
         }
-        queue.sort_by_key(|(rank, claim, ..)| (*rank, claim.since));
+        queue.stable_sort_by_key(|(rank, claim, ..)| (*rank, claim.since));
         let position = queue.iter().position(|(.., is_own)| *is_own)?;
         let (rank, claim, urgency, _) = queue[position];
         let ahead = queue[..position].iter().map(|(other, claim, ..)| {

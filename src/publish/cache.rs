@@ -9,6 +9,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership};
 
 use crate::{
@@ -207,7 +208,7 @@ impl ProviderCache {
         };
         let targets = changes.iter().flat_map(new_references).filter_map(reference_target).filter(is_missing);
         let removed = changes.iter().filter(|change| is_removal(change));
-        targets.chain(removed.flat_map(|change| self.referrers(change.owner())).cloned()).collect()
+        targets.chain(removed.flat_map(|change| self.referrers(change.owner())).cloned()).collect_btree()
     }
 
     /// Invalidates the names that changed during a listing, because a publisher that caches the listing has missed

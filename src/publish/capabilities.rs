@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Infrastructure, WantedName};
 use thiserror::Error;
 
@@ -42,7 +43,7 @@ impl Capabilities {
     /// apex.
     pub fn plain(types: impl IntoIterator<Item = RecordType>) -> Self {
         Self {
-            types: types.into_iter().collect(),
+            types: types.into_iter().collect_btree(),
             alias: false,
             identifiers: false,
             wildcard: true,

@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::steering::Target;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedSet},
+    steering::Target,
+};
 use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, ManagerId, PlanOptions, RecordSet, type_family};
 
 use crate::{Neighbour, Publisher, delegation::Cuts, records::target_rdata};
@@ -57,7 +60,7 @@ impl ZoneConfig {
     }
 
     pub(crate) fn without_targets(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
-        let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(target_rdata).collect();
+        let targets: SortedSet<Vec<u8>> = targets.iter().filter_map(target_rdata).collect();
         self.filter_targets(group, |target| !targets.contains(target))
     }
 
@@ -81,6 +84,6 @@ impl ZoneConfig {
         changes: impl IntoIterator<Item = &'a Change>,
     ) -> BTreeSet<OwnerName> {
         let lacks = |change: &&Change| self.publisher.missing_checks(&self.apex, std::slice::from_ref(*change)) > 0;
-        changes.into_iter().filter(lacks).map(|change| change.owner().clone()).collect()
+        changes.into_iter().filter(lacks).map(|change| change.owner().clone()).collect_btree()
     }
 }

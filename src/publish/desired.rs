@@ -26,7 +26,10 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
-use mcdns_model::steering::Target;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap},
+    steering::Target,
+};
 use mcdns_plan::{
     CurrentZone, Desired, Group, HeldChanges, HeldWhy, Infrastructure, Omission, Plan, Policy, SkipReason, Skipped,
     WantedName, plan_with_omissions, type_family,
@@ -79,19 +82,19 @@ pub(crate) struct DesiredRecords {
     records: BTreeMap<OwnerName, Desired>,
     pub(crate) notices: NoticesByName,
     /// Names whose changes must wait for an operator's approval, in addition to those that the deletion guard finds.
-    pub(crate) held: BTreeMap<OwnerName, HeldWhy>,
+    pub(crate) held: SortedMap<OwnerName, HeldWhy>,
     omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(crate) zone_known: bool,
     /// Why names have changed, from [`WantedSource::pending_causes`].
-    pub(crate) causes: BTreeMap<OwnerName, Cause>,
+    pub(crate) causes: SortedMap<OwnerName, Cause>,
     /// Names that are deleted because of a health check, a drain or a delegation.
     pub(crate) withdrawn: BTreeSet<OwnerName>,
     /// Names that are deleted because the publisher's `levels` setting omits them.
     pub(crate) omitted_levels: BTreeSet<OwnerName>,
     /// Further names that must be part of the same plan.
     pub(crate) related: BTreeSet<OwnerName>,
-    pub(crate) limitations: BTreeMap<OwnerName, Vec<RatedLimitation>>,
+    pub(crate) limitations: SortedMap<OwnerName, Vec<RatedLimitation>>,
 }
 
 /// A plan in preparation. Call its methods in the order in which they are defined. They are separate so that the caller
@@ -134,7 +137,7 @@ impl<'a> Draft<'a> {
         for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
             Arc::make_mut(policy).check = None;
         }
-        let reduced = routed.into_iter().chain(reduced.into_iter().flatten()).collect();
+        let reduced = routed.into_iter().chain(reduced.into_iter().flatten()).collect_btree();
         Self { inputs, wanted, desired, reduced, incomplete, restrictions }
     }
 
@@ -150,7 +153,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Reduces the names to what the provider supports, and returns them for the publisher to prepare.
-    pub(crate) fn fit(&mut self, mut servers: BTreeMap<OwnerName, ProviderServers>) -> &[RoutedName] {
+    pub(crate) fn fit(&mut self, mut servers: SortedMap<OwnerName, ProviderServers>) -> &[RoutedName] {
         let (Inputs { zone, current, .. }, desired) = (self.inputs, &mut self.desired);
         let (lease, limits) = (record_name(&zone.manager, &zone.apex), zone.publisher.limits(&zone.apex));
         let hiding = zone.publisher.hiding_zones(&zone.apex);
@@ -196,8 +199,8 @@ impl<'a> Draft<'a> {
         check_other_writers(zone, current, &mut desired);
         let DesiredRecords { records, omissions, .. } = &desired;
         let names: BTreeSet<&OwnerName> = match names {
-            Some(names) => names.iter().collect(),
-            None => current.names.keys().chain(records.keys()).collect(),
+            Some(names) => names.iter().collect_btree(),
+            None => current.names.keys().chain(records.keys()).collect_btree(),
         };
         let publisher = zone.publisher.name();
         let plan = plan_with_omissions(publisher, &zone.apex, current, records, omissions, names, zone.options);
@@ -205,7 +208,7 @@ impl<'a> Draft<'a> {
         explain_deletions(&mut plan.changes, &desired.omitted_levels);
         hold_last_addresses(&plan, current, &mut desired);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
-        let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
+        let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect_btree();
         if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
             desired.withdrawn = source.withdrawn_names(&deleted);
         }
@@ -257,7 +260,8 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
     // load balancer counts as unhealthy, and would never get the request that wakes the workload.
     let has_host_name =
         |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
-    let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();
+    let aliases: BTreeSet<_> =
+        fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect_btree();
     let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
     let added_fields = AddedFields::fetch(&*zone.publisher, source, &fitting);
     for mut name in fitting {
@@ -340,7 +344,7 @@ mod tests {
         };
         let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
         draft.exclude(&[&name("child")]);
-        draft.fit(BTreeMap::new());
+        draft.fit(SortedMap::new());
         let (plan, desired) = draft.finish();
         assert_eq!((plan.counts(), &plan.skipped[0].owner), ((1, 0, 1), &name("v6")));
         assert!(!desired.has_published_addresses(&plan, inputs));

@@ -32,7 +32,7 @@ use std::{
 use futures::{StreamExt, future::BoxFuture};
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, collections::CollectBTree as _};
 use mcdns_plan::{CurrentZone, Plan};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
@@ -456,7 +456,7 @@ impl Driver {
             (std::mem::take(&mut pending.names), std::mem::take(&mut pending.again))
         };
         self.has_unplanned |= !names.is_empty();
-        let to_plan = names.keys().chain(again.keys()).cloned().collect();
+        let to_plan = names.keys().chain(again.keys()).cloned().collect_btree();
         self.zone.record_changed(names.into_iter().collect());
         self.zone.record_rechecked(again);
         to_plan

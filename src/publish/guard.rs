@@ -11,12 +11,15 @@
 //! once a hold that it alone has caused is older than the window.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeSet, HashSet},
     sync::Arc,
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ObjectKey, Timestamp};
+use mcdns_model::{
+    ObjectKey, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_plan::{Change, CurrentZone, Guard, GuardOptions, HeldChanges, HeldWhy, Plan, World};
 
 use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
@@ -24,13 +27,13 @@ use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
 pub(crate) struct DeletionGuard {
     rule: Guard,
     /// The cause of each change that has not been applied yet.
-    causes: BTreeMap<OwnerName, Cause>,
+    causes: SortedMap<OwnerName, Cause>,
     /// The last accepted plan, with the held and skipped names of the entire zone.
     last_plan: Plan,
     /// How long a deletion counts towards the threshold, in seconds.
     window: i64,
     /// The namespaces that have caused all deletions of some hold, and since when.
-    team_holds: BTreeMap<Arc<str>, Timestamp>,
+    team_holds: SortedMap<Arc<str>, Timestamp>,
 }
 
 /// The application namespaces whose own objects have caused the deletions of a hold.
@@ -38,7 +41,7 @@ pub(crate) struct DeletionGuard {
 #[non_exhaustive]
 pub struct HeldTeams {
     /// The first held name of each namespace, and the object that caused its deletion.
-    pub first_names: BTreeMap<Arc<str>, (OwnerName, ObjectKey)>,
+    pub first_names: SortedMap<Arc<str>, (OwnerName, ObjectKey)>,
     /// The namespace that has caused all deletions, if there is one.
     pub only: Option<Arc<str>>,
 }
@@ -64,10 +67,10 @@ impl DeletionGuard {
         let last_plan = Plan::new(zone.publisher.name(), zone.apex.clone(), Vec::new(), Vec::new());
         Self {
             rule: Guard::new(options),
-            causes: BTreeMap::new(),
+            causes: SortedMap::new(),
             last_plan,
             window: options.window,
-            team_holds: BTreeMap::new(),
+            team_holds: SortedMap::new(),
         }
     }
 
@@ -124,7 +127,7 @@ impl DeletionGuard {
     /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
     /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
     pub(crate) fn record_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
-        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect_btree();
         for (owner, cause) in causes {
             if held.contains(&owner) {
                 self.causes.entry(owner).or_insert(cause);
@@ -152,7 +155,7 @@ impl DeletionGuard {
         is_queued: &dyn Fn(&Change) -> bool,
         now: Timestamp,
     ) -> Verdict {
-        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect_btree();
         let cause = |owner: &OwnerName| {
             if desired.omitted_levels.contains(owner) {
                 return &Cause::Levels;

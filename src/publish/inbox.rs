@@ -9,7 +9,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ChangedNames, RoutedRule};
-use mcdns_model::{NamespacedName, check::shorten, steering::Target, traffic::AddedField};
+use mcdns_model::{NamespacedName, check::shorten, collections::SortedMap, steering::Target, traffic::AddedField};
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -68,7 +68,7 @@ pub(crate) struct Inbox {
     /// plan.
     pub(crate) usage: Mutex<Option<ZoneUsage>>,
     /// The namespaces that each hold concerns, by its checksum.
-    pub(crate) held_teams: Mutex<BTreeMap<String, HeldTeams>>,
+    pub(crate) held_teams: Mutex<SortedMap<String, HeldTeams>>,
     /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
     pub(crate) unsent: Mutex<Unsent>,
 }
@@ -79,9 +79,9 @@ pub(crate) struct Pending {
     /// Whether to list the entire zone and compare it with the desired records.
     pub(crate) zone: bool,
     /// Names whose desired records may have changed, with the cause.
-    pub(crate) names: BTreeMap<OwnerName, Cause>,
+    pub(crate) names: SortedMap<OwnerName, Cause>,
     /// Names to plan again although their desired records have not changed, as for a retry.
-    pub(crate) again: BTreeMap<OwnerName, Cause>,
+    pub(crate) again: SortedMap<OwnerName, Cause>,
     /// Checksums of held changes to release, once.
     pub(crate) releases: Vec<String>,
     /// The checksum in the Domain's `mcdns.io/release` annotation. Unlike the other fields, the task does not consume
@@ -259,11 +259,11 @@ impl WantedSource for SourceWithCauses {
         self.source.policies_newer_than(version, policies)
     }
 
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         self.source.client_rules(owners)
     }
 
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         self.source.added_fields(policies)
     }
 
@@ -275,7 +275,7 @@ impl WantedSource for SourceWithCauses {
         self.source.untold_causes()
     }
 
-    fn pending_causes(&self) -> BTreeMap<OwnerName, Cause> {
+    fn pending_causes(&self) -> SortedMap<OwnerName, Cause> {
         self.inbox.lock().names.clone()
     }
 }

@@ -4,10 +4,11 @@
 //! such as a CNAME or SRV record, would dangle. Its target is therefore replaced with the next wider level that is
 //! published.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
 use mcdns_engine::ServedView;
+use mcdns_model::collections::SortedMap;
 use mcdns_plan::{Urgency, WantedName, level, type_family};
 
 /// The levels that one publisher omits. This type is internal to mcdns.
@@ -18,16 +19,16 @@ pub struct OmittedLevels {
     /// Whether availability zone names are omitted.
     pub availability_zone: bool,
     /// The levels that are omitted in other zones, by apex. Used for records whose target is in another zone.
-    pub zones: BTreeMap<OwnerName, Self>,
+    pub zones: SortedMap<OwnerName, Self>,
 }
 
 impl OmittedLevels {
     /// Omits nothing.
-    pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: BTreeMap::new() };
+    pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: SortedMap::new() };
 
     /// Omits these levels. Records that point into other zones are left unchanged.
     pub fn new(region: bool, availability_zone: bool) -> Self {
-        Self { region, availability_zone, zones: BTreeMap::new() }
+        Self { region, availability_zone, zones: SortedMap::new() }
     }
 
     /// Whether all levels are published.

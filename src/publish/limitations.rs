@@ -2,7 +2,7 @@
 //! of its policy that a publisher cannot express, and turns them into findings.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -10,6 +10,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
     check::{Diagnostic, FindingCode, Severity},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
 };
 
 /// A part of a TrafficPolicy that one output cannot express.
@@ -34,7 +35,7 @@ pub struct RatedLimitation {
 
 /// The limitations of one zone by name, as of the last plan for each name. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Limitations(Arc<Mutex<BTreeMap<OwnerName, Vec<RatedLimitation>>>>);
+pub struct Limitations(Arc<Mutex<SortedMap<OwnerName, Vec<RatedLimitation>>>>);
 
 impl Limitation {
     /// The limitation as one sentence.
@@ -66,27 +67,27 @@ impl From<Limitation> for RatedLimitation {
 impl Limitations {
     /// The limitations at these names.
     pub fn at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<Limitation> {
-        self.rated_at(names).into_iter().map(|rated| rated.limitation).collect()
+        self.rated_at(names).into_iter().map(|rated| rated.limitation).collect_btree()
     }
 
     /// The limitations at all names.
     pub fn all(&self) -> BTreeSet<Limitation> {
-        self.all_rated().into_iter().map(|rated| rated.limitation).collect()
+        self.all_rated().into_iter().map(|rated| rated.limitation).collect_btree()
     }
 
-    pub(crate) fn rated_at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<RatedLimitation> {
+    pub(crate) fn rated_at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> SortedSet<RatedLimitation> {
         let by_name = self.lock();
         names.into_iter().filter_map(|name| by_name.get(name)).flatten().cloned().collect()
     }
 
     /// Like [`Limitations::all`], with their severities.
     #[doc(hidden)]
-    pub fn all_rated(&self) -> BTreeSet<RatedLimitation> {
+    pub fn all_rated(&self) -> SortedSet<RatedLimitation> {
         self.lock().values().flatten().cloned().collect()
     }
 
     /// Replaces the limitations of these names, or of all.
-    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: BTreeMap<OwnerName, Vec<RatedLimitation>>) {
+    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: SortedMap<OwnerName, Vec<RatedLimitation>>) {
         let mut by_name = self.lock();
         match names {
             Some(names) => names.iter().for_each(|name| drop(by_name.remove(name))),
@@ -95,7 +96,7 @@ impl Limitations {
         by_name.extend(new);
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<RatedLimitation>>> {
+    fn lock(&self) -> MutexGuard<'_, SortedMap<OwnerName, Vec<RatedLimitation>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,13 +2,16 @@
 //! be published, it does not put the zone out of sync.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
 };
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
-use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, FindingCode, Reason, Severity},
+    collections::SortedMap,
+};
 
 /// The most findings of one kind for one zone.
 const MAX_LISTED: usize = 5;
@@ -42,7 +45,7 @@ pub(crate) enum Notice {
 }
 
 /// The notices of each name.
-pub(crate) type NoticesByName = BTreeMap<OwnerName, Vec<Notice>>;
+pub(crate) type NoticesByName = SortedMap<OwnerName, Vec<Notice>>;
 
 /// The notices of one zone, as of the last plan for each name. Clones share them.
 #[derive(Debug, Clone, Default)]

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::OwnerName;
-use mcdns_model::traffic::AddedField;
+use mcdns_model::{collections::CollectBTree as _, traffic::AddedField};
 use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet, WantedName};
 
 use crate::{
@@ -308,7 +308,7 @@ impl ApplyReport {
     /// A report in which everything was done; `current_name` gives the result of each change.
     pub fn all_done(batch: &Batch, current_name: impl Fn(&Change) -> Option<CurrentName>) -> Self {
         let done = |change: &Change| (change.owner().clone(), Outcome::Done(current_name(change).map(Box::new)));
-        Self { outcomes: batch.changes.iter().map(done).collect(), receipt: None }
+        Self { outcomes: batch.changes.iter().map(done).collect_btree(), receipt: None }
     }
 }
 

@@ -18,7 +18,14 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, RoutedRule, ServedView, Update};
-use mcdns_model::{NamespacedName, RecordId, check::Diagnostic, site::SiteName, steering::Target, traffic::AddedField};
+use mcdns_model::{
+    NamespacedName, RecordId,
+    check::Diagnostic,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    site::SiteName,
+    steering::Target,
+    traffic::AddedField,
+};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
@@ -183,11 +190,11 @@ impl WantedSource for EngineSource {
         self.read(|view| Delegation::of(view, zone, None))?
     }
 
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         self.read(|view| view.client_rules(owners)).unwrap_or_default()
     }
 
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         self.read(|view| view.added_fields(policies)).unwrap_or_default()
     }
 
@@ -196,7 +203,8 @@ impl WantedSource for EngineSource {
     }
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect_btree())
+            .unwrap_or_default()
     }
 
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
@@ -417,12 +425,12 @@ impl Publishing {
     /// The policy features that the publishers cannot express at these names, which are grouped by apex. Empty unless
     /// this replica leads.
     pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
-        self.rated_limitations(names).into_iter().map(|rated| rated.limitation).collect()
+        self.rated_limitations(names).into_iter().map(|rated| rated.limitation).collect_btree()
     }
 
     /// Like [`Publishing::limitations`], with their severities.
     #[doc(hidden)]
-    pub fn rated_limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<RatedLimitation> {
+    pub fn rated_limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> SortedSet<RatedLimitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
         written.filter_map(|(_, apex, handle)| Some(handle.limitations.rated_at(names.get(apex)?))).flatten().collect()
     }
@@ -477,7 +485,7 @@ impl Publishing {
     pub fn record_conditions(&self, engine: &Engine, record: &RecordId) -> BTreeMap<String, PublishedCondition> {
         let in_view =
             |view: &ServedView<'_>| self.conditions_at(&view.names_by_zone(record), |one| self.views.reads(view, one));
-        engine.served().flat_map(|view| in_view(&view)).collect()
+        engine.served().flat_map(|view| in_view(&view)).collect_btree()
     }
 
     fn conditions_at(
@@ -513,7 +521,7 @@ impl Publishing {
             };
             handle.standby_condition().or_else(|| handle.dry_run_condition()).unwrap_or(own)
         };
-        zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect()
+        zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect_btree()
     }
 
     /// Each managed delegation: its publisher, the zone, and the task of the parent.

@@ -10,6 +10,7 @@ use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     turns::{Lane, Slots},
 };
 use mcdns_plan::{Change, Plan, SkipReason, Skipped, Urgency, urgencies};
@@ -46,7 +47,7 @@ pub struct Quarantined {
 pub(crate) struct Quarantine {
     refused: BTreeMap<OwnerName, Quarantined>,
     /// Changes with an unknown result, and how many times in a row each was sent.
-    attempts: BTreeMap<OwnerName, (u32, Change)>,
+    attempts: SortedMap<OwnerName, (u32, Change)>,
 }
 
 impl Quarantine {
@@ -74,7 +75,7 @@ impl Quarantine {
             .iter()
             .filter(|(name, entry)| entry.until <= now && !is_pending(name))
             .map(|(name, _)| name.clone())
-            .collect()
+            .collect_btree()
     }
 
     /// Skips the quarantined changes that are not due for a retry.
@@ -114,7 +115,7 @@ impl Quarantine {
     pub(crate) fn record_results(
         &mut self,
         apex: &OwnerName,
-        changes: &BTreeMap<OwnerName, &Change>,
+        changes: &SortedMap<OwnerName, &Change>,
         applied: &mut Applied,
         is_complete: bool,
         lane_of: impl Fn(&OwnerName) -> Lane,
@@ -145,7 +146,7 @@ impl Quarantine {
         now: Timestamp,
     ) {
         let slot = |is_urgent: bool, time: Timestamp| (is_urgent, time.0 / 60_000);
-        let mut retries: BTreeMap<_, Slots> = BTreeMap::new();
+        let mut retries: SortedMap<_, Slots> = SortedMap::new();
         let unused = || Slots::new(RETRIES_PER_MINUTE);
         for entry in self.refused.values() {
             retries.entry(slot(entry.is_urgent, entry.until)).or_insert_with(unused).take(&entry.lane);
@@ -176,7 +177,7 @@ impl Quarantine {
     }
 
     /// Marks a change as refused once the provider has ignored it too often without an error.
-    fn refuse_ignored_changes(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
+    fn refuse_ignored_changes(&mut self, changes: &SortedMap<OwnerName, &Change>, applied: &mut Applied) {
         for (owner, message) in std::mem::take(&mut applied.unknown) {
             let Some(&change) = changes.get(&owner) else { continue };
             let before = self.attempts.remove(&owner).filter(|(_, before)| has_same_result(before, change));

@@ -3,20 +3,23 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::steering::Target;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedSet},
+    steering::Target,
+};
 use mcdns_plan::{Change, Content, Group, RecordSet, type_family};
 
 /// The targets of the NS records among these sets.
 pub(crate) fn name_servers<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<OwnerName> {
-    data(sets, &[RecordType::NS]).into_iter().filter_map(|data| OwnerName::from_wire(data).ok()).collect()
+    data(sets, &[RecordType::NS]).into_iter().filter_map(|data| OwnerName::from_wire(data).ok()).collect_btree()
 }
 
 /// The data of the A and AAAA records among these sets.
-pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<&'a [u8]> {
+pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> SortedSet<&'a [u8]> {
     data(sets, &[RecordType::A, RecordType::AAAA])
 }
 
-fn data<'a>(sets: impl IntoIterator<Item = &'a RecordSet>, types: &[RecordType]) -> BTreeSet<&'a [u8]> {
+fn data<'a>(sets: impl IntoIterator<Item = &'a RecordSet>, types: &[RecordType]) -> SortedSet<&'a [u8]> {
     let sets = sets.into_iter().filter(|set| types.contains(&set.record_type));
     let data = sets.filter_map(|set| if let Content::Data(data) = &set.content { Some(data) } else { None });
     data.flatten().map(|one| &**one).collect()

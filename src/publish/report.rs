@@ -8,6 +8,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, FindingCode},
+    collections::CollectBTree as _,
 };
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
 use serde::Serialize;
@@ -242,7 +243,7 @@ impl ZoneReport {
         let held = self.held.iter().flat_map(|held| &held.changes).map(Change::owner);
         let skipped = self.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Policy(_)));
         let quarantined = self.quarantined.iter().map(|one| &one.owner);
-        held.chain(skipped.map(|one| &one.owner)).chain(quarantined).collect()
+        held.chain(skipped.map(|one| &one.owner)).chain(quarantined).collect_btree()
     }
 }
 

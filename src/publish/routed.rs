@@ -7,7 +7,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{RecordType, Rrset, rdata_target};
 use mcdns_engine::NamePolicy;
-use mcdns_model::{Routing, check::shorten};
+use mcdns_model::{
+    Routing,
+    check::shorten,
+    collections::{CollectBTree as _, StableSort as _},
+};
 use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
 
 use crate::{Capabilities, Unpublishable};
@@ -71,7 +75,7 @@ impl RoutedName {
     /// The entries contradict each other.
     pub fn routed_sets(&self) -> Result<Group, Unpublishable> {
         let mut sets: Vec<RecordSet> = self.routed.iter().map(as_written).collect();
-        sets.sort();
+        sets.stable_sort();
         for (one, other) in sets.iter().zip(sets.iter().skip(1)).filter(|(a, b)| a.record_type == b.record_type) {
             let is_single = |set: &RecordSet| set.record_type == RecordType::CNAME || set.ttl.is_none();
             let why = if one.identifier.is_some() != other.identifier.is_some() {
@@ -138,13 +142,13 @@ impl RoutedName {
         }
         // A routed A, AAAA or CNAME set can replace the RRsets of all three types, so those types are accepted or
         // omitted together.
-        let routed: BTreeSet<RecordType> = self.routed.iter().map(|set| type_family(set.record_type)).collect();
+        let routed: BTreeSet<RecordType> = self.routed.iter().map(|set| type_family(set.record_type)).collect_btree();
         let unit = |one: RecordType| if routed.contains(&type_family(one)) { type_family(one) } else { one };
         let types = self.wanted.rrsets.iter().map(|rrset| rrset.record_type);
-        let types: BTreeSet<RecordType> = types.chain(self.routed.iter().map(|set| set.record_type)).collect();
-        let mut units = Vec::from_iter(types.iter().map(|&one| unit(one)).collect::<BTreeSet<_>>());
+        let types: BTreeSet<RecordType> = types.chain(self.routed.iter().map(|set| set.record_type)).collect_btree();
+        let mut units = Vec::from_iter(types.iter().map(|&one| unit(one)).collect_btree::<BTreeSet<_>>());
         let existing = published.map(|published| published.group.sets()).unwrap_or_default();
-        units.sort_by_key(|&one| {
+        units.stable_sort_by_key(|&one| {
             (!existing.iter().any(|set| type_family(set.record_type) == type_family(one)), type_family(one))
         });
         let (mut accepted, mut converted, mut omissions) = (BTreeSet::new(), None, Vec::new());

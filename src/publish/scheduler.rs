@@ -17,7 +17,10 @@ use std::{
 
 use mcdns_backoff::Backoff;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::turns::{Lane, Slots};
+use mcdns_model::{
+    collections::CollectBTree as _,
+    turns::{Lane, Slots},
+};
 use mcdns_plan::{Change, CurrentZone, Group, Plan, Urgency, type_family, urgencies};
 use tokio::time::Instant;
 
@@ -261,7 +264,10 @@ impl Scheduler {
     /// The names in a batch whose desired records may have changed since they were planned.
     pub(crate) fn expired_names(&self, batch: &[Arc<Change>]) -> BTreeSet<OwnerName> {
         let entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
-        entries.filter(|one| one.generation != self.queue.generation).map(|one| one.change.owner().clone()).collect()
+        entries
+            .filter(|one| one.generation != self.queue.generation)
+            .map(|one| one.change.owner().clone())
+            .collect_btree()
     }
 
     /// Whether a newly planned change equals the queued one, including ownership records.

@@ -10,7 +10,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::RoutedRule;
-use mcdns_model::{NamespacedName, steering::Target, traffic::AddedField};
+use mcdns_model::{NamespacedName, collections::SortedMap, steering::Target, traffic::AddedField};
 use mcdns_plan::WantedName;
 
 use crate::{Cause, RoutedName, delegation::Delegation};
@@ -96,16 +96,16 @@ pub trait WantedSource: Send + Sync + 'static {
     /// The fields of these policies that route traffic, but are too new for the spec in a [`RoutedName`], such as
     /// `spec.failover.failback`.
     #[doc(hidden)]
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         let _ = policies;
-        BTreeMap::new()
+        SortedMap::new()
     }
 
     /// The client rules at those of `owners` that have any.
     #[doc(hidden)]
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         let _ = owners;
-        BTreeMap::new()
+        SortedMap::new()
     }
 
     /// The delegation of a zone; `None` if the zone is not served.
@@ -124,7 +124,7 @@ pub trait WantedSource: Send + Sync + 'static {
 
     /// Like [`WantedSource::untold_causes`], with typed causes instead of text.
     #[doc(hidden)]
-    fn pending_causes(&self) -> BTreeMap<OwnerName, Cause> {
+    fn pending_causes(&self) -> SortedMap<OwnerName, Cause> {
         self.untold_causes().into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect()
     }
 }

@@ -2,7 +2,10 @@
 //! reports it with the zone's negative caching TTL. This module is internal to mcdns.
 
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    collections::StableSort as _,
+};
 use mcdns_plan::Change;
 use serde::Serialize;
 
@@ -62,7 +65,7 @@ impl ZoneUsage {
             }
             RecordSets { current, planned: usize::try_from(planned).unwrap_or(0), quota }
         });
-        over_quota.sort();
+        over_quota.stable_sort();
         let usage = Self {
             publisher: publisher.name().to_owned(),
             zone: zone.clone(),

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::{Engine, ServedView};
+use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use serde::Serialize;
 
 use crate::levels::OmittedLevels;
@@ -14,13 +15,13 @@ use crate::levels::OmittedLevels;
 pub struct PublisherViews {
     views: Arc<BTreeMap<String, String>>,
     #[serde(skip)]
-    omitted: Arc<BTreeMap<String, OmittedLevels>>,
+    omitted: Arc<SortedMap<String, OmittedLevels>>,
 }
 
 impl PublisherViews {
     /// Sets the levels that each publisher omits.
     #[must_use]
-    pub fn omitting(self, omitted: BTreeMap<String, OmittedLevels>) -> Self {
+    pub fn omitting(self, omitted: SortedMap<String, OmittedLevels>) -> Self {
         Self { omitted: Arc::new(omitted), ..self }
     }
 
@@ -52,7 +53,7 @@ impl PublisherViews {
 
 impl FromIterator<(String, String)> for PublisherViews {
     fn from_iter<T: IntoIterator<Item = (String, String)>>(views: T) -> Self {
-        Self { views: Arc::new(views.into_iter().collect()), omitted: Arc::default() }
+        Self { views: Arc::new(views.into_iter().collect_btree()), omitted: Arc::default() }
     }
 }
 

@@ -27,7 +27,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Timestamp, check::Diagnostic};
+use mcdns_model::{Timestamp, check::Diagnostic, collections::SortedMap};
 use mcdns_plan::{CurrentZone, GuardOptions, ManagerId, Plan, PlanOptions};
 
 use crate::{
@@ -237,7 +237,7 @@ impl PublishedZone {
     }
 
     /// The namespaces that each hold concerns, by its checksum.
-    pub(crate) fn held_teams(&self) -> BTreeMap<String, crate::guard::HeldTeams> {
+    pub(crate) fn held_teams(&self) -> SortedMap<String, crate::guard::HeldTeams> {
         self.last_plan().held.iter().map(|hold| (hold.checksum.clone(), self.guard.teams_of(hold))).collect()
     }
 

@@ -3,9 +3,14 @@
 //! A report has one *entry* per object. The deletion guard's two thresholds apply: a minimum number of objects, and a
 //! minimum percentage.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use mcdns_model::{ObjectKey, ResourceKind, Scope, hold::Threshold, report::ListId};
+use mcdns_model::{
+    ObjectKey, ResourceKind, Scope,
+    collections::{SortedMap, SortedSet},
+    hold::Threshold,
+    report::ListId,
+};
 
 /// Removes the entries that belong to a mass deletion from `lost`, and returns them. `before` has all entries,
 /// including the lost ones.
@@ -29,7 +34,7 @@ pub fn take_large_loss<'a>(
     });
     let is_site_wide = groups.keys().any(|(scope, _)| scope.is_none());
     let clusters = before.into_iter().filter(|key| key.kind == ResourceKind::Cluster && !lost.contains(key));
-    let remaining: BTreeSet<Scope> = clusters.map(|key| Scope::Member(key.name.clone())).collect();
+    let remaining: SortedSet<Scope> = clusters.map(|key| Scope::Member(key.name.clone())).collect();
     let is_large = |key: &ObjectKey| {
         is_site_wide
             || remaining.contains(&key.scope) && groups.contains_key(&(Some(key.scope.clone()), ListId::of(key).kind))
@@ -38,8 +43,8 @@ pub fn take_large_loss<'a>(
 }
 
 /// Counts the keys of each kind, per cluster and across the site (`None`).
-fn count_by_kind<'a>(keys: impl Iterator<Item = &'a ObjectKey>) -> BTreeMap<(Option<Scope>, ResourceKind), usize> {
-    let mut counts = BTreeMap::new();
+fn count_by_kind<'a>(keys: impl Iterator<Item = &'a ObjectKey>) -> SortedMap<(Option<Scope>, ResourceKind), usize> {
+    let mut counts = SortedMap::new();
     for group in keys.flat_map(|key| [(None, key.kind), (Some(key.scope.clone()), key.kind)]) {
         *counts.entry(group).or_default() += 1;
     }

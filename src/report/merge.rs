@@ -6,18 +6,19 @@
 //! sequence number therefore does not always have the newest entries. Entries from other versions are *kept* in one
 //! extra shard, which comes last.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ObjectKey, Timestamp,
+    collections::SortedMap,
     report::{Entry, ListId, ListState, Shard, SiteReport},
 };
 
 use crate::{Objects, Planner};
 
 /// For each list, the sequence number of the version that its entries are from.
-pub(crate) type ListVersions = BTreeMap<ListId, u64>;
+pub(crate) type ListVersions = SortedMap<ListId, u64>;
 
 /// Returns `report` merged with the newer lists of `other`, or `None` if there are none.
 pub fn merged(report: &SiteReport, other: &SiteReport) -> Option<Arc<SiteReport>> {

@@ -24,7 +24,8 @@ use mcdns_api::{
 };
 use mcdns_model::{
     ObjectKey, ResourceKind, Scope, Timestamp,
-    report::{Entry, ListId, ListState, ScopeReport, Shard, SiteReport},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    report::{Entry, ListId, ListState, ScopeReport, SiteReport},
     site::{
         SiteHeader, SiteRole, Statement, StatementKey,
         facts::{self, Losses},
@@ -95,7 +96,7 @@ pub struct Planner {
     /// The objects that the stored index lists as left out because of a size limit.
     written_withheld: Vec<ObjectKey>,
     /// The Domain and the list states in the stored index; `None` if there is no valid index.
-    written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
+    written: Option<(Arc<str>, SortedMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
     header: Option<SiteHeader>,
     /// The ranges of versions that the stored one descends from, and the version of the last mass deletion.
@@ -104,8 +105,8 @@ pub struct Planner {
     releases: Option<u64>,
     /// The entries that are marked as part of a mass deletion, with a [`facts::Key::Lost`].
     lost: BTreeSet<ObjectKey>,
-    lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
-    list_versions: BTreeMap<ListId, u64>,
+    lists: SortedMap<Scope, SortedMap<ResourceKind, ListState>>,
+    list_versions: SortedMap<ListId, u64>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
     /// Whether a version with the current header has been planned. The first one is written even if nothing has
@@ -158,8 +159,8 @@ impl Planner {
             is_header_written: false,
             domain: "".into(),
             header: None,
-            lists: BTreeMap::new(),
-            list_versions: BTreeMap::new(),
+            lists: SortedMap::new(),
+            list_versions: SortedMap::new(),
         }
     }
 
@@ -180,19 +181,19 @@ impl Planner {
     /// state of all lists.
     pub fn set_lists(&mut self, domain: Arc<str>, lists: impl IntoIterator<Item = (ListId, ListState)>) {
         self.domain = domain;
-        self.lists = BTreeMap::new();
+        self.lists = SortedMap::new();
         for (ListId { scope, kind }, state) in lists {
             self.lists.entry(scope).or_default().insert(kind, state);
         }
     }
 
     /// Sets the version that the entries of each stale list are from. See [`ScopeReport::repeated`].
-    pub fn set_list_versions(&mut self, list_versions: BTreeMap<ListId, u64>) {
+    pub fn set_list_versions(&mut self, list_versions: SortedMap<ListId, u64>) {
         self.list_versions = list_versions;
     }
 
     /// Replaces all entries of kind [`ResourceKind::Cluster`].
-    pub fn set_clusters(&mut self, clusters: Shard) {
+    pub fn set_clusters(&mut self, clusters: BTreeMap<ObjectKey, Arc<Entry>>) {
         let known = self
             .shards
             .iter()
@@ -277,7 +278,7 @@ impl Planner {
             }
         };
         let mut objects = Vec::new();
-        let mut changed = BTreeSet::new();
+        let mut changed = SortedSet::new();
         // Every added shard is in `specs`, and so starts in slot `a`.
         self.slots.resize(self.shards.len(), Slot { slot: 'b', sequence });
         for (number, spec) in specs {
@@ -290,10 +291,10 @@ impl Planner {
             shard.is_compact = spec.format == COMPACT_FORMAT;
             objects.push((slot.object_name(&self.name, number), spec));
         }
-        let report = |(scope, lists): (&Scope, &BTreeMap<ResourceKind, ListState>)| {
+        let report = |(scope, lists): (&Scope, &SortedMap<ResourceKind, ListState>)| {
             let version =
                 |&kind: &ResourceKind| Some((kind, *self.list_versions.get(&ListId { scope: scope.clone(), kind })?));
-            let repeated: BTreeMap<_, _> = lists.keys().filter_map(version).collect();
+            let repeated: SortedMap<_, _> = lists.keys().filter_map(version).collect();
             // The host may have been restored. Fresh data gets a new sequence number even if it equals the stored data,
             // because another server may have a later version that differs.
             let is_first_read = self.header.is_some()
@@ -364,7 +365,7 @@ impl Planner {
             let missing =
                 due.flat_map(|shard| shard.written_keys().filter(|key| !shard.desired.entries.contains_key(key)));
             // Another mcdns release may have hashed the entry to a different shard, so it may only have moved.
-            let mut lost = missing.filter(|key| !is_desired(&self.shards, key)).cloned().collect();
+            let mut lost = missing.filter(|key| !is_desired(&self.shards, key)).cloned().collect_btree();
             if self.releases.is_none_or(|releases| header.releases <= releases) {
                 let before = self.shards.iter().flat_map(ShardState::written_keys);
                 for key in take_large_loss(&mut lost, before, header.deletion_guard) {

@@ -6,10 +6,13 @@
 //! A version with a lower sequence number than the last one is ignored, unless a leader has rebuilt the report after
 //! losing its index.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_api::report::SiteReportSpec;
-use mcdns_model::report::{Shard, SiteReport};
+use mcdns_model::{
+    collections::SortedSet,
+    report::{Shard, SiteReport},
+};
 
 use crate::{
     Objects, Unusable,
@@ -23,7 +26,7 @@ pub struct Reader {
     name: String,
     latest: Option<Arc<SiteReport>>,
     /// The [`Index::origin`] of every version read so far.
-    origins: BTreeSet<u64>,
+    origins: SortedSet<u64>,
     /// The lists of `latest` that come from an earlier version.
     kept: ListVersions,
     /// The shards of `latest` as they were decoded, before the kept lists replaced any entries.
@@ -51,7 +54,7 @@ impl Reader {
             latest: None,
             kept: ListVersions::new(),
             decoded: Vec::new(),
-            origins: BTreeSet::new(),
+            origins: SortedSet::new(),
             index: None,
             shards: Vec::new(),
         }

@@ -4,13 +4,13 @@
 //! reads the report back like every replica, so equal contents share their memory.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use mcdns_model::{
     ObjectKey, Scope,
+    collections::{SortedMap, SortedSet},
     report::{Entry, Shard, SiteReport},
 };
 
@@ -73,7 +73,7 @@ impl ShardState {
     }
 
     /// The clusters whose entries differ from the written ones; `None` if the written entries are unknown.
-    pub(crate) fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
+    pub(crate) fn changed_scopes(&self) -> Option<SortedSet<Scope>> {
         let written = &self.written.as_ref()?.entries;
         let desired = &self.desired.entries;
         let pairs = [(written, desired), (desired, written)].into_iter();
@@ -84,9 +84,9 @@ impl ShardState {
 
 /// Returns a map that equals `own`, and uses the allocations of `other` wherever the two agree.
 fn shared<K: Ord + Clone, V: Eq + Clone>(
-    own: &Arc<BTreeMap<K, V>>,
-    other: &Arc<BTreeMap<K, V>>,
-) -> Arc<BTreeMap<K, V>> {
+    own: &Arc<SortedMap<K, V>>,
+    other: &Arc<SortedMap<K, V>>,
+) -> Arc<SortedMap<K, V>> {
     if own == other {
         return Arc::clone(other);
     }

@@ -228,7 +228,7 @@ fn the_planner_keeps_no_copy_of_entries_that_were_read_back() {
 #[test]
 fn a_decoded_entry_has_no_spare_capacity_and_no_repeated_name() {
     let (_, _, reader) = stored_report(&services(1));
-    let (key, entry) = reader.latest().unwrap().shards[0].first_key_value().unwrap();
+    let (key, entry) = reader.latest().unwrap().shards[0].iter().next().unwrap();
     let Entry::Exporter(Exporter { exports, .. }) = &**entry else { panic!("{entry:?}") };
     assert_eq!((exports.capacity(), exports[0].1.addresses.capacity()), (1, 1));
     assert!(Arc::ptr_eq(&key.name, &exports[0].0.name.name));

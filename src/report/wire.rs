@@ -27,6 +27,7 @@ use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId,
     Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
     check::shorten,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path, RecentLists},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
@@ -124,18 +125,18 @@ struct WireShard {
     /// The objects of [`ROUTER_KINDS`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     routes: Vec<WireObject>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    members: BTreeMap<ClusterName, Networks>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    members: SortedMap<ClusterName, Networks>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     backends: Vec<WireBackend>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     statements: Vec<(StatementKey, Arc<Statement>)>,
     /// [`config::Verdicts::views`], by the index of the statement.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    views: BTreeMap<usize, BTreeMap<Arc<str>, Vec<RecordHealth>>>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    views: SortedMap<usize, SortedMap<Arc<str>, Vec<RecordHealth>>>,
     /// The strong digest of each [`config::Statement::Serial`], by the index of the statement.
-    #[serde(default, rename = "strongDigests", skip_serializing_if = "BTreeMap::is_empty")]
-    strong_digests: BTreeMap<usize, HexDigest>,
+    #[serde(default, rename = "strongDigests", skip_serializing_if = "SortedMap::is_empty")]
+    strong_digests: SortedMap<usize, HexDigest>,
     /// The statements with a [`StatementKey::Failback`]. In `statements`, older releases would reject them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failbacks: Vec<(RecordId, Arc<FailbackReport>)>,
@@ -199,7 +200,7 @@ struct WireObject {
 /// The three address lists of an export: its own addresses, the addresses of its load balancers, and the blocked
 /// addresses.
 type AddressLists = (Shared<Vec<LoadBalancerItem>>, AddressSet, AddressSet);
-type AddressSet = Shared<BTreeSet<LoadBalancerItem>>;
+type AddressSet = Shared<SortedSet<LoadBalancerItem>>;
 
 #[derive(Serialize, Deserialize)]
 struct WireRecord {
@@ -295,7 +296,12 @@ impl Slot {
 }
 
 impl Index {
-    pub(crate) fn new(origin: u64, domain: Arc<str>, scopes: &BTreeMap<Scope, ScopeReport>, shards: Vec<Slot>) -> Self {
+    pub(crate) fn new(
+        origin: u64,
+        domain: Arc<str>,
+        scopes: &SortedMap<Scope, ScopeReport>,
+        shards: Vec<Slot>,
+    ) -> Self {
         let list = |(kind, state): (&ResourceKind, &ListState)| {
             let (_, state) = STATES.iter().find(|(other, _)| other == state)?;
             Some((kind.reported_name()?.to_owned(), (*state).to_owned()))
@@ -305,8 +311,8 @@ impl Index {
             member: member(scope),
             sequence: report.sequence,
             changed: report.changed,
-            lists: report.lists.iter().filter_map(list).collect(),
-            repeated: report.repeated.iter().filter_map(version).collect(),
+            lists: report.lists.iter().filter_map(list).collect_btree(),
+            repeated: report.repeated.iter().filter_map(version).collect_btree(),
         });
         Self {
             origin,
@@ -332,7 +338,7 @@ impl Index {
 
     /// Decodes whether each kind of object in each cluster is current, stale or unread. A newer release may write other
     /// values: an unknown kind is skipped, and an unknown state counts as unread.
-    pub(crate) fn scopes(&self) -> BTreeMap<Scope, ScopeReport> {
+    pub(crate) fn scopes(&self) -> SortedMap<Scope, ScopeReport> {
         let list = |(kind, state): (&String, &String)| {
             let state = STATES.iter().find(|(_, name)| name == state).map_or(ListState::Unread, |(state, _)| *state);
             Some((ResourceKind::from_reported_name(kind)?, state))

@@ -7,7 +7,9 @@ use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
 use mcdns_engine::{TrafficChanges, Update};
-use mcdns_model::{RecordId, check::Diagnostic, site::StatementKey, zone_serial::PublishedSerial};
+use mcdns_model::{
+    RecordId, check::Diagnostic, collections::SortedSet, site::StatementKey, zone_serial::PublishedSerial,
+};
 
 use crate::{SourceId, State, problems::Problem};
 
@@ -25,7 +27,7 @@ pub struct Commit {
     pub sites: bool,
     /// The keys of the values that this site shares with linked sites, such as configuration objects and cordons, that
     /// may have changed.
-    pub statements: BTreeSet<StatementKey>,
+    pub statements: SortedSet<StatementKey>,
     /// Records whose status may have changed, besides those in `updates`.
     pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.

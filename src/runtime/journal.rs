@@ -8,6 +8,7 @@ use mcdns_engine::{Engine, Memory, TrafficMemory, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
     check::{Diagnostic, Reason},
+    collections::{CollectBTree as _, SortedMap},
     site::{Links, SiteName},
 };
 use mcdns_report::{Objects, Version};
@@ -60,18 +61,18 @@ pub fn saved_report(state: Option<&OpenState>) -> Objects {
     let copy = |(key, note): (&String, &Value)| {
         Some((key.strip_prefix(REPORT_NOTES)?.to_owned(), serde_json::from_value(note.clone()).ok()?))
     };
-    notes.filter_map(copy).collect()
+    notes.filter_map(copy).collect_btree()
 }
 
 /// Returns the links and the reports of other sites in a state directory.
-pub fn saved_sites(state: Option<&OpenState>) -> (Links, BTreeMap<SiteName, Objects>) {
+pub fn saved_sites(state: Option<&OpenState>) -> (Links, SortedMap<SiteName, Objects>) {
     let Some((_, Recovered { notes, .. })) = state else { return Default::default() };
     let roster: SavedRoster = mcdns_catalog::read_note(notes, SITES_NOTE).unwrap_or_default();
     (roster.links, saved_site_reports(notes))
 }
 
-pub(crate) fn saved_site_reports(notes: &BTreeMap<String, Value>) -> BTreeMap<SiteName, Objects> {
-    let mut reports = BTreeMap::<_, Objects>::new();
+pub(crate) fn saved_site_reports(notes: &BTreeMap<String, Value>) -> SortedMap<SiteName, Objects> {
+    let mut reports = SortedMap::<_, Objects>::new();
     for (key, note) in notes.iter().filter(|(_, note)| **note != json!({})) {
         if let Some((site, object)) = split_site_key(key)
             && let Ok(spec) = serde_json::from_value(note.clone())
@@ -129,7 +130,7 @@ pub(crate) struct Journal {
     pub(crate) state: Option<Arc<StateDirectory>>,
     /// The objects observed since the state directory was released to a new process. They are saved if that handover
     /// fails.
-    unrecorded: Option<BTreeMap<ObjectKey, Option<Arc<Object>>>>,
+    unrecorded: Option<SortedMap<ObjectKey, Option<Arc<Object>>>>,
     /// The notes as they were last written.
     notes: BTreeMap<String, Value>,
     /// The last value of [`TRAFFIC_NOTE`], which is too large to encode after every health check result.
@@ -167,7 +168,7 @@ impl Journal {
     /// Flushes and unlocks the state directory.
     pub(crate) fn release(&mut self) -> Result<(), StateError> {
         let Some(state) = self.state.take() else { return Ok(()) };
-        self.unrecorded = Some(BTreeMap::new());
+        self.unrecorded = Some(SortedMap::new());
         state.shutdown()
     }
 

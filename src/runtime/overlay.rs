@@ -3,14 +3,12 @@
 //! For example, a server may read both a federation directory and the host. The file then overrides the object in the
 //! host, which applies again when the file is deleted.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     Object, ObjectKey, Observation,
     check::{Diagnostic, Reason},
+    collections::{CollectBTree as _, SortedMap},
 };
 
 use crate::SourceId;
@@ -20,7 +18,7 @@ use crate::SourceId;
 pub struct Overlay {
     source: SourceId,
     upper: BTreeSet<ObjectKey>,
-    lower: BTreeMap<ObjectKey, Arc<Object>>,
+    lower: SortedMap<ObjectKey, Arc<Object>>,
 }
 
 impl Overlay {
@@ -29,7 +27,7 @@ impl Overlay {
     pub fn between(source: SourceId, upper: &[(ObjectKey, Arc<Object>)], lower: &[(ObjectKey, Arc<Object>)]) -> Self {
         Self {
             source,
-            upper: upper.iter().map(|(key, _)| key.clone()).collect(),
+            upper: upper.iter().map(|(key, _)| key.clone()).collect_btree(),
             lower: lower.iter().cloned().collect(),
         }
     }

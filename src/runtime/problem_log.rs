@@ -1,12 +1,14 @@
 //! Logs when each problem begins and ends. Only root causes are logged as warnings, once for each severity.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use mcdns_model::check::{Diagnostic, Finding, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Finding, Reason, Severity},
+    collections::{SortedMap, SortedSet},
+};
 
 use crate::{
     RuntimeHandle, SourceId, State,
@@ -50,14 +52,14 @@ pub struct ProblemLog {
     started: Instant,
     list: Arc<ProblemList>,
     /// When each problem began, and the worst severity that it has had a warning for.
-    open: BTreeMap<Identity, (Instant, Severity)>,
+    open: SortedMap<Identity, (Instant, Severity)>,
 }
 
 impl ProblemLog {
     /// Creates the subscriber. With `logs_initial` false, the problems found at startup are not logged, because the
     /// caller prints them.
     pub fn new(runtime: RuntimeHandle, logs_initial: bool) -> Self {
-        Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: BTreeMap::new() }
+        Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: SortedMap::new() }
     }
 
     /// Whether the problem is only the moment for which every server is unready after its start. In a terminal, logging
@@ -106,7 +108,7 @@ impl Subscriber for ProblemLog {
             let finding = Finding { help: None, ..problem.finding.clone() };
             log("finding ended", false, &finding.into(), Some(problem));
         }
-        let new: BTreeSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
+        let new: SortedSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
         // The code that loads the settings logs their findings.
         for problem in list.iter().filter(|one| one.source != SourceId::SETTINGS) {
             let is_new = new.contains(&problem.diagnostic) && !self.is_part_of_startup(problem);

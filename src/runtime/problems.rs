@@ -17,16 +17,13 @@ mod publishers;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Deref,
-    sync::Arc,
-};
+use std::{ops::Deref, sync::Arc};
 
 pub use mcdns_model::check::Topic;
 use mcdns_model::{
     ClusterName, ResourceKind, Timestamp,
     check::{Diagnostic, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
+    collections::{SortedMap, SortedSet},
 };
 
 pub use self::checklist::{Audience, Extent, MAX_CONSEQUENCES, Root, TOGETHER_MILLIS};
@@ -56,11 +53,11 @@ pub type Identity = (Topic, Reason, [Option<String>; 4]);
 pub struct ProblemList {
     problems: Vec<Problem>,
     /// The summary text of each check, such as `2 of 3 ready`.
-    summaries: BTreeMap<Topic, String>,
+    summaries: SortedMap<Topic, String>,
     /// The checks that could not run, or only in part.
-    skipped: BTreeSet<Topic>,
+    skipped: SortedSet<Topic>,
     /// The region of each cluster that has one.
-    regions: BTreeMap<ClusterName, Arc<str>>,
+    regions: SortedMap<ClusterName, Arc<str>>,
 }
 
 impl Problem {
@@ -178,8 +175,8 @@ impl ProblemList {
         if self.problems == before.problems {
             return Default::default();
         }
-        let known: BTreeSet<_> = before.iter().map(|one| &one.diagnostic).collect();
-        let lasting: BTreeSet<_> = self.iter().map(Problem::identity).collect();
+        let known: SortedSet<_> = before.iter().map(|one| &one.diagnostic).collect();
+        let lasting: SortedSet<_> = self.iter().map(Problem::identity).collect();
         (
             self.iter().filter(|one| !known.contains(&one.diagnostic)).cloned().collect(),
             before.iter().filter(|one| !lasting.contains(&one.identity())).cloned().collect(),

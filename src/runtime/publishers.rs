@@ -20,7 +20,11 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, RoutedRule, ServedView};
 use mcdns_model::{
-    NamespacedName, ObjectRef, Resource, ResourceKind, check::Diagnostic, steering::Target, traffic::AddedField,
+    NamespacedName, ObjectRef, Resource, ResourceKind,
+    check::Diagnostic,
+    collections::{CollectBTree as _, SortedMap},
+    steering::Target,
+    traffic::AddedField,
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
@@ -64,7 +68,7 @@ pub struct Publishers {
     /// Before the start, when to stop waiting for host names; afterwards, when to read the reports.
     deadline: Option<Instant>,
     /// The names that each zone of each publisher skipped at the last report.
-    skipped: BTreeMap<(String, OwnerName), BTreeSet<OwnerName>>,
+    skipped: SortedMap<(String, OwnerName), BTreeSet<OwnerName>>,
     /// The `mcdns.io/release` annotation of each Domain, which releases held changes. It is kept here because it may be
     /// set before the publishers start or this replica leads.
     releases: BTreeMap<Arc<str>, String>,
@@ -99,7 +103,7 @@ impl Publishers {
             incomplete: watch::Sender::default(),
             changes: None,
             deadline: None,
-            skipped: BTreeMap::new(),
+            skipped: SortedMap::new(),
             releases: BTreeMap::new(),
             confirmations: Confirmations::default(),
             delegations: Vec::new(),
@@ -195,7 +199,7 @@ impl Publishers {
         let engine = state.engine();
         let mut records = BTreeSet::new();
         for report in reports {
-            let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
+            let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect_btree();
             let before = self.skipped.entry((report.publisher.clone(), report.zone.clone())).or_default();
             let view = self.views.engine(engine, &report.publisher);
             // A name that is still skipped may have a new reason.
@@ -241,7 +245,7 @@ impl Subscriber for Publishers {
                 .releases
                 .iter()
                 .filter_map(|(domain, checksum)| Some((engine.inspect().apex_of(domain)?.clone(), &**checksum)));
-            publishing.offer(&offers.collect());
+            publishing.offer(&offers.collect_btree());
         }
         if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
             || commit.sites && self.lease_findings(state) != self.lease_findings
@@ -319,12 +323,16 @@ impl WantedSource for DesiredNames {
     }
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect_btree())
+            .unwrap_or_default()
     }
 
     fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
         let read = move |view: &ServedView<'_>| {
-            owners.into_iter().filter_map(|name| view.namespace_of(&name).map(|namespace| (name, namespace))).collect()
+            owners
+                .into_iter()
+                .filter_map(|name| view.namespace_of(&name).map(|namespace| (name, namespace)))
+                .collect_btree()
         };
         self.read(read).unwrap_or_default()
     }
@@ -339,11 +347,11 @@ impl WantedSource for DesiredNames {
         self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
     }
 
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
+    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         self.read(move |view| view.client_rules(owners)).unwrap_or_default()
     }
 
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
+    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         self.read(move |view| view.added_fields(policies)).unwrap_or_default()
     }
 

@@ -18,14 +18,12 @@
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Scope,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     report::{ListId, ListState, Lists, SiteReport, Substitution},
     site::{Link, SiteRole},
 };
@@ -37,23 +35,23 @@ use crate::SourceId;
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Reports {
-    sources: BTreeMap<SourceId, Lists>,
+    sources: SortedMap<SourceId, Lists>,
     report: Option<Arc<SiteReport>>,
     /// True if `report` was read from another site's copy. This site's host cluster may then have an earlier version.
     is_copy: bool,
     /// This replica was the leader when it received `report`.
     leads: bool,
     /// The lists that have been current since startup.
-    read: BTreeSet<ListId>,
+    read: SortedSet<ListId>,
     /// The sequence number at the last locally observed change in each cluster.
-    changed_at: BTreeMap<Scope, u64>,
+    changed_at: SortedMap<Scope, u64>,
     /// The saved sequence number, which applies to clusters without a change since startup.
     recovered_at: u64,
     /// The lists that are not current, each with the date of its local data, if there is any.
-    behind: BTreeMap<ListId, Option<u64>>,
+    behind: SortedMap<ListId, Option<u64>>,
     /// The state of each list as the leader reports it.
     states: BTreeMap<ListId, ListState>,
-    substituted: BTreeSet<ListId>,
+    substituted: SortedSet<ListId>,
     /// The contents of this site's own Site object, if it is linked. `knows_link` says whether the Sites have been
     /// read.
     link: Option<Link>,
@@ -112,7 +110,7 @@ impl Reports {
 
     /// The dates of the stale lists that have not been read since startup. Unlinked sites need them too, because a
     /// restore may have removed a link.
-    pub(crate) fn dates(&self) -> BTreeMap<ListId, u64> {
+    pub(crate) fn dates(&self) -> SortedMap<ListId, u64> {
         let is_stale = |list| self.states.get(list) == Some(&ListState::Stale);
         let repeated = self.behind.iter().filter(|(list, _)| !self.read.contains(list) && is_stale(*list));
         let dates = repeated.map(|(list, saved_at)| {
@@ -227,9 +225,9 @@ impl Reports {
         let report = self.report.clone().unwrap_or_default();
         let is_host_only = self.is_host_only();
         let mut own: BTreeMap<ListId, ListState> =
-            self.sources.values().flat_map(|lists| lists.states.clone()).collect();
+            self.sources.values().flat_map(|lists| lists.states.clone()).collect_btree();
         own.retain(|list, _| self.is_reported_list(list));
-        let watched: BTreeSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
+        let watched: SortedSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
         let known_before = std::mem::take(&mut self.behind);
         if is_host_only {
             for (list, _) in report.lists() {
@@ -246,9 +244,9 @@ impl Reports {
         // Then decide the lists of members that no source watches, because the objects that describe them cannot be
         // read or their deletion is held.
         let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
-        let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
+        let reported: SortedSet<&ClusterName> = reported.map(|(name, _)| name).collect();
         let listed = engine.facts().own_readings();
-        let others: BTreeSet<ListId> =
+        let others: SortedSet<ListId> =
             report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
         for list in others.into_iter().filter(|list| !is_host_only && !watched.contains(&list.scope)) {
             let Scope::Member(name) = &list.scope else { continue };
@@ -275,7 +273,7 @@ impl Reports {
         &mut self,
         list: ListId,
         state: ListState,
-        known_before: &BTreeMap<ListId, Option<u64>>,
+        known_before: &SortedMap<ListId, Option<u64>>,
         result: &mut Substitution,
     ) {
         if !self.is_reported_list(&list) {

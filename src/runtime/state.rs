@@ -29,6 +29,7 @@ use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, U
 use mcdns_model::{
     ClusterName, RecordId, ResourceKind, Timestamp,
     check::{Diagnostic, FindingCode},
+    collections::{SortedMap, StableSort as _},
     report::{ListId, ListState},
     traffic::{Confirmation, Drain},
 };
@@ -115,7 +116,7 @@ pub struct State {
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
     /// Holds of the sources that detect mass deletions themselves, such as SkyDNS.
-    source_holds: BTreeMap<SourceId, Vec<HoldSummary>>,
+    source_holds: SortedMap<SourceId, Vec<HoldSummary>>,
     /// The engine options to apply once it is known which Domains exist. Until then, the zones in the settings are not
     /// served: they would answer NXDOMAIN for the names of workloads, and secondaries would transfer them.
     deferred_options: Option<Options>,
@@ -263,7 +264,7 @@ impl State {
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
         let mut all = self.with_own_findings(self.engine.inspect().diagnose());
         all.extend(self.source_diagnostics().cloned());
-        all.sort();
+        all.stable_sort();
         all
     }
 

@@ -1,12 +1,15 @@
 //! The statuses of all sources, and the summary of the whole server.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, OnceLock},
 };
 
 use mcdns_engine::HoldSummary;
-use mcdns_model::check::{Diagnostic, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Severity},
+    collections::{SortedMap, SortedSet},
+};
 use mcdns_serve::Condition;
 use mcdns_state::StateDirectory;
 
@@ -39,11 +42,11 @@ pub struct Status {
 #[derive(Debug, Default)]
 pub(crate) struct SourceStatuses {
     #[allow(deprecated, reason = "the released methods lend these out")]
-    pub(crate) released_findings: OnceLock<BTreeMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
+    pub(crate) released_findings: OnceLock<SortedMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
     /// The statuses, without the findings that [report only staleness](Diagnostic::reports_only_staleness).
-    pub(crate) by_id: BTreeMap<SourceId, SourceStatus>,
+    pub(crate) by_id: SortedMap<SourceId, SourceStatus>,
     /// The findings that leave data out of date. They are read after every input, so they are indexed here.
-    stale: BTreeMap<SourceId, Vec<Diagnostic>>,
+    stale: SortedMap<SourceId, Vec<Diagnostic>>,
     pub(crate) counts: BTreeMap<Severity, usize>,
 }
 
@@ -60,7 +63,7 @@ impl SourceStatuses {
         if before == slot.findings {
             return false;
         }
-        let (before, after): (BTreeSet<_>, BTreeSet<_>) = (before.iter().collect(), slot.findings.iter().collect());
+        let (before, after): (SortedSet<_>, SortedSet<_>) = (before.iter().collect(), slot.findings.iter().collect());
         commit.new_findings.extend(after.difference(&before).map(|&finding| (source, finding.clone())));
         commit.statuses.extend(after.symmetric_difference(&before).filter_map(|finding| finding.refused_record()));
         self.counts.clear();

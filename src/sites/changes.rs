@@ -13,6 +13,7 @@ use std::{
 use mcdns_engine::{Engine, Remote, RemoteEntry, SharedDrain, SiteContacts};
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, Observation, RecordId,
+    collections::SortedMap,
     site::SiteName,
     traffic::{PolicyStatus, failback::FailbackReport},
 };
@@ -26,7 +27,7 @@ pub struct EngineChanges {
     /// The checksums that identify the holds that an operator has released at any server.
     pub releases: BTreeSet<String>,
     /// The changed statuses of TrafficPolicies that have no object in this host. `None` removes a status.
-    pub policy_statuses: BTreeMap<NamespacedName, Option<PolicyStatus>>,
+    pub policy_statuses: SortedMap<NamespacedName, Option<PolicyStatus>>,
     /// Which other servers have a current report here.
     pub contacts: Option<SiteContacts>,
     /// The changed failback delays and pins that a site reports for a workload. `None` means that it reports none.

@@ -5,21 +5,20 @@
 //! of configuration. A digest is the sum of the hashes of a report's *statements*, the keyed items that each carry one
 //! object, cordon or dynamic record.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
+    collections::SortedMap,
     site::{SiteName, Statement, StatementKey, config, operations, records},
 };
 
 /// The digests of the configuration objects, cordons and dynamic records in each server's report.
 #[derive(Debug, Default)]
-pub struct Digests(BTreeMap<SiteName, Digest>);
+pub struct Digests(SortedMap<SiteName, Digest>);
 
 #[derive(Debug, Default)]
 struct Digest {
     /// The hash and the policy version of each statement, from [`hash_and_version`].
-    parts: BTreeMap<StatementKey, (u32, i64)>,
+    parts: SortedMap<StatementKey, (u32, i64)>,
     /// The wrapping sum of the hashes of objects and cordons. A sum can be updated one statement at a time.
     objects: u32,
     /// The same sum for dynamic records.

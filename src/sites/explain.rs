@@ -7,7 +7,7 @@ use std::iter::successors;
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Explanation, Inspector};
-use mcdns_model::{ObjectKey, RecordId, Resource, site::SiteRole};
+use mcdns_model::{ObjectKey, RecordId, Resource, collections::StableSort as _, site::SiteRole};
 
 use crate::{Sites, agent_limits};
 
@@ -60,7 +60,7 @@ impl Sites {
                 agents.push((is_matched, is_permitted, agent_limits::describe(site, &peer.link)));
             }
         }
-        agents.sort();
+        agents.stable_sort();
         let more = (agents.len() > MAX_AGENTS).then(|| "`mcdns sites` shows the limits of further agents".to_owned());
         agents
             .iter()

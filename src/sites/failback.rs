@@ -4,21 +4,17 @@
 //! that it sends to the other sites. This module passes these statements between the engine and the reports. The rules
 //! for failback are in the engine.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, SiteContacts};
-use mcdns_model::{RecordId, site::SiteName, traffic::failback::FailbackReport};
+use mcdns_model::{RecordId, collections::SortedMap, site::SiteName, traffic::failback::FailbackReport};
 
 use crate::{EngineChanges, Roster};
 
 /// This site's failback statements, and the statements from reports that the engine has not received yet.
 #[derive(Debug, Default)]
 pub struct SharedFailbacks {
-    own: BTreeMap<RecordId, Arc<FailbackReport>>,
+    own: SortedMap<RecordId, Arc<FailbackReport>>,
     changed: BTreeSet<RecordId>,
     received: Vec<(SiteName, RecordId, Option<Arc<FailbackReport>>)>,
 }

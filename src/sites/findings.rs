@@ -3,10 +3,9 @@
 //! A Site object describes the *link* with each site. A linked site sends the servers a *report* of its clusters and
 //! configuration, and renews a Lease there as its *heartbeat*.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     check::{Cause, Diagnostic, Reason, Severity},
+    collections::SortedSet,
     site::Contact,
 };
 
@@ -65,7 +64,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         let text = "is linked to no coordinator";
         add(own, Reason::CoordinatorMissing, Severity::Error, text, "run `mcdns coordinator SITE`");
     }
-    for site in roster.missing_links().map(|(site, _)| site).collect::<BTreeSet<_>>() {
+    for site in roster.missing_links().map(|(site, _)| site).collect::<SortedSet<_>>() {
         let text = "is linked at another server but not here, so queries for unknown names fail";
         let help = format!("run `mcdns link CONTEXT...` for all sites, or `mcdns unlink {site} --force`");
         add(site, Reason::SitesOutdated, Severity::Error, text, &help);

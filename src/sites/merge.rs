@@ -7,12 +7,13 @@
 //! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. Each repetition is a *round*. The
 //! leader then writes the statements that [`Sites::take_changed`] names to this site's report.
 
-use std::{collections::BTreeMap, mem::take, sync::Arc};
+use std::{mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
+    collections::SortedMap,
     holders::NameHolders,
     report::SiteReport,
     site::{
@@ -83,7 +84,7 @@ pub struct Sites {
     /// The digests of each server's configuration, for publishing leases.
     pub digests: Digests,
     /// The statements last read from each server, including this one.
-    received: BTreeMap<SiteName, ReceivedStatements>,
+    received: SortedMap<SiteName, ReceivedStatements>,
     /// The links, a report, or which objects this site can read have changed since the last [`Sites::resolve`].
     is_dirty: bool,
     /// This site was linked at the last [`Sites::resolve`].
@@ -134,7 +135,7 @@ impl Sites {
     pub fn recover(
         &mut self,
         SavedRoster { name, links, contacts }: SavedRoster,
-        reports: &BTreeMap<SiteName, Objects>,
+        reports: &SortedMap<SiteName, Objects>,
     ) {
         if links.is_empty() {
             return;

@@ -13,6 +13,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
+    collections::{SortedMap, StableSort as _},
     report::SiteReport,
     site::{Contact, Link, Links, SiteHeader, SiteName, SiteOptions, SiteRole},
 };
@@ -27,7 +28,7 @@ pub struct Roster {
     pub(crate) own_report: Option<Arc<SiteReport>>,
     /// See [`SiteEvent::Running`](crate::SiteEvent::Running).
     pub(crate) is_running: bool,
-    pub(crate) peers: BTreeMap<SiteName, Peer>,
+    pub(crate) peers: SortedMap<SiteName, Peer>,
     /// See [`SiteHeader::unlinked`].
     pub(crate) unlinked: BTreeMap<SiteName, u64>,
     /// The unlinked sites that still have a Site object in this host, with their epochs.
@@ -62,7 +63,7 @@ pub struct SavedRoster {
     /// All links.
     pub links: Links,
     /// The heartbeat state of each peer.
-    pub contacts: BTreeMap<SiteName, Contact>,
+    pub contacts: SortedMap<SiteName, Contact>,
 }
 
 impl Peer {
@@ -147,7 +148,7 @@ impl Roster {
     }
 
     /// The other sites. The map is empty if this site is not linked.
-    pub fn peers(&self) -> &BTreeMap<SiteName, Peer> {
+    pub fn peers(&self) -> &SortedMap<SiteName, Peer> {
         &self.peers
     }
 
@@ -275,9 +276,9 @@ impl Roster {
         let reported = headers.flat_map(|header| &header.unlinked).chain(own);
         let new_unlinks = reported.filter(|(site, epoch)| self.unlinked.get(*site) < Some(*epoch));
         let mut new_unlinks: Vec<_> = new_unlinks.map(|(site, epoch)| (site.clone(), *epoch)).collect();
-        new_unlinks.sort();
+        new_unlinks.stable_sort();
         self.unlinked.extend(new_unlinks);
-        let ended = self.peers.extract_if(.., |site, peer| self.unlinked.get(site) >= Some(&peer.link.epoch));
+        let ended = self.peers.remove_if(|site, peer| self.unlinked.get(site) >= Some(&peer.link.epoch));
         let ended: Vec<_> = ended.map(|(site, peer)| (site, peer.link.epoch)).collect();
         self.ignored.extend(ended.clone());
         ended.into_iter().map(|(site, _)| site).collect()

@@ -6,12 +6,10 @@
 //! A server that has not listed all its objects marks its report as incomplete. A statement that is missing from such a
 //! report is unknown, so it stays in effect until a complete report lacks it too.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
+    collections::{SortedMap, SortedSet},
     report::SiteReport,
     site::{Statement, StatementKey, Statements},
 };
@@ -21,7 +19,7 @@ use mcdns_model::{
 pub(crate) struct ReceivedStatements {
     shards: Vec<Arc<Statements>>,
     /// Statements that are missing from incomplete versions only, and therefore still apply.
-    missing: BTreeSet<StatementKey>,
+    missing: SortedSet<StatementKey>,
     /// At least one version was complete.
     pub(crate) was_complete: bool,
 }
@@ -30,7 +28,7 @@ impl ReceivedStatements {
     /// Stores a new version, and returns the changed statements; `None` means removed. It skips unchanged shards.
     pub(crate) fn replace(&mut self, report: &SiteReport) -> Vec<(StatementKey, Option<Arc<Statement>>)> {
         let shards = std::mem::replace(&mut self.shards, report.statements.clone());
-        let mut before: BTreeMap<_, _> = in_changed_shards(&shards, &report.statements).collect();
+        let mut before: SortedMap<_, _> = in_changed_shards(&shards, &report.statements).collect();
         let mut changes = Vec::new();
         for (key, statement) in in_changed_shards(&report.statements, &shards) {
             if before.remove(key) != Some(statement) {

@@ -4,12 +4,13 @@
 //! Each leader reports the records that have failed over from their first tier, and compares them with those of the
 //! other servers.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     RecordId,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     site::{ActiveTiers, Contact, ServedTiers, SiteName},
 };
 
@@ -32,7 +33,7 @@ fn key(view: &str, record: &RecordId) -> String {
 
 /// For each other server, the time at which each record began to differ from this site.
 #[derive(Debug, Default)]
-pub struct Differences(BTreeMap<SiteName, BTreeMap<String, Duration>>);
+pub struct Differences(SortedMap<SiteName, SortedMap<String, Duration>>);
 
 impl Differences {
     /// Compares `own` with the current reports at the monotonic time `now`. Returns a finding for each site at which a
@@ -65,9 +66,9 @@ impl Differences {
 fn differing(
     own: &ServedTiers,
     theirs: &ServedTiers,
-    before: &BTreeMap<String, Duration>,
+    before: &SortedMap<String, Duration>,
     now: Duration,
-) -> BTreeMap<String, Duration> {
+) -> SortedMap<String, Duration> {
     let end = [own, theirs].into_iter().filter_map(|list| list.keys().nth(MAX_RECORDS - 1)).min();
     let known = own.keys().chain(theirs.keys()).filter(|key| end.is_none_or(|end| *key <= end));
     let keys = known.filter(|key| own.get(*key) != theirs.get(*key));
@@ -102,6 +103,7 @@ fn show((first, last): (usize, usize)) -> String {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     fn failed_over(records: std::ops::Range<usize>) -> ServedTiers {
@@ -110,7 +112,7 @@ mod tests {
 
     #[test]
     fn each_record_has_its_own_timer_which_agreement_resets() {
-        let mut since = BTreeMap::new();
+        let mut since = SortedMap::new();
         for (second, theirs, expected) in [(1, 0..2, &[1][..]), (2, 1..2, &[2, 1]), (3, 0..1, &[]), (4, 0..2, &[4])] {
             since = differing(&failed_over(0..1), &failed_over(theirs), &since, Duration::from_secs(second));
             assert_eq!(since.values().map(Duration::as_secs).collect::<Vec<_>>(), expected);
@@ -120,7 +122,7 @@ mod tests {
     #[test]
     fn a_record_beyond_a_full_list_does_not_differ() {
         let (own, theirs) = (failed_over(0..MAX_RECORDS), failed_over(1..MAX_RECORDS + 9));
-        let since = differing(&own, &theirs, &BTreeMap::new(), Duration::ZERO);
+        let since = differing(&own, &theirs, &SortedMap::new(), Duration::ZERO);
         assert_eq!(since.keys().collect::<Vec<_>>(), ["00000000"]);
     }
 }

@@ -27,6 +27,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     HostAddressesFact, Object, ObjectKey, Observation, Origin, Resource, ResourceKind,
     check::{Diagnostic, LimitedFindings, Reason, shorten},
+    collections::{SortedMap, StableSort as _},
     text::transcode,
 };
 use tokio::sync::mpsc::Sender;
@@ -97,7 +98,7 @@ pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Dia
 pub struct HostsFile {
     path: PathBuf,
     display_path: Arc<str>,
-    objects: BTreeMap<ObjectKey, Arc<Object>>,
+    objects: SortedMap<ObjectKey, Arc<Object>>,
     findings: Vec<Diagnostic>,
     /// The current read error.
     unreadable: Option<Diagnostic>,
@@ -109,7 +110,7 @@ impl HostsFile {
     pub fn new(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
         let display_path = path.to_string_lossy().into();
-        Self { path, display_path, objects: BTreeMap::new(), findings: Vec::new(), unreadable: None, scanned: false }
+        Self { path, display_path, objects: SortedMap::new(), findings: Vec::new(), unreadable: None, scanned: false }
     }
 
     /// Adds saved objects before the first [`HostsFile::load`]. Objects of other kinds are ignored.
@@ -166,7 +167,7 @@ impl HostsFile {
             self.objects.insert(key, object);
         }
         observations.extend(before.into_keys().map(|key| Observation { key, object: None }));
-        observations.sort_by(|one, other| one.key.cmp(&other.key));
+        observations.stable_sort_by(|one, other| one.key.cmp(&other.key));
         let recovered = self.unreadable.take().is_some();
         let other_findings = std::mem::replace(&mut self.findings, findings) != self.findings;
         let first = !std::mem::replace(&mut self.scanned, true);

@@ -6,6 +6,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_model::{
     ClusterName, WorkloadRef,
+    collections::CollectBTree as _,
     discovery::{DiscoveryOptions, SourceKind},
 };
 use serde_json::Value;
@@ -97,7 +98,7 @@ pub async fn get_object(client: Client, workload: WorkloadRef) -> Found {
 
 fn resource_type(workload: &WorkloadRef) -> Option<&'static ResourceType> {
     let options =
-        DiscoveryOptions { sources: SourceKind::ROUTES.iter().copied().collect(), ..DiscoveryOptions::default() };
+        DiscoveryOptions { sources: SourceKind::ROUTES.iter().copied().collect_btree(), ..DiscoveryOptions::default() };
     discovery_resources(&options)
         .into_iter()
         .map(|one| one.resource)

@@ -17,7 +17,10 @@ use std::{
 
 use mcdns_answer::{AuthoritativeZone, assembly};
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
+    collections::SortedMap,
+};
 use mcdns_runtime::{Note, internal::OpenState, sleep_until};
 use mcdns_state::StateDirectory;
 use serde::{Deserialize, Serialize};
@@ -72,7 +75,7 @@ impl Reading {
     /// Adds the target's name to each finding about the target of a record, because a workload may have that name.
     fn add_targets(&self, findings: &mut [Diagnostic]) {
         let about_targets = findings.iter_mut().filter(|finding| finding.code == FindingCode::ZoneTarget);
-        let mut by_place: BTreeMap<_, _> = about_targets.filter_map(|one| Some((one.place.clone()?, one))).collect();
+        let mut by_place: SortedMap<_, _> = about_targets.filter_map(|one| Some((one.place.clone()?, one))).collect();
         if by_place.is_empty() {
             return;
         }
@@ -165,7 +168,7 @@ pub(crate) type Versions = Vec<(PathBuf, Option<FileVersion>)>;
 /// zone can look complete.
 #[derive(Debug)]
 pub(crate) struct FileWatch {
-    files: BTreeMap<PathBuf, WatchedFile>,
+    files: SortedMap<PathBuf, WatchedFile>,
     /// A deadline instead of a delay, so that other work does not postpone the check.
     next_check: Instant,
 }

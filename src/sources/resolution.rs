@@ -22,14 +22,13 @@
 //!
 //! Time and randomness are arguments.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    time::Duration,
-};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use mcdns_backoff::Backoff;
-use mcdns_model::HostAddressesFact;
+use mcdns_model::{
+    HostAddressesFact,
+    collections::{SortedMap, SortedSet},
+};
 
 /// Number of consecutive answers without an address before it is removed.
 pub const MISSES: u8 = 3;
@@ -68,15 +67,15 @@ pub type Instant = Duration;
 /// The *wanted* host names, which the caller has asked to keep resolved, with their known addresses.
 #[derive(Debug, Default)]
 pub struct Resolution {
-    hosts: BTreeMap<String, Host>,
+    hosts: SortedMap<String, Host>,
     /// Names by the time at which they are due; without those being looked up.
-    due: BTreeSet<(Instant, String)>,
+    due: SortedSet<(Instant, String)>,
 }
 
 #[derive(Debug, Default)]
 struct Host {
     /// Known addresses, each with the number of consecutive answers that lacked it.
-    addresses: BTreeMap<IpAddr, u8>,
+    addresses: SortedMap<IpAddr, u8>,
     /// Largest TTL seen.
     ttl: Option<u32>,
     /// Number of consecutive look-ups that left the name without an address.
@@ -204,7 +203,7 @@ impl Host {
 }
 
 /// Applies the answer for one family to the known addresses.
-fn apply_answer(addresses: &mut BTreeMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) {
+fn apply_answer(addresses: &mut SortedMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) {
     let seen = match answer {
         Answer::Failed => return,
         Answer::None => &BTreeSet::new(),

@@ -15,7 +15,7 @@
 //! with many names delays only itself. A name that several namespaces use gets a separate lane.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, hash_map::RandomState},
+    collections::{BTreeSet, HashMap, hash_map::RandomState},
     hash::BuildHasher,
     net::{IpAddr, SocketAddr},
     sync::Arc,
@@ -30,6 +30,7 @@ use hickory_resolver::{
 };
 use mcdns_model::{
     HostAddressesFact, Object, ObjectKey, Observation, Resource, ResourceKind,
+    collections::{CollectBTree as _, SortedMap},
     turns::{Lane, Slots, Turns},
 };
 use thiserror::Error;
@@ -51,7 +52,7 @@ pub type Wanted = Arc<BTreeSet<String>>;
 
 /// The host names to keep resolved, each with the lane of the namespaces that use it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct WantedLanes(pub(crate) Arc<BTreeMap<String, Lane>>);
+pub(crate) struct WantedLanes(pub(crate) Arc<SortedMap<String, Lane>>);
 
 impl From<Wanted> for WantedLanes {
     fn from(names: Wanted) -> Self {
@@ -195,7 +196,7 @@ impl Resolver {
                         return;
                     }
                     let lanes: WantedLanes = wanted.borrow_and_update().clone().into();
-                    let gone = resolution.want(&lanes.0.keys().cloned().collect(), beginning.elapsed());
+                    let gone = resolution.want(&lanes.0.keys().cloned().collect_btree(), beginning.elapsed());
                     let deleted = |name: &String| Observation { key: ObjectKey::host_addresses(name), object: None };
                     pending.observations.extend(gone.iter().map(deleted));
                     queue.set_lanes(lanes);
@@ -519,7 +520,7 @@ mod tests {
     #[test]
     fn silent_names_of_one_namespace_delay_no_look_up_of_another() {
         let silent = (0..1000).map(|n| (format!("n{n}.example"), Lane::from("ci")));
-        let lanes: BTreeMap<_, _> = silent.chain([("shop.example".to_owned(), Lane::from("shop"))]).collect();
+        let lanes: SortedMap<_, _> = silent.chain([("shop.example".to_owned(), Lane::from("shop"))]).collect();
         let mut queue = DueNames::new();
         queue.set_lanes(WantedLanes(Arc::new(lanes)));
         (0..1000).for_each(|n| queue.push(format!("n{n}.example")));

@@ -6,7 +6,10 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::compat::{Object, ObjectKey, Observation, convert, object_successor, released_object};
+use mcdns_model::{
+    collections::StableSort as _,
+    compat::{Object, ObjectKey, Observation, convert, object_successor, released_object},
+};
 
 use crate::{Chain, History, HistoryLimits, Serials, StateDirectory, StateError, StateWarning, internal};
 
@@ -28,7 +31,7 @@ pub struct Recovered {
 impl From<internal::Recovered> for Recovered {
     fn from(internal::Recovered { objects, notes, serials, history, differences }: internal::Recovered) -> Self {
         let mut objects: Vec<_> = objects.iter().map(released_object).collect();
-        objects.sort_by(|one, other| one.0.cmp(&other.0));
+        objects.stable_sort_by(|one, other| one.0.cmp(&other.0));
         Self { objects, notes, serials, history, differences }
     }
 }

@@ -24,7 +24,7 @@ use std::{
     },
 };
 
-use mcdns_model::{Interner, Object, ObjectKey, stored::StoredObject};
+use mcdns_model::{Interner, Object, ObjectKey, collections::StableSort as _, stored::StoredObject};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
@@ -402,7 +402,7 @@ fn read_contents(sources: &[(PathBuf, Arc<File>)], index: &Index, warnings: &mut
             warnings.push(StateWarning { file: path.clone(), line: 0, reason });
         }
     }
-    contents.objects.sort_by(|(left, _), (right, _)| left.cmp(right));
+    contents.objects.stable_sort_by(|(left, _), (right, _)| left.cmp(right));
     contents
 }
 

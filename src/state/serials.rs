@@ -15,7 +15,6 @@
 //! A damaged line could lose a reservation, so two files hold the same content, and the higher serial is used.
 
 use std::{
-    collections::BTreeMap,
     fs::File,
     io,
     os::unix::fs::{FileExt as _, MetadataExt as _},
@@ -24,6 +23,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Serial};
+use mcdns_model::collections::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -271,7 +271,7 @@ impl Inner {
 /// The serials and reservations in memory. It does no I/O.
 #[derive(Debug, Default)]
 struct SerialTable {
-    zones: BTreeMap<OwnerName, ZoneSerial>,
+    zones: SortedMap<OwnerName, ZoneSerial>,
     /// True if reservations of earlier runs may be missing.
     reservations_lost: bool,
 }

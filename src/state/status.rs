@@ -7,7 +7,7 @@ use std::{
     time::SystemTime,
 };
 
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, collections::StableSort as _};
 use serde::Serialize;
 
 use crate::StateWarning;
@@ -104,7 +104,7 @@ impl StatusTracker {
         }
         tracing::error!(?area, path = %path.display(), %reason, "state cannot be written; serving goes on");
         problems.push(Problem { area, path: path.to_owned(), reason, since: now() });
-        problems.sort_by_key(|problem| problem.area);
+        problems.stable_sort_by_key(|problem| problem.area);
     }
 
     /// Records a successful write, and logs the recovery if the area was failing.

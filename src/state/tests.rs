@@ -1,7 +1,6 @@
 //! Tests of the state directory: restarts, damage, failing disks and checkpoints.
 
 use std::{
-    collections::BTreeMap,
     fs::{self, File},
     io::Write as _,
     os::unix::fs::PermissionsExt as _,
@@ -10,7 +9,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NodeFact, Object, ObjectKey, Resource,
-    ResourceKind, Scope,
+    ResourceKind, Scope, collections::SortedMap,
 };
 use proptest::prelude::*;
 
@@ -20,7 +19,7 @@ use crate::observations::{CHECKPOINT, JOURNAL, OLD_JOURNAL};
 /// Generous enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-type State = BTreeMap<ObjectKey, Arc<Object>>;
+type State = SortedMap<ObjectKey, Arc<Object>>;
 
 fn open(path: &Path) -> (StateDirectory, internal::Recovered, Vec<StateWarning>) {
     StateDirectory::recover(path, HistoryLimits::default()).expect("the directory opens")

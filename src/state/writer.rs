@@ -7,7 +7,7 @@
 //! seconds. Only a [transaction](Queue::commit) makes its caller wait, and it is not retried.
 
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{HashMap, VecDeque},
     fs::File,
     io, mem,
     path::PathBuf,
@@ -21,7 +21,7 @@ use std::{
 };
 
 use mcdns_backoff::Backoff;
-use mcdns_model::{Object, ObjectKey, Observation};
+use mcdns_model::{Object, ObjectKey, Observation, collections::SortedMap};
 
 use crate::{
     Change, Published, StateStatus, lock,
@@ -73,7 +73,7 @@ pub(crate) struct Queue {
 #[derive(Debug, Default)]
 struct QueueState {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
-    notes: BTreeMap<String, Note>,
+    notes: SortedMap<String, Note>,
     changes: VecDeque<Arc<Change>>,
     differences: VecDeque<Arc<Published>>,
     transactions: Vec<Transaction>,
@@ -94,7 +94,7 @@ struct QueueState {
 /// The changes of one write attempt.
 struct Batch {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
-    notes: BTreeMap<String, Note>,
+    notes: SortedMap<String, Note>,
     changes: Vec<Arc<Change>>,
     differences: Vec<Arc<Published>>,
     transactions: Vec<Transaction>,
@@ -355,7 +355,7 @@ impl Writer {
         }
         if journal.is_ok() {
             batch.objects = HashMap::new();
-            batch.notes = BTreeMap::new();
+            batch.notes = SortedMap::new();
         }
         let history = self.segments.append(&batch.changes);
         self.report(Area::History, "history", history.as_ref().err());

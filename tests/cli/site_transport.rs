@@ -10,6 +10,7 @@ use mcdns_control::{
 };
 use mcdns_model::{
     ResourceKind, Scope, Timestamp,
+    collections::SortedMap,
     report::{ListId, ListState},
     site::SiteHeader,
 };
@@ -83,7 +84,7 @@ impl Hosts {
         let reader = SiteReader::start(
             host.client(),
             &settings,
-            (BTreeMap::new(), BTreeMap::new()),
+            (SortedMap::new(), SortedMap::new()),
             Some(Arc::new(move |name| Some(hosts.get(&**name)?.client()))),
             Box::new(move |own, sites, clients| {
                 sender.send_replace(Arc::new(SiteObjects { own: own.clone(), sites, clients }));

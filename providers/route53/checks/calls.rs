@@ -7,6 +7,7 @@ use aws_sdk_route53::{
     operation::delete_health_check::DeleteHealthCheckError,
     types::{HealthCheck, HealthCheckConfig, Tag, TagResourceType},
 };
+use mcdns_model::collections::CollectBTree as _;
 
 use crate::{
     client::{Account, MAX_PAGES, READ_ATTEMPTS},
@@ -72,7 +73,7 @@ impl Account {
         };
         let sets = self.call(Urgency::Change, READ_ATTEMPTS, request).await?.resource_tag_sets.into_iter();
         let tagged = sets.filter(|set| set.tags().iter().any(|tag| tag.key() == Some(key)));
-        Ok(tagged.filter_map(|set| set.resource_id).collect())
+        Ok(tagged.filter_map(|set| set.resource_id).collect_btree())
     }
 
     pub(super) async fn tag_health_check(&self, id: &str, tags: &[(&str, &str)]) -> Result<(), ApiError> {

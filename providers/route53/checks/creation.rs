@@ -3,13 +3,14 @@
 //! A record set refers to its check by a *description*: the check's settings as one line of text.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     hash::{BuildHasher as _, RandomState},
     time::{Duration, SystemTime},
 };
 
 use aws_sdk_route53::types::HealthCheckType;
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{CollectBTree as _, SortedSet};
 use mcdns_plan::Change;
 use mcdns_publish::{Batch, Outcome, PublishError};
 use tokio::time::{Instant, timeout};
@@ -31,8 +32,8 @@ impl Route53 {
         changes: impl Iterator<Item = &'a Change> + Clone,
     ) -> usize {
         let used = changes.clone().filter_map(Change::before).flat_map(|before| descriptions(&before.group));
-        let needed: BTreeSet<_> = changes.filter_map(Change::after).flat_map(descriptions).collect();
-        let (used, checks): (BTreeSet<_>, _) = (used.collect(), self.checks());
+        let needed: SortedSet<_> = changes.filter_map(Change::after).flat_map(descriptions).collect();
+        let (used, checks): (SortedSet<_>, _) = (used.collect(), self.checks());
         let exists = |description: &str| checks.get(apex).is_some_and(|checks| checks.ids.contains_key(description));
         needed.difference(&used).filter(|description| !exists(description)).count()
     }
@@ -74,7 +75,7 @@ impl Route53 {
             // this time without checks.
             let outcome =
                 |group| checks.unavailable_reason(group).map_or_else(|| Outcome::Left(error.clone()), Outcome::Unknown);
-            lacking.map(|group| (group.owner().clone(), outcome(group))).collect()
+            lacking.map(|group| (group.owner().clone(), outcome(group))).collect_btree()
         })
     }
 

@@ -31,6 +31,7 @@ use std::{
 
 use aws_sdk_route53::types::{HealthCheck, ResourceRecordSet};
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _};
 use mcdns_plan::{Change, CurrentZone, Group, RecordSet};
 use mcdns_publish::{Batch, Leadership, PublishError};
 use sha2::{Digest, Sha256};
@@ -82,7 +83,7 @@ pub(crate) struct Checks {
     /// Why checks cannot be listed.
     list_error: Option<String>,
     /// When and why Route 53 refused to create a check, by description. The key `None` applies to all checks.
-    refusals: BTreeMap<Option<String>, (Instant, String)>,
+    refusals: SortedMap<Option<String>, (Instant, String)>,
     /// The Route 53 change ID of the last batch that stopped using a check. Deletions wait until it has propagated.
     released_by: Option<String>,
     /// A creation got no response, so a check may exist that is not known.
@@ -129,7 +130,7 @@ impl Checks {
             .ours()
             .filter_map(|name| zone.names.get(name))
             .flat_map(|current_name| descriptions(&current_name.group));
-        let mut uses: BTreeMap<&String, usize> = BTreeMap::new();
+        let mut uses: SortedMap<&String, usize> = SortedMap::new();
         for description in owned {
             *uses.entry(description).or_default() += 1;
         }
@@ -137,16 +138,17 @@ impl Checks {
             let left = known.0.get(*id).and_then(|description| uses.get_mut(description)).filter(|left| **left > 0);
             left.map(|left| *left -= 1).is_none()
         });
-        self.pinned = ids.map(str::to_owned).collect();
+        self.pinned = ids.map(str::to_owned).collect_btree();
     }
 
     /// Replaces the cache with a new listing. A description keeps its ID as long as that check exists.
     fn replace(&mut self, mut listed: Vec<HealthCheck>) {
-        let in_use: BTreeSet<String> = std::mem::take(&mut self.ids).into_values().collect();
-        listed.sort_by_key(|check| (in_use.contains(&check.id), check.id.clone()));
+        let in_use: BTreeSet<String> = std::mem::take(&mut self.ids).into_values().collect_btree();
+        listed.stable_sort_by_key(|check| (in_use.contains(&check.id), check.id.clone()));
         let described = |check: &HealthCheck| Some((config::describe(check.health_check_config()?)?, check.id.clone()));
-        self.ids = listed.iter().filter(|check| !self.retired.contains(&check.id)).filter_map(described).collect();
-        self.existing = listed.into_iter().map(|check| check.id).collect();
+        self.ids =
+            listed.iter().filter(|check| !self.retired.contains(&check.id)).filter_map(described).collect_btree();
+        self.existing = listed.into_iter().map(|check| check.id).collect_btree();
         self.retired.retain(|id| self.existing.contains(id));
         self.tagged.retain(|id| self.existing.contains(id));
         self.refusals.retain(|_, (at, _)| at.elapsed() < REFUSAL_LIFETIME);
@@ -161,14 +163,14 @@ impl Checks {
     /// The next checks to delete. Retired ones come first, so that few are retired at any time.
     fn unused(&self, zone: &CurrentZone) -> Vec<String> {
         let groups = zone.names.values().map(|current_name| &current_name.group);
-        let used: BTreeSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
+        let used: SortedSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
         let all = self.existing.intersection(&self.retired).chain(self.existing.difference(&self.retired));
         all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(MAX_DELETIONS).cloned().collect()
     }
 }
 
 impl Route53 {
-    pub(crate) fn checks(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Checks>> {
+    pub(crate) fn checks(&self) -> MutexGuard<'_, SortedMap<OwnerName, Checks>> {
         self.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -179,7 +181,7 @@ impl Route53 {
     /// The descriptions of a zone's checks, as far as they are known.
     pub(crate) fn descriptions(&self, apex: &OwnerName) -> Descriptions {
         self.with_checks(apex, |checks| {
-            Descriptions(checks.ids.iter().map(|(text, id)| (id.clone(), text.clone())).collect())
+            Descriptions(checks.ids.iter().map(|(text, id)| (id.clone(), text.clone())).collect_btree())
         })
     }
 
@@ -230,7 +232,7 @@ impl Route53 {
     /// change ID.
     pub(crate) fn release_checks(&self, batch: &Batch, receipt: Option<&String>) {
         let releases = |change: &Change| {
-            let kept: BTreeSet<&String> = change.after().into_iter().flat_map(descriptions).collect();
+            let kept: SortedSet<&String> = change.after().into_iter().flat_map(descriptions).collect();
             change.before().is_some_and(|before| descriptions(&before.group).any(|one| !kept.contains(one)))
         };
         if batch.changes.iter().any(releases) {
@@ -327,7 +329,7 @@ impl Route53 {
         }
         let untagged: BTreeMap<String, String> = self.with_checks(apex, |checks| {
             let untagged = checks.ids.iter().filter(|(_, id)| !checks.tagged.contains(*id));
-            untagged.take(MAX_TAG_RESOURCES).map(|(description, id)| (id.clone(), description.clone())).collect()
+            untagged.take(MAX_TAG_RESOURCES).map(|(description, id)| (id.clone(), description.clone())).collect_btree()
         });
         if untagged.is_empty() {
             return Ok(Progress::Done);

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::{SortedMap, StableSort as _};
 use mcdns_plan::{Content, Group, type_family};
 use mcdns_publish::{Batch, PublishError};
 
@@ -17,14 +18,14 @@ use crate::{
 };
 
 /// The edits of a call, by the name that they change.
-pub(super) type Edits = BTreeMap<OwnerName, NameEdits>;
+pub(super) type Edits = SortedMap<OwnerName, NameEdits>;
 /// The data of each stored record set. TTLs and properties are left out, because a provider may change them silently.
-type Contents = BTreeMap<SetKey, Content>;
+type Contents = SortedMap<SetKey, Content>;
 
 impl Webhook {
     /// Returns the names whose edits the provider has not made. Missing records are first sent once more.
     pub(super) async fn unconfirmed(&self, batch: &Batch, mut edits: Edits) -> Result<Vec<OwnerName>, PublishError> {
-        let names: HashSet<_> = edits.values().flat_map(BTreeMap::keys).map(|key| key.0.clone()).collect();
+        let names: HashSet<_> = edits.values().flat_map(SortedMap::keys).map(|key| key.0.clone()).collect();
         let contents = |listing| contents(listing, &names);
         drop_applied(&mut edits, &contents(self.listing().await?));
         if edits.is_empty() {
@@ -47,7 +48,7 @@ impl Webhook {
         if edits.iter().all(|(owner, edits)| lost(owner, edits, &Contents::new()).is_empty()) {
             return Ok(Vec::new());
         }
-        let names = edits.values().flat_map(BTreeMap::keys).map(|key| key.0.clone()).collect();
+        let names = edits.values().flat_map(SortedMap::keys).map(|key| key.0.clone()).collect();
         let stored = contents(self.begin_request(batch).await?, &names);
         let lost = edits.iter().map(|(owner, edits)| (owner.clone(), lost(owner, edits, &stored)));
         let (names, create): (Vec<_>, Vec<_>) = lost.filter(|(_, endpoints)| !endpoints.is_empty()).unzip();
@@ -74,7 +75,7 @@ fn drop_applied(edits: &mut Edits, stored: &Contents) {
 fn missing(owner: &OwnerName, edits: &NameEdits, stored: &Contents) -> Vec<Endpoint> {
     let remains = edits.iter().any(|(key, edit)| key.0 == *owner && edit.after.is_none() && stored.contains_key(key));
     let mut absent: Vec<_> = edits.iter().filter(|(key, _)| !stored.contains_key(key)).collect();
-    absent.sort_by_key(|(key, _)| key.0 == *owner);
+    absent.stable_sort_by_key(|(key, _)| key.0 == *owner);
     let endpoints = absent.into_iter().filter_map(|(key, edit)| match &edit.after {
         Some((_, _, endpoint)) => Some(endpoint),
         None => edit.before.as_ref().filter(|_| remains && key.0 != *owner),

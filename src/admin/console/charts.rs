@@ -1,12 +1,15 @@
 //! Charts of the last hour as SVG. They stretch to the width of their card, so their labels are HTML.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     fmt::Write as _,
 };
 
 use maud::{Markup, html};
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+};
 use mcdns_runtime::now;
 
 use super::{
@@ -158,13 +161,13 @@ fn region_shares(axis: TimeAxis, samples: &VecDeque<(Timestamp, Shares)>, events
 
 /// Returns the regions of each colour. The largest regions have a colour of their own, in the order of their names.
 fn series_of(samples: &VecDeque<(Timestamp, Shares)>) -> Vec<Vec<&str>> {
-    let mut peaks = BTreeMap::<&str, f64>::new();
+    let mut peaks = SortedMap::<&str, f64>::new();
     for (region, share) in samples.iter().flat_map(|(_, shares)| shares) {
         let peak = peaks.entry(region).or_default();
         *peak = peak.max(*share);
     }
     let mut regions: Vec<&str> = peaks.keys().copied().collect();
-    regions.sort_by(|one, other| peaks[other].total_cmp(&peaks[one]));
+    regions.stable_sort_by(|one, other| peaks[other].total_cmp(&peaks[one]));
     let others = if regions.len() > COLOURS { regions.split_off(COLOURS - 1) } else { Vec::new() };
     regions.sort_unstable();
     let own = regions.into_iter().map(|region| vec![region]);
@@ -178,7 +181,7 @@ fn swatch(class: &str) -> Markup {
 /// One band for each pool of a record, coloured by its role at each time. Pools that have changed come first.
 pub(super) fn pool_bands(record: &TrackedRecord, events: &[TimelineItem]) -> Markup {
     let axis = TimeAxis::until_now(record.known_since);
-    let changed: BTreeSet<&str> = record.changes.iter().map(|change| &*change.pool).collect();
+    let changed: BTreeSet<&str> = record.changes.iter().map(|change| &*change.pool).collect_btree();
     let others = record.pools.iter().map(|pool| &*pool.health.name).filter(|name| !changed.contains(name));
     let pools: Vec<&str> = changed.iter().copied().chain(others).collect();
     html! {

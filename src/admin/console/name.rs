@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use maud::{Markup, html};
 use mcdns_engine::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation};
-use mcdns_model::traffic::AddressVerdict;
+use mcdns_model::{collections::StableSort as _, traffic::AddressVerdict};
 use mcdns_runtime::plural;
 use serde::Deserialize;
 
@@ -205,7 +205,7 @@ fn steps(traffic: &TrafficExplanation) -> Markup {
 fn probes(traffic: &TrafficExplanation) -> Markup {
     let addresses = traffic.pools.iter().flat_map(|pool| pool.addresses.iter().map(move |address| (pool, address)));
     let mut probed: Vec<_> = addresses.filter_map(|(pool, one)| Some((pool, one, one.verdict?))).collect();
-    probed.sort_by_key(|(.., verdict)| *verdict == AddressVerdict::Passing);
+    probed.stable_sort_by_key(|(.., verdict)| *verdict == AddressVerdict::Passing);
     let mut points: Vec<&str> =
         probed.iter().flat_map(|(_, one, _)| &one.votes).map(|vote| &*vote.vantage_point).collect();
     points.sort_unstable();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
+use mcdns_model::collections::StableSort as _;
 use mcdns_runtime::plural;
 
 use super::{
@@ -94,7 +95,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
 pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
     let row = |name: &NameSummary| {
         let mut pools: Vec<_> = name.pools.iter().collect();
-        pools.sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
+        pools.stable_sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
         html! {
             tr {
                 td {

@@ -1,9 +1,9 @@
 //! The console's start page: outages, problems, and where traffic goes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use maud::{Markup, html};
-use mcdns_model::check::checklist::Verdict;
+use mcdns_model::{check::checklist::Verdict, collections::SortedMap};
 use mcdns_runtime::{
     internal::{Audience, Extent},
     plural,
@@ -159,7 +159,7 @@ fn site_table(sites: &[SiteSummary]) -> Markup {
 /// Draws the traffic diagram: a tree whose trunk stands for all DNS answers, with one branch for each region and its
 /// clusters. A branch is as wide as its share of the answers.
 fn picture(overview: &Overview) -> Markup {
-    let mut regions = BTreeMap::<Option<&str>, Vec<&ClusterSummary>>::new();
+    let mut regions = SortedMap::<Option<&str>, Vec<&ClusterSummary>>::new();
     for cluster in &overview.clusters {
         regions.entry(cluster.region.as_deref()).or_default().push(cluster);
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use maud::{Markup, html};
 use mcdns_engine::{SimulatedOutcome, Simulation, Survival};
-use mcdns_model::ClusterName;
+use mcdns_model::{ClusterName, collections::CollectBTree as _};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
@@ -98,7 +98,7 @@ pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
 /// Says that a drain will not finish, if some names have no other healthy pool.
 fn blocked_warning(simulation: &Simulation) -> Markup {
     let kept = simulation.names.iter().filter(|name| name.outcome == SimulatedOutcome::Kept);
-    let workloads: BTreeSet<&str> = kept.map(|name| &*name.record).collect();
+    let workloads: BTreeSet<&str> = kept.map(|name| &*name.record).collect_btree();
     html! {
         @if !workloads.is_empty() {
             p.banner.warn #blocked {

@@ -4,12 +4,12 @@
 //! runtime's notice that it has processed a batch of changes.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
 use mcdns_engine::{ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, health, health::Participation};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health, health::Participation};
 use mcdns_runtime::internal::Commit;
 
 use super::samples::SPAN_SECONDS;
@@ -21,8 +21,8 @@ const MAX_POOL_CHANGES: usize = 64;
 /// All clusters, and all records that have a name.
 #[derive(Default)]
 pub(crate) struct Health {
-    pub(crate) clusters: BTreeMap<ClusterName, ClusterHealth>,
-    pub(crate) records: BTreeMap<RecordId, TrackedRecord>,
+    pub(crate) clusters: SortedMap<ClusterName, ClusterHealth>,
+    pub(crate) records: SortedMap<RecordId, TrackedRecord>,
 }
 
 #[derive(Debug, Clone)]
@@ -260,7 +260,7 @@ impl TrackedRecord {
     }
 
     fn change_to(&mut self, health: RecordHealth, failed_at: Timestamp, now: Timestamp) {
-        let mut before: BTreeMap<_, _> = self.pools.iter().map(|pool| (&pool.health.name, pool)).collect();
+        let mut before: SortedMap<_, _> = self.pools.iter().map(|pool| (&pool.health.name, pool)).collect();
         let mut pools = Vec::with_capacity(health.pools.len());
         for health in health.pools {
             let known = before.remove(&health.name);

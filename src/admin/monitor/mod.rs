@@ -14,12 +14,9 @@
 pub(crate) mod health;
 pub(crate) mod samples;
 
-use std::{
-    collections::BTreeMap,
-    sync::{MutexGuard, PoisonError},
-};
+use std::sync::{MutexGuard, PoisonError};
 
-use mcdns_model::{ObjectRef, Timestamp, check::Cause};
+use mcdns_model::{ObjectRef, Timestamp, check::Cause, collections::SortedMap};
 use mcdns_runtime::{
     State,
     internal::{Commit, Identity, Problem},
@@ -39,7 +36,7 @@ pub(crate) struct Monitor {
     pub(crate) samples: Samples,
     pub(crate) timeline: Timeline,
     pub(crate) recorder: Recorder,
-    problem_starts: BTreeMap<Identity, Timestamp>,
+    problem_starts: SortedMap<Identity, Timestamp>,
 }
 
 impl Monitor {

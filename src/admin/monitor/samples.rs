@@ -1,13 +1,9 @@
 //! The query rate and the shares of the regions over the last hour, for the charts of the overview.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use mcdns_engine::{Engine, ServedView};
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, collections::SortedMap};
 use mcdns_runtime::now;
 use mcdns_serve::{Counters, Transport};
 use tokio::time::{Instant, sleep};
@@ -22,7 +18,7 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 const MIN_CHANGE: f64 = 0.5;
 
 /// The percentage of the answers that each region gets.
-pub(crate) type Shares = BTreeMap<Arc<str>, f64>;
+pub(crate) type Shares = SortedMap<Arc<str>, f64>;
 
 /// All lists are sorted by time.
 #[derive(Debug, Clone, Default)]
@@ -30,7 +26,7 @@ pub(crate) struct Samples {
     /// The queries per second in the interval that ends at each time.
     pub(crate) rates: VecDeque<(Timestamp, f64)>,
     /// For each view, the shares from each time on. Without views, the only key is `None`.
-    pub(crate) shares: BTreeMap<Option<String>, VecDeque<(Timestamp, Shares)>>,
+    pub(crate) shares: SortedMap<Option<String>, VecDeque<(Timestamp, Shares)>>,
 }
 
 impl Samples {
@@ -68,7 +64,7 @@ pub(crate) async fn measure_rates(admin: Arc<Admin>, counters: Counters) {
 
 #[expect(clippy::cast_precision_loss, reason = "the sums are far below 2^53")]
 fn shares_by_region(view: &ServedView<'_>) -> Shares {
-    let clusters: BTreeMap<_, _> = view.facts().cluster_states().collect();
+    let clusters: SortedMap<_, _> = view.facts().cluster_states().collect();
     let parts = view.parts_by_pool();
     let total = parts.values().sum::<u64>().max(1);
     let mut shares = Shares::new();

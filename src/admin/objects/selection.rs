@@ -6,6 +6,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     LabelSelector, WorkloadKind, WorkloadRef,
     check::{nearest, shorten},
+    collections::CollectBTree as _,
     discovery::{DiscoveryOptions, HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
 };
 use mcdns_sources::internal::MemberObjects;
@@ -124,5 +125,7 @@ fn route_source(kind: WorkloadKind) -> Option<SourceKind> {
 /// Converts labels or annotations to strings. In a file, a value may be an unquoted number or boolean.
 fn texts(map: &Value) -> BTreeMap<String, String> {
     let entries = map.as_object().into_iter().flatten();
-    entries.map(|(key, value)| (key.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))).collect()
+    entries
+        .map(|(key, value)| (key.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
+        .collect_btree()
 }

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{ClusterName, RecordId, Timestamp};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -149,7 +149,7 @@ impl Entry {
     /// Replaces the list of records by the number of their workloads.
     pub(super) fn abridge(&mut self) {
         let workloads: BTreeSet<_> =
-            std::mem::take(&mut self.records).iter().map(|(key, _)| key.without_host()).collect();
+            std::mem::take(&mut self.records).iter().map(|(key, _)| key.without_host()).collect_btree();
         self.unlisted = Some(workloads.len());
     }
 

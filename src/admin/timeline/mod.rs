@@ -10,12 +10,12 @@ mod recorder;
 mod tests;
 mod unresolved;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    collections::{SortedMap, SortedSet},
+};
 use mcdns_runtime::internal::TOGETHER_MILLIS;
 use mcdns_state::StateDirectory;
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(crate) struct Timeline {
     /// The sum of the records that the entries list.
     listed_records: usize,
     /// The entries that were added, changed or dropped since the last save.
-    unsaved: BTreeSet<u64>,
+    unsaved: SortedSet<u64>,
     /// `None` after a new entry, which is saved at once.
     saved_at: Option<Timestamp>,
 }
@@ -168,7 +168,7 @@ impl Timeline {
 
     /// Chooses the entry to drop, so that the flapping workloads of one team erase nobody else's history.
     fn oldest_of_largest_group(&self) -> Option<u64> {
-        let mut groups = BTreeMap::new();
+        let mut groups = SortedMap::new();
         for (id, entry) in &self.entries {
             let (count, _oldest) = groups.entry(entry.group()).or_insert((0_usize, *id));
             *count += 1;

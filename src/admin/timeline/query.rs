@@ -11,6 +11,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     check::{OneLine, suggestion},
+    collections::{CollectBTree as _, SortedSet},
 };
 use mcdns_runtime::{now, plural};
 use serde::{Deserialize, Serialize};
@@ -223,7 +224,7 @@ impl<'a> Filter<'a> {
     pub(super) fn reach(&self, health: &Health) -> Option<Reach> {
         self.namespace.or(self.name.as_deref())?;
         let mut reach =
-            Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect(), clusters: BTreeSet::new() };
+            Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect_btree(), clusters: BTreeSet::new() };
         for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key)) {
             reach.namespaces.insert(key.name.namespace.clone());
             reach.clusters.extend(record.pools.iter().map(|pool| pool.health.name.clone()));
@@ -271,12 +272,12 @@ impl<'a> Filter<'a> {
     }
 
     pub(super) fn describe(&self, id: u64, entry: &Entry) -> TimelineItem {
-        let records: BTreeSet<&RecordId> = self.records(entry).map(|(key, _)| key).collect();
-        let workloads: BTreeSet<RecordId> = records.iter().map(|key| key.without_host()).collect();
+        let records: SortedSet<&RecordId> = self.records(entry).map(|(key, _)| key).collect();
+        let workloads: BTreeSet<RecordId> = records.iter().map(|key| key.without_host()).collect_btree();
         let clusters: BTreeSet<ClusterName> = if entry.records.is_empty() {
             entry.clusters.clone()
         } else {
-            self.records(entry).flat_map(|(_, pools)| pools).cloned().collect()
+            self.records(entry).flat_map(|(_, pools)| pools).cloned().collect_btree()
         };
         let workload_count = entry.unlisted.unwrap_or(workloads.len());
         let who = match workloads.first() {

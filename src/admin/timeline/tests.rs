@@ -1,5 +1,7 @@
 //! Tests which entries the changes of records and members give, and how the timeline is bounded and restored.
 
+use std::collections::BTreeSet;
+
 use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
 use mcdns_model::{NamespacedName, RecordId, RecordKind, health::Participation};
 use proptest::prelude::*;

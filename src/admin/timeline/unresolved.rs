@@ -4,9 +4,9 @@
 //! This state follows from the entries alone. A restarted server replays them, and so reports only what has changed
 //! meanwhile.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use mcdns_model::{ClusterName, RecordId, Timestamp};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap};
 
 use super::entry::{Entry, EntryKind};
 
@@ -25,8 +25,8 @@ pub(super) enum Condition {
 pub(crate) struct Unresolved {
     /// The entry that has begun each condition, by its *subject*: the name of the cluster or drain, the checksum of the
     /// hold, or the key of the problem.
-    pub(super) conditions: BTreeMap<(Condition, String), Entry>,
-    pub(super) records: BTreeMap<RecordId, RecordOutage>,
+    pub(super) conditions: SortedMap<(Condition, String), Entry>,
+    pub(super) records: SortedMap<RecordId, RecordOutage>,
 }
 
 #[derive(Debug, Clone)]

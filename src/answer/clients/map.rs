@@ -10,6 +10,7 @@ use hashbrown::HashMap;
 use ipnet::IpNet;
 use mcdns_model::{
     ClusterName,
+    collections::CollectBTree as _,
     geography::Country,
     traffic::{ClientRules, Location},
 };
@@ -70,7 +71,7 @@ impl ClientMap {
         let mut map = Self { geoip, regions, ..Self::default() };
         let learned = unambiguous_networks(members).map(|network| (network, false));
         let configured = options.networks.iter().rev().map(|network| (network.clone(), true));
-        let networks: BTreeMap<_, _> = learned.chain(configured).map(|one| (order(one.0.cidr), one)).collect();
+        let networks: BTreeMap<_, _> = learned.chain(configured).map(|one| (order(one.0.cidr), one)).collect_btree();
         let mut indices = BTreeMap::new();
         for (network, is_configured) in networks.values() {
             let key = (&network.cluster, &network.region, &network.availability_zone, is_configured);

@@ -29,7 +29,10 @@ use mcdns_dns::{
     OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Serial, Soa, display_rdata, encoded_record_length, folded_rdata,
     max_rrset_octets, rdata_target,
 };
-use mcdns_model::check::{Finding, FindingCode, LimitedFindings, Place};
+use mcdns_model::{
+    check::{Finding, FindingCode, LimitedFindings, Place},
+    collections::CollectBTree as _,
+};
 
 use crate::{
     Entry, ZonePatch,
@@ -72,7 +75,7 @@ impl ZoneContents {
 
     /// Returns the change that adds this zone to a snapshot (the set of served zones) that does not have it yet.
     pub fn into_patch(self) -> ZonePatch {
-        let names: BTreeMap<_, _> = self.names().map(|(owner, entry)| (owner, Some(entry))).collect();
+        let names: BTreeMap<_, _> = self.names().map(|(owner, entry)| (owner, Some(entry))).collect_btree();
         ZonePatch { soa: Some(self.soa), levels: None, names }
     }
 

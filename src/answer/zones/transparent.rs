@@ -9,6 +9,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::CollectBTree as _;
 
 use super::{AuthoritativeZone, QueryName, Snapshot, node::Node};
 
@@ -37,7 +38,7 @@ impl AuthoritativeZone {
 
     fn transparent_above(&self, leaves: &BTreeSet<OwnerName>) -> Transparent {
         // Each name with the number of its children that lead only to leaves. Children sort after their parent.
-        let mut open: BTreeMap<OwnerName, u32> = leaves.iter().map(|leaf| (leaf.clone(), 0)).collect();
+        let mut open: BTreeMap<OwnerName, u32> = leaves.iter().map(|leaf| (leaf.clone(), 0)).collect_btree();
         let mut empty = Vec::new();
         while let Some((name, children)) = open.pop_last() {
             let node = name.strip_suffix(self.apex()).filter(|key| !key.is_empty()).and_then(|key| self.node(key));
@@ -54,11 +55,11 @@ impl AuthoritativeZone {
         // A name that no wildcard covers must keep existing, or resolvers would not look below it (RFC 8020).
         let mut without = self.clone();
         let mut asked = QueryName::new();
-        without.transparent = Some(Arc::new(empty.iter().map(|(_, key)| Box::clone(key)).collect()));
+        without.transparent = Some(Arc::new(empty.iter().map(|(_, key)| Box::clone(key)).collect_btree()));
         empty.retain(|(name, _)| {
             let apex = name.label_count() - self.apex().label_count();
             asked.read(name.as_wire()).is_some() && without.wildcard_above(&asked, apex).is_some()
         });
-        empty.into_iter().map(|(_, key)| key).collect()
+        empty.into_iter().map(|(_, key)| key).collect_btree()
     }
 }

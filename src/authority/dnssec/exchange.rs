@@ -8,7 +8,6 @@
 //! of this site's host.
 
 use std::{
-    collections::BTreeMap,
     future::pending,
     sync::{Arc, Mutex},
     time::Duration,
@@ -25,6 +24,7 @@ use mcdns_control::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Diagnostic, Reason},
+    collections::SortedMap,
     site::SiteName,
 };
 use mcdns_runtime::changed;
@@ -52,9 +52,9 @@ pub(super) struct Exchange {
     /// The zone's entry in the Secret. A new format must use a new key.
     data_key: String,
     outgoing: watch::Sender<Option<Offer>>,
-    received: Mutex<BTreeMap<SiteName, Offer>>,
-    sent: Mutex<BTreeMap<SiteName, Option<Offer>>>,
-    problems: Mutex<BTreeMap<(SiteName, Direction), String>>,
+    received: Mutex<SortedMap<SiteName, Offer>>,
+    sent: Mutex<SortedMap<SiteName, Option<Offer>>>,
+    problems: Mutex<SortedMap<(SiteName, Direction), String>>,
     /// Notified when an offer or a problem has changed.
     pub(super) news: Notify,
 }

@@ -4,10 +4,7 @@
 //! that a rollover can change the algorithm too. Linked sites that had different keys sign with all of them until the
 //! next rollover.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::fmt;
 
 use data_encoding::BASE64;
 use hickory_proto::dnssec::{
@@ -17,6 +14,7 @@ use hickory_proto::dnssec::{
 };
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::collections::{SortedMap, SortedSet};
 pub(super) use mcdns_model::site::records::KeyId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
@@ -151,7 +149,7 @@ impl Keys {
     /// All keys of the candidates that are not retired; `None` if none is left.
     ///
     /// The oldest current key stays the current one, with the first rollover that a candidate has for it.
-    pub(super) fn unite(candidates: &[&Self], retired: &BTreeSet<KeyId>) -> Option<Self> {
+    pub(super) fn unite(candidates: &[&Self], retired: &SortedSet<KeyId>) -> Option<Self> {
         let is_live = |key: &&Key| !retired.contains(&key.id);
         let live = || candidates.iter().flat_map(|keys| keys.all()).filter(is_live);
         let current = candidates.iter().map(|keys| &keys.key).filter(is_live);
@@ -161,7 +159,7 @@ impl Keys {
         });
         let (rollover, suspended) = rolling.map(|keys| (keys.rollover.clone(), keys.suspended)).unwrap_or_default();
         let united = Self { rollover, suspended, ..Self::new(candidates.first()?.zone.clone(), key.clone()) };
-        let additional: BTreeMap<_, _> = live().filter(|key| !united.has(&key.id)).map(|key| (&key.id, key)).collect();
+        let additional: SortedMap<_, _> = live().filter(|key| !united.has(&key.id)).map(|key| (&key.id, key)).collect();
         Some(Self { additional: additional.into_values().cloned().collect(), ..united })
     }
 
@@ -248,6 +246,8 @@ fn after(now: u64, ttl: Ttl, max_ttl: Ttl) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use proptest::{collection::vec, option, prelude::*};
 
     use super::*;

@@ -4,8 +4,7 @@
 //! tell lost or wrongly restored keys from those of a new zone. An *adoption* is an operator's command that has put a
 //! retired key back in use.
 
-use std::collections::BTreeSet;
-
+use mcdns_model::collections::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use super::keys::KeyId;
@@ -19,7 +18,7 @@ pub(super) struct Marker {
     pub(super) creating: bool,
     pub(super) current: CurrentKeys,
     /// The keys that a rollover or a command has replaced.
-    pub(super) retired: BTreeSet<KeyId>,
+    pub(super) retired: SortedSet<KeyId>,
     /// The site is or was linked, so a key is in use unless it is retired.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) linked: bool,

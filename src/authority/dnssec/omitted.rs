@@ -5,16 +5,16 @@
 //! site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites. That
 //! server does not update the report of its names either, so the other sites keep the names from before the mistake.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State,
     internal::{Gap, Setup, SourceEvent, SourceStatus},
@@ -52,7 +52,7 @@ impl OmittedSigning {
     pub(crate) fn open(settings: &Settings, host: &kube::Client, setup: &mut Setup) -> Self {
         let prefix = settings.kubernetes.lease_name.value.clone();
         let zones = settings.signing.keys().chain(&settings.signing_disabled);
-        let configured = zones.map(|apex| object_name(&prefix, Document::Keys, apex)).collect();
+        let configured = zones.map(|apex| object_name(&prefix, Document::Keys, apex)).collect_btree();
         let may_be_linked = !setup.site.name.is_empty();
         setup.events.push(SourceEvent::new(
             SOURCE,
@@ -75,7 +75,7 @@ impl OmittedSigning {
                 Err(StoreError::Refused(_)) if omitted.is_none() => break,
                 Err(_) => {}
             }
-            if omitted.as_ref().is_some_and(BTreeMap::is_empty) {
+            if omitted.as_ref().is_some_and(SortedMap::is_empty) {
                 break;
             }
             let served = omitted.as_ref().map(|markers| self.served(markers, &runtime)).unwrap_or_default();
@@ -99,7 +99,7 @@ impl OmittedSigning {
     }
 
     /// Reads the markers of the signed zones that the settings omit.
-    async fn read(&self) -> Result<BTreeMap<String, Marker>, StoreError> {
+    async fn read(&self) -> Result<SortedMap<String, Marker>, StoreError> {
         let (object, _) = request(self.markers.read()).await?;
         let prefix = format!("{}-{}-", self.prefix, Document::Keys.name());
         let entries = object.and_then(|object| object.data).into_iter().flatten();
@@ -110,9 +110,9 @@ impl OmittedSigning {
     /// Returns each served zone that has one of these markers, with that marker.
     fn served<'a>(
         &self,
-        markers: &'a BTreeMap<String, Marker>,
+        markers: &'a SortedMap<String, Marker>,
         runtime: &RuntimeHandle,
-    ) -> BTreeMap<OwnerName, &'a Marker> {
+    ) -> SortedMap<OwnerName, &'a Marker> {
         let with_marker =
             |apex: &OwnerName| Some((apex.clone(), markers.get(&object_name(&self.prefix, Document::Keys, apex))?));
         runtime.store().load().zones().filter_map(|zone| with_marker(zone.apex())).collect()

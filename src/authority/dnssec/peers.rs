@@ -3,10 +3,8 @@
 //! Each site writes an *offer* to the others: its keys, and its *marker*, which lists the current and the retired keys.
 //! An *adoption* is an operator's command that has put a retired key back in use.
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::OwnerName;
-use mcdns_model::site::SiteName;
+use mcdns_model::{collections::SortedMap, site::SiteName};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -29,10 +27,10 @@ pub(super) struct Offer {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Peers {
     pub(super) view: SiteView,
-    pub(super) offers: BTreeMap<SiteName, Offer>,
+    pub(super) offers: SortedMap<SiteName, Offer>,
     /// This site's offer as stored at each server that has been asked; `None` if the server has none or the request
     /// failed. After this site's host is restored, these offers may be newer than the keys in the host.
-    pub(super) sent: BTreeMap<SiteName, Option<Offer>>,
+    pub(super) sent: SortedMap<SiteName, Option<Offer>>,
 }
 
 impl Offer {

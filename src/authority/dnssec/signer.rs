@@ -18,6 +18,7 @@ use hickory_proto::{
 };
 use mcdns_answer::ZoneSigner;
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Ttl, encoded_record_length};
+use mcdns_model::collections::StableSort as _;
 
 use super::keys::{Key, Keys};
 
@@ -92,7 +93,7 @@ impl Signer {
         let first = usize::from(keys.wants_new_ds());
         let second = loaded.iter().position(|key| key.ds.algorithm() != loaded[first].ds.algorithm());
         let mut priorities: Vec<_> = (0..loaded.len()).collect();
-        priorities.sort_by_key(|index| (*index != first, Some(*index) != second));
+        priorities.stable_sort_by_key(|index| (*index != first, Some(*index) != second));
         Some(Self { keys: loaded, priorities, apex_rrsets, ..self })
     }
 

@@ -1,6 +1,6 @@
 //! Reads the prerequisite and update sections (RFC 2136 sections 2.4 and 2.5).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hickory_proto::{
     op::ResponseCode,
@@ -9,6 +9,7 @@ use hickory_proto::{
 };
 use hickory_server::zone_handler::MessageRequest;
 use mcdns_dns::{OwnerName, RecordType, Ttl, display_rdata, parse_rdata_text};
+use mcdns_model::collections::SortedMap;
 
 use super::Rejection;
 
@@ -65,8 +66,8 @@ impl Update {
     }
 
     /// Returns every name in the update, each with the record types that the update adds at that name.
-    pub(super) fn names(&self) -> BTreeMap<OwnerName, BTreeSet<RecordType>> {
-        let mut names: BTreeMap<_, _> =
+    pub(super) fn names(&self) -> SortedMap<OwnerName, BTreeSet<RecordType>> {
+        let mut names: SortedMap<_, _> =
             self.prerequisites.iter().map(|one| (one.name.clone(), BTreeSet::new())).collect();
         for Item { name, record_type, what } in &self.operations {
             names.entry(name.clone()).or_default().extend(matches!(what, Operation::Add(..)).then_some(*record_type));

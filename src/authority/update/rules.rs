@@ -3,15 +3,13 @@
 //! hickory-server has these rules only in its `sqlite` store. There a subset of an RRset satisfies a prerequisite,
 //! wildcards count as names in use, and a failed update stays partly applied. So they are implemented here.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{borrow::Cow, collections::BTreeMap};
 
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, folded_rdata};
 use mcdns_engine::{DynamicRecords, UpdateTarget};
+use mcdns_model::collections::{CollectBTree as _, SortedMap, SortedSet};
 
 use super::{
     Rejection,
@@ -22,19 +20,19 @@ use super::{
 #[derive(Default)]
 pub(super) struct Targets {
     /// The existing records and conflicts in all views together, because a dynamic record appears in every view.
-    pub(super) all: BTreeMap<OwnerName, UpdateTarget>,
+    pub(super) all: SortedMap<OwnerName, UpdateTarget>,
     /// The static and generated records in the client's view, for prerequisites.
     pub(super) visible: BTreeMap<OwnerName, Vec<Rrset>>,
 }
 
 /// The RRsets of one name, indexed so that an operation does not visit all their records.
-type Node<'a> = BTreeMap<RecordType, Set<'a>>;
+type Node<'a> = SortedMap<RecordType, Set<'a>>;
 
 #[derive(Default)]
 struct Set<'a> {
     ttl: Ttl,
     /// The RDATA, by the form in which it is compared.
-    data: BTreeMap<Cow<'a, [u8]>, &'a [u8]>,
+    data: SortedMap<Cow<'a, [u8]>, &'a [u8]>,
 }
 
 /// Returns the names that the update changes, each with its new RRsets. A deleted name has none.
@@ -46,7 +44,7 @@ pub(super) fn apply(
 ) -> Result<DynamicRecords, Rejection> {
     check_prerequisites(&update.prerequisites, targets, before)?;
     let unknown = UpdateTarget::default();
-    let mut nodes = BTreeMap::new();
+    let mut nodes = SortedMap::new();
     let stored = |name: &OwnerName| before.get(name).map_or(&[][..], Vec::as_slice);
     for operation in &update.operations {
         let Item { name, record_type, .. } = operation;
@@ -57,7 +55,7 @@ pub(super) fn apply(
         change(operation, own);
     }
     let after = nodes.into_iter().map(|(name, (_, own))| (name.clone(), rrsets(own)));
-    Ok(after.filter(|(name, rrsets)| rrsets != stored(name)).collect())
+    Ok(after.filter(|(name, rrsets)| rrsets != stored(name)).collect_btree())
 }
 
 fn index(rrsets: &[Rrset]) -> Node<'_> {
@@ -86,7 +84,7 @@ fn check_prerequisites(
     let failed = |code, name: &OwnerName, record_type: RecordType| {
         Err(Rejection::new(code, format!("the prerequisite for {name} {record_type} is not met")))
     };
-    let mut wanted: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    let mut wanted: SortedMap<_, SortedSet<_>> = SortedMap::new();
     for Item { name, record_type, what } in all {
         let code = match (what, *record_type == RecordType::ANY, find(name, *record_type).is_some()) {
             (Prerequisite::Exists, true, false) => ResponseCode::NXDomain,

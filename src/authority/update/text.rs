@@ -1,12 +1,10 @@
 //! Parses and writes the *document* in which a zone's dynamic records are stored: a master file without SOA.
 
-use std::collections::BTreeMap;
-
 use hickory_proto::op::ResponseCode;
 use mcdns_answer::master;
 use mcdns_dns::{OwnerName, RecordType, Rrset, encoded_length};
 use mcdns_engine::DynamicRecords;
-use mcdns_model::{check::Severity, endpoint::why_not_updatable};
+use mcdns_model::{check::Severity, collections::SortedMap, endpoint::why_not_updatable};
 use mcdns_sites::records::MAX_RRSET;
 
 use super::Rejection;
@@ -23,7 +21,7 @@ pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<DynamicRecords, Stor
     if let Some(finding) = findings.iter().find(|finding| finding.severity == Severity::Error) {
         return Err(damaged(finding.place.as_ref().map_or(0, |place| place.line), &finding.message));
     }
-    let mut sets = BTreeMap::new();
+    let mut sets = SortedMap::new();
     for record in read.iter() {
         let owner = OwnerName::from(record.owner);
         let record_type = record.record_type;

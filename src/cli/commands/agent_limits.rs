@@ -11,6 +11,7 @@ use mcdns_control::link::{Host, Installation, LinkOptions, Plan};
 use mcdns_model::{
     Scope,
     check::{OneLine, nearest},
+    collections::CollectBTree as _,
     report::{Entry, SiteReport},
     site::{Link, SiteRole},
 };
@@ -66,7 +67,7 @@ pub(super) async fn withdrawals(
 
 /// Converts the limits in an agent's Site object to a `Link`, against which the items of a report can be checked.
 fn limits(spec: &SiteSpec) -> Link {
-    let set = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect();
+    let set = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect_btree();
     let clusters = set(&spec.clusters);
     let namespaces = spec.namespaces.as_deref().map(set);
     Link { role: SiteRole::Agent, clusters, namespaces, ..Link::default() }
@@ -86,5 +87,5 @@ fn excluded(report: &SiteReport, link: &Link) -> BTreeSet<String> {
         (_, Scope::Member(cluster)) if !link.clusters.contains(cluster) => format!("the cluster {cluster}"),
         _ => format!("its addresses in the namespace {}", key.namespace),
     });
-    places.collect()
+    places.collect_btree()
 }

@@ -1,12 +1,14 @@
 //! `mcdns clusters`: the members, their health, and how much depends on them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use anyhow::Result;
 use mcdns_admin::drain::DrainSummary;
 use mcdns_api::KubeFedCluster;
 use mcdns_engine::{CORDON_ANNOTATION, ClusterState, Engine};
-use mcdns_model::{ClusterName, Inventory, LoadBalancerItem, Timestamp, health::Health};
+use mcdns_model::{
+    ClusterName, Inventory, LoadBalancerItem, Timestamp,
+    collections::{SortedMap, SortedSet},
+    health::Health,
+};
 use mcdns_runtime::now;
 use serde::Serialize;
 
@@ -64,7 +66,7 @@ struct Row {
 /// Prints the clusters of a directory or of a live host.
 pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output) -> Result<Outcome> {
     let (engine, live) = match live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings) {
-        Some(path) => (load::load(path, settings, output)?.engine, BTreeMap::new()),
+        Some(path) => (load::load(path, settings, output)?.engine, SortedMap::new()),
         None => live::clusters(&arguments.host, settings, output)?,
     };
     let rows = rows(&engine, &live);
@@ -80,8 +82,8 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
     Ok(Outcome::Fine)
 }
 
-fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
-    let mut usage: BTreeMap<ClusterName, (usize, BTreeSet<LoadBalancerItem>)> = BTreeMap::new();
+fn rows(engine: &Engine, live: &SortedMap<String, KubeFedCluster>) -> Vec<Row> {
+    let mut usage: SortedMap<ClusterName, (usize, SortedSet<LoadBalancerItem>)> = SortedMap::new();
     for key in engine.inspect().record_ids() {
         for entry in engine.inspect().status_of(key).into_iter().flat_map(|status| status.clusters) {
             if !entry.items.is_empty() {
@@ -91,7 +93,7 @@ fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
             }
         }
     }
-    let unused = (0, BTreeSet::new());
+    let unused = (0, SortedSet::new());
     let drains = DrainSummary::all(engine, None);
     let row = |(name, state): (&ClusterName, &ClusterState)| {
         let (records, targets) = usage.get(name).unwrap_or(&unused);

@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
 use mcdns_authority::Authority;
 use mcdns_control::sites::Servers;
-use mcdns_model::check::Finding;
+use mcdns_model::{check::Finding, collections::StableSort as _};
 use mcdns_runtime::{
     Inbox, Runtime, RuntimeHandle, Sockets, SourceId, State,
     internal::{Components, Setup, open_state, run_agent},
@@ -101,7 +101,7 @@ pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Findin
         state.source_diagnostics().filter_map(|one| state.engine().inspect().with_known_target(one.clone()));
     let all = of_sources.chain(state.diagnostics_of(SourceId::ENGINE).iter().cloned());
     let mut findings: Vec<Finding> = all.map(Finding::from).collect();
-    findings.sort();
+    findings.stable_sort();
     findings.retain(|finding| !settings.warnings.contains(finding));
     findings.dedup();
     findings

@@ -5,7 +5,7 @@
 //! resolver would return the zone's own records and not those of the parent.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     path::Path,
 };
@@ -18,9 +18,12 @@ use hickory_proto::{
 use mcdns_admin::{answer::mnemonic, internal::select_view};
 use mcdns_answer::{Entry, Snapshot};
 use mcdns_dns::{self, OwnerName, Rrset, rdata_target};
-use mcdns_model::check::{
-    Finding, FindingCode,
-    delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
+use mcdns_model::{
+    check::{
+        Finding, FindingCode,
+        delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
+    },
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
 use mcdns_sites::Sites;
 use tokio::task::JoinSet;
@@ -59,7 +62,7 @@ impl Installed {
 /// The name server addresses that the linked servers advertise.
 pub(super) fn addresses_of_other_sites(sites: &Sites) -> BTreeSet<IpAddr> {
     let headers = sites.roster.servers().filter_map(|(_, peer)| peer.header());
-    headers.flat_map(|header| &header.name_servers.addresses).copied().collect()
+    headers.flat_map(|header| &header.name_servers.addresses).copied().collect_btree()
 }
 
 /// Queries all servers and compares their responses. `local_zone` is the zone from the given files; without it, the
@@ -134,7 +137,7 @@ pub(super) async fn check(
     if zone.signed {
         findings.extend(chain_of_trust::verify(apex, &name, &anchors, &keys));
     }
-    findings.sort();
+    findings.stable_sort();
     Ok(findings)
 }
 
@@ -165,7 +168,7 @@ pub(super) fn zone_from_snapshot(apex: &OwnerName, snapshot: &Snapshot) -> Optio
 /// Reads the zone's name servers and glue from a master file, if the file is for this zone.
 pub(super) fn zone_from_file(apex: &OwnerName, path: &Path) -> Option<ZoneSays> {
     let contents = mcdns_sources::master_file::read(path, None).zone.filter(|contents| contents.apex == *apex)?;
-    let names: BTreeMap<OwnerName, Entry> = contents.names().collect();
+    let names: SortedMap<OwnerName, Entry> = contents.names().collect();
     Some(zone_from_entries(apex, |name| names.get(name).cloned()))
 }
 
@@ -188,7 +191,7 @@ fn zone_from_entries(apex: &OwnerName, entry: impl Fn(&OwnerName) -> Option<Entr
     let targets = name_servers.iter().flat_map(Rrset::data);
     let targets = targets.filter_map(|data| rdata_target(mcdns_dns::RecordType::NS, data));
     // The caller finds out from the servers whether the zone is signed.
-    ZoneSays { name_servers: targets.map(|name| (name.clone(), addresses(&name))).collect(), signed: false }
+    ZoneSays { name_servers: targets.map(|name| (name.clone(), addresses(&name))).collect_btree(), signed: false }
 }
 
 /// Queries all servers concurrently; returns the answers in the order of the servers.
@@ -205,7 +208,7 @@ where
         tasks.spawn(async move { (index, name, answer.await) });
     }
     let mut answers = tasks.join_all().await;
-    answers.sort_by_key(|(index, ..)| *index);
+    answers.stable_sort_by_key(|(index, ..)| *index);
     answers.into_iter().map(|(_, name, answer)| (name, answer)).collect()
 }
 
@@ -234,7 +237,7 @@ pub(super) async fn query_parent(server: SocketAddr, apex: Name) -> ParentSays {
     if delegated.is_empty() {
         return ParentSays::Nothing("no NS".to_owned());
     }
-    let mut name_servers: NameServers = delegated.into_iter().map(|name| (name, BTreeSet::new())).collect();
+    let mut name_servers: NameServers = delegated.into_iter().map(|name| (name, BTreeSet::new())).collect_btree();
     for record in &answer.additionals {
         let glue = owner_name(&record.name).and_then(|name| name_servers.get_mut(&name));
         if let (Some(glue), Some(address)) = (glue, dns_client::address_of(&record.data)) {
@@ -282,7 +285,7 @@ async fn name_servers(server: SocketAddr, apex: &Name) -> Option<BTreeSet<OwnerN
         RData::NS(NS(name)) => owner_name(name),
         _ => None,
     });
-    Some(targets.collect())
+    Some(targets.collect_btree())
 }
 
 /// Reads the zone's name servers and glue from the first server that answers authoritatively.
@@ -329,7 +332,7 @@ pub(super) async fn servers_of_parent(
                 RData::NS(NS(name)) => Some((owner_name(name)?, BTreeSet::new())),
                 _ => None,
             })
-            .collect();
+            .collect_btree();
         if !names.is_empty() {
             let servers = resolve_servers(Some(resolver), apex, &names, &mut Vec::new()).await?;
             if servers.is_empty() {

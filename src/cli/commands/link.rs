@@ -9,7 +9,7 @@ use mcdns_control::{
     join::MemberEndpoint,
     link::{self, Host, Installation, LinkOptions, Plan, Site, SiteObjects, Step},
 };
-use mcdns_model::check::OneLine;
+use mcdns_model::{check::OneLine, collections::StableSort as _};
 use mcdns_sites::Roster;
 use tokio::time::{Instant, sleep};
 
@@ -172,7 +172,7 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
     let mut text = String::new();
     let mut steps = plan.steps.clone();
     if as_yaml {
-        steps.sort_by_key(|(index, _)| *index);
+        steps.stable_sort_by_key(|(index, _)| *index);
     }
     for (index, step) in steps {
         let site = &sites[index].name;

@@ -24,6 +24,7 @@ use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
     check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     report::SiteReport,
     traffic::Drain,
 };
@@ -83,7 +84,7 @@ struct HostObjects {
     observations: Vec<Observation>,
     diagnostics: Vec<Diagnostic>,
     /// The KubeFedClusters as written.
-    clusters: BTreeMap<String, KubeFedCluster>,
+    clusters: SortedMap<String, KubeFedCluster>,
     /// The status conditions of each record object, formatted like `RecordCondition`.
     conditions: WrittenConditions,
     /// Deleted objects that the replicas still serve.
@@ -255,7 +256,8 @@ pub(super) fn emptied_by_cordon(
 /// Without views, it only matters that each load balancer has some address, so a placeholder is used. Views filter by
 /// address, so they need the real ones.
 fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observation>> {
-    let hosts: std::collections::BTreeSet<String> = engine.inspect().host_names().map(ToString::to_string).collect();
+    let hosts: std::collections::BTreeSet<String> =
+        engine.inspect().host_names().map(ToString::to_string).collect_btree();
     if engine.views().is_empty() || hosts.is_empty() {
         let any = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
         return Ok(hosts.iter().map(|name| observed(ObjectKey::host_addresses(name), any.clone())).collect());
@@ -276,7 +278,7 @@ pub(super) fn clusters(
     host: &Host,
     settings: &Settings,
     output: Output,
-) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
+) -> Result<(Engine, SortedMap<String, KubeFedCluster>)> {
     let read = read(host, settings, None, output)?;
     let (engine, ..) = read.engine(host, settings);
     let HostObjects { diagnostics, clusters, .. } = read;
@@ -394,12 +396,12 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
     let mut resources: Vec<_> =
         objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.resource_kind == kind)).collect();
     // Clusters come first, so that an access error names them.
-    resources.sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
+    resources.stable_sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
     let mut objects = Vec::new();
     let mut observations = Vec::new();
     let mut diagnostics = Vec::new();
     let mut installed_kinds = 0;
-    let mut stamps = BTreeMap::new();
+    let mut stamps = SortedMap::new();
     for resource in resources {
         let Some(path) = resource.listing_path(namespace) else { continue };
         let found = list(client, &path, resource, &mut diagnostics).await?;
@@ -451,7 +453,7 @@ fn read_objects(objects: &[Value]) -> Result<HostObjects> {
     let mut observations: Vec<Observation> =
         parsed.into_iter().map(|(key, object)| Observation { key, object: Some(without_origin(object)) }).collect();
     let of_kind = |kind: &'static str| objects.iter().filter(move |object| object["kind"] == kind);
-    let mut clusters = BTreeMap::new();
+    let mut clusters = SortedMap::new();
     for object in of_kind("KubeFedCluster") {
         let cluster: KubeFedCluster =
             serde_json::from_value(object.clone()).context("a KubeFedCluster cannot be read")?;

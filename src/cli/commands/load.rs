@@ -7,6 +7,7 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     Observation,
     check::{Diagnostic, Finding},
+    collections::{CollectBTree as _, StableSort as _},
 };
 use mcdns_sites::Sites;
 use mcdns_sources::{
@@ -37,7 +38,7 @@ pub(super) struct Federation {
 impl Federation {
     /// Sorts the diagnostics and removes duplicates.
     pub(super) fn new(engine: Engine, mut diagnostics: Vec<Diagnostic>, ignored: BTreeMap<String, u64>) -> Self {
-        diagnostics.sort();
+        diagnostics.stable_sort();
         diagnostics.dedup();
         let findings = diagnostics.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
         Self { engine, sites: Sites::default(), findings, diagnostics, ignored }
@@ -92,7 +93,8 @@ pub(super) fn report_unread_updates(settings: &Settings, output: Output) {
 
 /// Resolves the host names of all targets once, with the system's resolvers.
 pub(super) fn resolve_once(engine: &Engine) -> Result<Vec<Observation>> {
-    let wanted: std::collections::BTreeSet<String> = engine.inspect().host_names().map(ToString::to_string).collect();
+    let wanted: std::collections::BTreeSet<String> =
+        engine.inspect().host_names().map(ToString::to_string).collect_btree();
     if wanted.is_empty() {
         return Ok(Vec::new());
     }

@@ -1,7 +1,6 @@
 //! `mcdns lookup`: asks every server of a zone the same question and compares the answers.
 
 use std::{
-    collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
     time::{Duration, Instant},
 };
@@ -11,6 +10,7 @@ use futures::future::try_join_all;
 use hickory_proto::rr::{self, Name, RData};
 use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::{SortedMap, StableSort as _};
 use mcdns_serve::Service;
 
 use super::{Outcome, dns_client, live, single_thread_runtime};
@@ -114,7 +114,7 @@ impl Lookup {
                 });
                 answers.push((server, response, started.elapsed()));
             }
-            let mut groups: BTreeMap<_, Vec<SocketAddr>> = BTreeMap::new();
+            let mut groups: SortedMap<_, Vec<SocketAddr>> = SortedMap::new();
             for (server, response, _) in answers.iter().filter(|(_, response, _)| response.is_answer) {
                 groups.entry(response.content()).or_default().push(*server);
             }
@@ -173,7 +173,7 @@ impl Lookup {
 
     /// Samples the answers of the servers, and returns whether they all choose from the same records.
     async fn have_same_candidates(&self, servers: &[SocketAddr], record_type: RecordType) -> bool {
-        let mut counts: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        let mut counts: SortedMap<_, Vec<usize>> = SortedMap::new();
         let started = Instant::now();
         for round in 0..MAX_SAMPLES {
             // Servers may see different source addresses, so each round sends all of them the same EDNS Client Subnet,
@@ -269,7 +269,7 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
             dns_client::addresses(resolver, &server).await.into_iter().map(|address| SocketAddr::new(address, 53)),
         );
     }
-    servers.sort();
+    servers.stable_sort();
     servers.dedup();
     if servers.is_empty() {
         bail!("no server of {apex} has an address\n  help: {help}");

@@ -13,6 +13,7 @@ use mcdns_control::{
     member_events::allows_events,
     unjoin::{self, UnjoinRequest},
 };
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_sources::objects::{Rights, enabled_sources};
 
 use super::{Outcome, kube_clients, single_thread_runtime};
@@ -132,7 +133,7 @@ async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<V
 /// Returns the rights of the sources, and the credential that the flags ask for.
 fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
     let arguments = &all.command;
-    let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect();
+    let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect_btree();
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
     access.events = events;

@@ -1,11 +1,11 @@
 //! `mcdns plan`: what publishers would change, and why.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use anyhow::{Result, bail};
 use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render_plans};
-use mcdns_model::{Timestamp, check::Severity};
+use mcdns_model::{Timestamp, check::Severity, collections::SortedSet};
 use mcdns_plan::GuardOptions;
 use mcdns_publish::{EngineSource, PublishedZone, RatedLimitation, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
@@ -57,7 +57,7 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     let mut failed = Vec::new();
     let mut findings = loaded.diagnostics;
     findings.retain(|finding| finding.severity != Severity::Info);
-    let mut limitations = BTreeSet::new();
+    let mut limitations = SortedSet::new();
     single_thread_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {

@@ -6,7 +6,10 @@ use std::{collections::BTreeSet, io, path::Path};
 
 use anyhow::{Context, Error, Result, anyhow};
 use mcdns_admin::Access;
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Finding, FindingCode, Severity},
+    collections::CollectBTree as _,
+};
 use mcdns_probe::Prober;
 use mcdns_serve::{CertificateFiles, PrivilegeError, Service, find_account};
 use mcdns_sources::{
@@ -129,7 +132,7 @@ fn kubeconfigs(settings: &Settings) -> Vec<Finding> {
 
 /// Findings for settings with neither Kubernetes nor a state directory. They are warnings, because a flag may supply one.
 fn missing_storage(settings: &Settings) -> Vec<Finding> {
-    let zones: BTreeSet<_> = settings.updates.keys().chain(settings.signing.keys()).collect();
+    let zones: BTreeSet<_> = settings.updates.keys().chain(settings.signing.keys()).collect_btree();
     let zones = zones.into_iter().map(|apex| {
         let message =
             format!("{apex} has update or dnssec, but without Kubernetes there is no place for its records or keys");

@@ -2,14 +2,14 @@
 //!
 //! An *entry*, or *destination*, is one item of the setting `publish.to`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_memory::{Memory, Store};
-use mcdns_model::check::{Finding, FindingCode};
+use mcdns_model::{
+    check::{Finding, FindingCode},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Destination, Neighbour, OmittedLevels, Overlap, Publisher, PublisherViews, SettingError, delegation::parent,
@@ -57,7 +57,7 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
             Err(errors) => {
                 let mut errors: Vec<Finding> = errors.iter().map(|why| provider_finding(&one.provider, why)).collect();
                 // An invalid key is also reported as missing, so only the first finding for each field is kept.
-                let mut reported = BTreeSet::new();
+                let mut reported = SortedSet::new();
                 errors.retain(|error| reported.insert(error.field.clone()));
                 findings.extend(errors);
             }
@@ -80,7 +80,7 @@ pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
         let lacks = |level| publishers.iter().any(|name| !settings.publisher_levels(name).contains(&level));
         OmittedLevels::new(lacks("region"), lacks("availabilityZone"))
     };
-    let mut by_zone: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    let mut by_zone: SortedMap<_, Vec<&str>> = SortedMap::new();
     for one in entries.clone() {
         for zone in &one.zones {
             // A dry run never deletes the names that its `levels` omits, so it must not change what the other
@@ -134,7 +134,7 @@ fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc
     for other in &settings.publish.value.to {
         if other.provider.word == "rfc2136" && settings.publisher_view(&other.name) != Some(name) {
             let parents = settings.delegated_zones(&other.name).iter().map(|zone| parent(zone, &other.zones));
-            let apexes: BTreeSet<_> = parents.chain(other.zones.iter().cloned()).collect();
+            let apexes: BTreeSet<_> = parents.chain(other.zones.iter().cloned()).collect_btree();
             others.extend(apexes.into_iter().map(|apex| (apex, &other.provider.value)));
         }
     }

@@ -6,6 +6,7 @@ use mcdns_answer::master;
 use mcdns_control::desired::host_objects_in;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::ServedView;
+use mcdns_model::collections::StableSort as _;
 
 use super::{Outcome, live, load, report_ignored};
 use crate::{
@@ -41,7 +42,7 @@ pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings
 /// One master file for each zone, in canonical order of the apexes.
 fn zones(view: &ServedView<'_>, wanted: &[OwnerName]) -> Result<String> {
     let mut served: Vec<_> = view.snapshot().zones().collect();
-    served.sort_by(|a, b| a.apex().cmp(b.apex()));
+    served.stable_sort_by(|a, b| a.apex().cmp(b.apex()));
     for apex in wanted {
         if !served.iter().any(|zone| zone.apex() == apex) {
             let all: Vec<String> = served.iter().map(|zone| zone.apex().to_string()).collect();

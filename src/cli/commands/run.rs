@@ -10,7 +10,10 @@ use std::{
 use anyhow::{Result, ensure};
 use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
 use mcdns_engine::DeletionGuard;
-use mcdns_model::{RecordId, ResourceKind};
+use mcdns_model::{
+    RecordId, ResourceKind,
+    collections::{CollectBTree as _, StableSort as _},
+};
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
 use mcdns_runtime::{
@@ -67,7 +70,7 @@ pub(super) fn run(
             }
             let names = settings.publish.value.to.iter().map(|one| one.name.clone());
             let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership)
-                .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect());
+                .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect_btree());
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
         add_logs(&mut builder, output);
@@ -81,7 +84,7 @@ pub(super) fn run(
             }
             report_ignored(output, &ignored);
             let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
-            zones.sort();
+            zones.stable_sort();
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
             let mut facts = vec![("serving", format!("{zones}: {}", plural(count_workloads(state), "workload")))];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
@@ -103,7 +106,7 @@ pub(super) fn run(
 fn count_workloads(state: &State) -> usize {
     let inspector = state.engine().inspect();
     let named = inspector.record_ids().filter(|key| inspector.health_of(key).is_some());
-    named.map(RecordId::without_host).collect::<BTreeSet<_>>().len()
+    named.map(RecordId::without_host).collect_btree::<BTreeSet<_>>().len()
 }
 
 /// Opens all sources. Returns the leadership if there is an election, and the ignored objects by kind.

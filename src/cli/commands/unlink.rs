@@ -5,11 +5,7 @@
 //! link. Sites exchange their configuration in *reports* (SiteReports), so the last report of the leaving site provides
 //! its configuration even if the site is unreachable.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::join_all;
@@ -21,6 +17,7 @@ use mcdns_control::{
 use mcdns_model::{
     ResourceKind,
     check::suggestion,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     report::SiteReport,
     site::{
         SiteName, Statement, StatementKey,
@@ -184,7 +181,8 @@ impl UnlinkCommand<'_> {
         }
         // Reports also have the links that were ended at other servers.
         let reports = newest_reports(&self.read(&servers).await?);
-        let known: BTreeSet<_> = reached.iter().flat_map(|site| site.objects.keys()).map(String::as_str).collect();
+        let known: BTreeSet<_> =
+            reached.iter().flat_map(|site| site.objects.keys()).map(String::as_str).collect_btree();
         ensure!(
             reports.values().filter_map(|report| report.site.as_ref()).any(|header| header.unlinked.contains_key(name)),
             "there is no Site {name}; {}\n  help: if a restore has lost that Site, --force records the site as unlinked",
@@ -215,7 +213,7 @@ impl UnlinkCommand<'_> {
         &self,
         start: Host,
         known: SiteObjects,
-    ) -> Result<(Vec<ConnectedSite>, BTreeMap<String, anyhow::Error>)> {
+    ) -> Result<(Vec<ConnectedSite>, SortedMap<String, anyhow::Error>)> {
         let name = &self.arguments.site;
         let is_agent = known.get(name).is_some_and(|site| !site.is_server());
         let identity = start.identity().await?;
@@ -225,7 +223,7 @@ impl UnlinkCommand<'_> {
             None => start.site_name().await?,
         };
         let mut reached = vec![ConnectedSite { name: own, host: start, objects: known }];
-        let mut unreached = BTreeMap::new();
+        let mut unreached = SortedMap::new();
         // An agent knows no other agent, so the second round asks the servers.
         for _ in 0..2 {
             let listed = reached.iter().flat_map(|site| site.objects.clone());
@@ -272,7 +270,7 @@ impl UnlinkCommand<'_> {
     }
 
     /// Moves the configuration and the coordinator role of the leaving server to a remaining one.
-    async fn hand_over(&self, remaining: &[ConnectedSite], unreached: &BTreeMap<String, anyhow::Error>) -> Result<()> {
+    async fn hand_over(&self, remaining: &[ConnectedSite], unreached: &SortedMap<String, anyhow::Error>) -> Result<()> {
         let name = &self.arguments.site;
         let servers: Vec<_> = remaining.iter().filter(|site| site.as_server().is_some()).collect();
         if servers.is_empty() && !self.arguments.no_copy {
@@ -403,14 +401,14 @@ impl UnlinkCommand<'_> {
 }
 
 /// Returns the newest report of each server that any of the hosts has, as a replica would use it.
-fn newest_reports(states: &[Sites]) -> BTreeMap<SiteName, Arc<SiteReport>> {
+fn newest_reports(states: &[Sites]) -> SortedMap<SiteName, Arc<SiteReport>> {
     let mut reports = Vec::new();
     for Sites { roster, .. } in states {
         reports.extend(roster.servers().filter_map(|(site, peer)| Some((site.clone(), peer.report.clone()?))));
         reports.extend(roster.own_report().map(|report| (roster.name().clone(), report.clone())));
     }
-    reports.sort_by_key(|(_, report)| (report.site.as_ref().map(|header| header.epoch), report.sequence));
-    let mut newest = BTreeMap::new();
+    reports.stable_sort_by_key(|(_, report)| (report.site.as_ref().map(|header| header.epoch), report.sequence));
+    let mut newest = SortedMap::new();
     newest.extend(reports);
     newest
 }

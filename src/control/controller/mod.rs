@@ -26,6 +26,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::Diagnostic,
+    collections::SortedSet,
     health::Verdict,
     site::{StatementKey, config},
 };
@@ -118,7 +119,7 @@ struct WriteTasks {
     members: BTreeMap<ClusterName, Vec<Condition>>,
     held: BTreeSet<RecordId>,
     /// The TrafficPolicies and Drains whose spec is invalid.
-    refused: BTreeSet<TrafficObject>,
+    refused: SortedSet<TrafficObject>,
 }
 
 impl Controller {
@@ -210,7 +211,7 @@ impl Controller {
             domains: BTreeMap::new(),
             members: BTreeMap::new(),
             held: BTreeSet::new(),
-            refused: BTreeSet::new(),
+            refused: SortedSet::new(),
         });
         self.leadership = leadership.clone();
         (reports, KeptEndpoints::new(client, leadership, namespace))
@@ -415,7 +416,7 @@ impl WriteTasks {
     fn update_traffic(&mut self, commit: &Commit, state: &State, opened: bool, writes: bool) {
         let (engine, findings) = (state.engine(), &traffic::host_findings(state, self.desired.source));
         let new = commit.new_findings.iter().filter_map(|(_, finding)| TrafficObject::refused_by(finding));
-        let mut touched: BTreeSet<_> = new.collect();
+        let mut touched: SortedSet<_> = new.collect();
         if !touched.is_empty() || !self.refused.is_empty() {
             let refused = findings.iter().filter_map(TrafficObject::refused_by).collect();
             touched.extend(std::mem::replace(&mut self.refused, refused).symmetric_difference(&self.refused).cloned());

@@ -13,6 +13,7 @@ use mcdns_model::{
         Diagnostic,
         checklist::{HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict},
     },
+    collections::CollectBTree as _,
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
 use mcdns_publish::PublishedCondition;
@@ -146,7 +147,7 @@ impl DesiredState for DesiredRecords {
     fn record_ids(&self) -> Vec<RecordId> {
         let keys = self.read_state(|this, state| {
             let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
-            refused.chain(state.engine().inspect().record_ids().cloned()).collect::<BTreeSet<_>>()
+            refused.chain(state.engine().inspect().record_ids().cloned()).collect_btree::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()
     }

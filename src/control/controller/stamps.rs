@@ -4,11 +4,12 @@
 //! DNS answers never wait for a stamp. A stamp contains the hash of its spec, so a stamp that was computed for an
 //! earlier spec is ignored.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use mcdns_model::{
     ObjectKey,
     check::causes,
+    collections::SortedSet,
     site::config::{STAMP_ANNOTATION, Stamp},
     turns::in_turns,
 };
@@ -82,7 +83,7 @@ impl Writer {
 
     /// Writes the stamps of those `keys` that still need one. Returns the first error that an operator has to fix.
     async fn write_all(&self, keys: &[ObjectKey]) -> Option<String> {
-        let (mut refusal, mut forbidden) = (None, BTreeSet::new());
+        let (mut refusal, mut forbidden) = (None, SortedSet::new());
         for key in keys {
             if forbidden.contains(&(key.kind, &key.namespace)) {
                 continue;

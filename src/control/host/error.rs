@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
-use mcdns_model::check::{Reason, said as sanitize};
+use mcdns_model::{
+    check::{Reason, said as sanitize},
+    collections::StableSort as _,
+};
 use serde_json::Value;
 
 /// Longest wait accepted from `Retry-After`; longer ones are cut to this.
@@ -206,7 +209,7 @@ fn undeclared(message: &str) -> Vec<String> {
     let errors = message.lines().filter_map(|line| line.strip_suffix(": field not declared in schema"));
     let paths = errors.filter_map(|error| error.rsplit(' ').next());
     let mut fields: Vec<String> = paths.map(without_positions).collect();
-    fields.sort();
+    fields.stable_sort();
     fields.dedup();
     fields
 }

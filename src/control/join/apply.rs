@@ -1,14 +1,13 @@
 //! Carries out `mcdns join`: creates the RBAC objects in the member cluster, obtains a token, and creates the Secret
 //! and the KubeFedCluster in the host cluster.
 
-use std::collections::BTreeMap;
-
 use kube::{
     Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
 use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_engine::CORDON_ANNOTATION;
+use mcdns_model::collections::SortedMap;
 use serde_json::{Value, json};
 
 use super::{
@@ -320,7 +319,7 @@ async fn update_cluster(
     }
     // An apply leaves the fields that another manager wrote, and an old caBundle would keep the member unreachable.
     let is_stale = |field: &str| !applied.data["spec"][field].is_null() && wanted.value()["spec"][field].is_null();
-    let stale: BTreeMap<&str, Value> =
+    let stale: SortedMap<&str, Value> =
         CONNECTION_FIELDS.iter().filter(|field| is_stale(field)).map(|field| (*field, Value::Null)).collect();
     if stale.is_empty() {
         return Ok(());
@@ -337,7 +336,7 @@ async fn remove_stale_keys(
 ) -> Result<(), ControlError> {
     let is_stale = |key: &&str| !applied.data["data"][*key].is_null() && wanted.value()["stringData"][*key].is_null();
     let keys = [CA_CERT_KEY, "token", TOKEN_USER_KEY].into_iter().chain(EKS_KEYS);
-    let stale: BTreeMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
+    let stale: SortedMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
     if stale.is_empty() {
         return Ok(());
     }

@@ -9,7 +9,7 @@ use kube::{
     api::{DynamicObject, ListParams},
 };
 use mcdns_config::{Settings, TokenFile};
-use mcdns_model::discovery::DiscoveryOptions;
+use mcdns_model::{collections::CollectBTree as _, discovery::DiscoveryOptions};
 
 use super::{ControlError, JoinRequest, Place, access::SOURCES_ANNOTATION, objects::namespaced};
 use crate::cordon;
@@ -68,7 +68,7 @@ pub async fn settings_maps(host: &Client, system_namespace: &str) -> Result<Vec<
     let bindings = list(&bindings, "RoleBindings").await?;
     let subjects = bindings.iter().filter_map(|binding| binding.data["subjects"].as_array()).flatten();
     let namespaces: BTreeSet<&str> =
-        subjects.filter_map(|subject| subject["namespace"].as_str()).chain([system_namespace]).collect();
+        subjects.filter_map(|subject| subject["namespace"].as_str()).chain([system_namespace]).collect_btree();
     let mut all = Vec::new();
     for namespace in namespaces {
         all.extend(list(&namespaced(host, "v1", "ConfigMap", namespace), "ConfigMaps").await?);

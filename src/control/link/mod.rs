@@ -22,12 +22,11 @@ mod tests;
 mod tokens;
 mod unlink;
 
-use std::collections::BTreeMap;
-
 use mcdns_api::{
     Metadata,
     site::{FIRST_SERVER_ANNOTATION, Role, SiteSpec, SiteStatus},
 };
+use mcdns_model::collections::SortedMap;
 use serde::Deserialize;
 use thiserror::Error;
 
@@ -44,7 +43,7 @@ const IDENTITY_ANNOTATION: &str = "mcdns.io/host";
 const CONTEXT_ANNOTATION: &str = "mcdns.io/context";
 
 /// The Sites in one host, by name.
-pub type SiteObjects = BTreeMap<String, Site>;
+pub type SiteObjects = SortedMap<String, Site>;
 
 /// A Site object.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]

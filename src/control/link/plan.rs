@@ -5,6 +5,7 @@
 //! is the coordinator.
 
 use mcdns_api::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
+use mcdns_model::collections::StableSort as _;
 
 use super::{
     CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects, has_unlinked,
@@ -132,7 +133,7 @@ pub fn plan(system: &str, all: &[Installation], options: &LinkOptions, now: u64)
             }
         }
     }
-    own.sort_by_key(|(term, index, _)| (*term, *index));
+    own.stable_sort_by_key(|(term, index, _)| (*term, *index));
     steps.extend(own.into_iter().map(|(_, index, object)| (index, Step::Apply(object))));
     let is_skipped = |name: &&String| {
         all.iter().all(|site| site.name != **name) && servers().any(|(_, server)| !server.sites.contains_key(*name))
@@ -234,7 +235,7 @@ fn wanted_sites(
     // A new server waits for the sites with lower epochs. Assign the first server's epoch first, so that all others
     // wait for it.
     let mut ordered: Vec<_> = all.iter().collect();
-    ordered.sort_by_key(|site| (!site.is_server(), !is_first(site)));
+    ordered.stable_sort_by_key(|site| (!site.is_server(), !is_first(site)));
     for installation in ordered {
         let name = &installation.name;
         let site = sites.entry(name.clone()).or_default();

@@ -1,6 +1,6 @@
 //! Lists and writes the SiteReport objects that make up one site's report, in one namespace of one API server.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use futures::future::try_join_all;
 use kube::{
@@ -8,6 +8,7 @@ use kube::{
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
 };
 use mcdns_api::report::{API_VERSION, KIND, PLURAL, SiteReportSpec};
+use mcdns_model::collections::SortedMap;
 use mcdns_report::{Objects, TooLarge, is_report_object};
 use serde_json::json;
 use thiserror::Error;
@@ -48,7 +49,7 @@ pub(crate) struct Store {
     /// Timeout of one request.
     limit: Duration,
     /// The resource version of each object. Updates are conditional on it, so a former leader overwrites nothing.
-    versions: BTreeMap<String, Option<String>>,
+    versions: SortedMap<String, Option<String>>,
 }
 
 impl Store {
@@ -60,7 +61,7 @@ impl Store {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             limit,
-            versions: BTreeMap::new(),
+            versions: SortedMap::new(),
         }
     }
 
@@ -81,7 +82,7 @@ impl Store {
         let list = timeout(self.limit, self.api.list_metadata(&ListParams::default())).await;
         let items = list.map_err(|_| WriteError::Timeout)?.map_err(WriteError::List)?.items.into_iter();
         let found = items.filter_map(|item| Some((item.metadata.name?, item.metadata.resource_version)));
-        let found: BTreeMap<_, _> = found.filter(|(name, _)| is_report_object(&self.name, name)).collect();
+        let found: SortedMap<_, _> = found.filter(|(name, _)| is_report_object(&self.name, name)).collect();
         if found == self.versions { Ok(()) } else { Err(WriteError::Changed) }
     }
 

@@ -12,6 +12,7 @@ use kube::Client;
 use mcdns_api::site::{Role, SiteSpec, SiteStatus};
 use mcdns_model::{
     check::{Cause, Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap},
     site::SiteName,
 };
 use mcdns_publish::Leadership;
@@ -42,23 +43,23 @@ pub struct SiteObjects {
     /// The name of this site.
     pub own: SiteName,
     /// All valid Sites.
-    pub sites: BTreeMap<SiteName, (SiteSpec, SiteStatus)>,
+    pub sites: SortedMap<SiteName, (SiteSpec, SiteStatus)>,
     /// The clients of the other servers.
-    pub clients: BTreeMap<SiteName, Client>,
+    pub clients: SortedMap<SiteName, Client>,
 }
 
 /// Identifies a delivery, which restarts if any part changes: the server's name, this site's `spec.epoch` (which grows
 /// if it is unlinked and linked again), the namespace to write to, and the Secret with the token (`None` for this
 /// site's own host).
 type Destination = (SiteName, u64, String, Option<String>);
-type Deliveries = BTreeMap<Destination, (Arc<Delivery>, JoinSet<()>)>;
+type Deliveries = SortedMap<Destination, (Arc<Delivery>, JoinSet<()>)>;
 
 impl SiteObjects {
     /// Returns the other servers; none unless this site is linked.
     pub fn servers(&self) -> BTreeMap<SiteName, Server> {
         let Some((own, _)) = self.sites.get(&self.own) else { return BTreeMap::new() };
         let server = |client: &Client| Server { client: client.clone(), namespace: own.namespace.clone() };
-        self.clients.iter().map(|(name, client)| (name.clone(), server(client))).collect()
+        self.clients.iter().map(|(name, client)| (name.clone(), server(client))).collect_btree()
     }
 }
 
@@ -77,7 +78,7 @@ pub async fn keep_linked(
     loop {
         let current = objects.borrow_and_update().clone();
         deliveries = reconcile(deliveries, &current, &context);
-        let by_name: BTreeMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
+        let by_name: SortedMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
         let warning = |message: String| {
             Diagnostic::new(Reason::SiteUnreachable, message)
                 .with_severity(Severity::Warning)

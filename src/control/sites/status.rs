@@ -1,13 +1,16 @@
 //! Writes the status of each Site object in the host cluster: whether that linked site's report arrives here (`Ready`),
 //! and whether this site's report arrives there (`Delivered`).
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use mcdns_api::{
     Condition,
     site::{PLURAL, Role},
 };
-use mcdns_model::site::{Contact, SiteName};
+use mcdns_model::{
+    collections::SortedMap,
+    site::{Contact, SiteName},
+};
 use mcdns_runtime::error_chain;
 use mcdns_sites::Peer;
 use serde_json::json;
@@ -32,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub(super) async fn write(
     context: Context,
     objects: Arc<SiteObjects>,
-    deliveries: BTreeMap<SiteName, Arc<Delivery>>,
+    deliveries: SortedMap<SiteName, Arc<Delivery>>,
 ) -> Option<String> {
     let (own, _) = objects.sites.get(&objects.own).filter(|_| context.leadership.holds())?;
     let peers = context.runtime.view(|state| state.sites().roster.peers().clone()).await?;

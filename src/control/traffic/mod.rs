@@ -8,13 +8,14 @@
 mod spec;
 pub(crate) mod wire;
 
-use std::{borrow::Cow, collections::BTreeSet, fmt, sync::Arc};
+use std::{borrow::Cow, fmt, sync::Arc};
 
 use mcdns_api::{Condition, internal::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     check::Diagnostic,
+    collections::SortedSet,
     traffic::{DrainStatus, PolicyStatus},
 };
 use mcdns_runtime::{SourceId, State};
@@ -311,7 +312,7 @@ pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnos
 
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the [`host_findings`].
 pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
-    let mut objects: BTreeSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
+    let mut objects: SortedSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));
     objects.extend(engine.traffic().drain_names().map(|name| TrafficObject::drain(engine, name)));
     objects.into_iter().map(|object| object.with_urgency(engine)).collect()

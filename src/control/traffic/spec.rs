@@ -9,6 +9,7 @@ use mcdns_api::{
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
+    collections::CollectBTree as _,
     traffic::{
         Affinity, CheckPolicy, ClientRule, ExternalTarget, Failback, FailoverPolicy, Policy, Protocol, ReadinessPolicy,
         Tier, Weights, WhenNone,
@@ -50,7 +51,7 @@ pub(super) fn policy_spec(policy: &Policy) -> Value {
             Weights::ReadyEndpoints =>
                 api::Weights { from: Some("ReadyEndpoints".to_owned()), ..api::Weights::default() },
             Weights::Static(weights) => api::Weights {
-                clusters: weights.iter().map(|(name, weight)| (name.to_string(), i64::from(*weight))).collect(),
+                clusters: weights.iter().map(|(name, weight)| (name.to_string(), i64::from(*weight))).collect_btree(),
                 from: None,
             },
         }),

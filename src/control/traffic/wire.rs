@@ -9,6 +9,7 @@ use mcdns_api::{
 use mcdns_config::parse::{duration, show_duration};
 use mcdns_model::{
     Timestamp,
+    collections::CollectBTree as _,
     traffic::{
         AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool, TierState, failback::PinStatus,
     },
@@ -93,7 +94,7 @@ pub(crate) fn pools(pools: &[ReportedPool]) -> Value {
             cluster: cluster.to_string(),
             load_balancer: LoadBalancerStatus { ingress: ingress.collect() },
             ready_endpoints: ready_endpoints.total.map(i64::from),
-            ready_endpoints_by_host: by_host.collect(),
+            ready_endpoints_by_host: by_host.collect_btree(),
         }
     });
     json!(pools.collect::<Vec<_>>())

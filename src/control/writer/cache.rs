@@ -20,11 +20,12 @@
 //! The response must not overwrite that event, which is never repeated.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     time::Duration,
 };
 
 use mcdns_api::{Kept, Standing, StandingChange, StandingKey, StandingKind};
+use mcdns_model::collections::SortedSet;
 use smol_str::SmolStr;
 use tokio::time::Instant;
 
@@ -44,7 +45,7 @@ pub(super) struct ObjectCache {
     /// Boxed, because a map has up to twice as many slots as entries.
     entries: HashMap<StandingKey, Box<CachedObject>>,
     complete: HashSet<StandingKind>,
-    stopped: BTreeSet<StandingKey>,
+    stopped: SortedSet<StandingKey>,
     /// Objects with a request in flight, and whether the watch has reported them since it was sent.
     in_flight: HashMap<StandingKey, bool>,
 }
@@ -291,7 +292,7 @@ impl ObjectCache {
     }
 
     /// Objects left alone because another client keeps changing them.
-    pub(super) fn stopped(&self) -> &BTreeSet<StandingKey> {
+    pub(super) fn stopped(&self) -> &SortedSet<StandingKey> {
         &self.stopped
     }
 

@@ -19,13 +19,16 @@
 //! write.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::HashMap,
     hash::{BuildHasher, Hash, RandomState},
     time::Duration,
 };
 
 use mcdns_backoff::Backoff;
-use mcdns_model::turns::{Lane, Slots, Turns};
+use mcdns_model::{
+    collections::{SortedMap, SortedSet},
+    turns::{Lane, Slots, Turns},
+};
 use tokio::time::Instant;
 
 /// Delays between retries of one key, before jitter.
@@ -107,7 +110,7 @@ pub(super) struct Queue<K> {
     lane_of: fn(&K) -> Lane,
     /// Counts the keys in flight.
     workers: Slots,
-    later: BTreeSet<(Instant, u64, K)>,
+    later: SortedSet<(Instant, u64, K)>,
     numbers: u64,
     /// The priority of the key that was taken last. Keys above `Answers` alternate with the rest, so as not to starve
     /// them.
@@ -131,7 +134,7 @@ struct Ready<K> {
     failed: ByPriority<K>,
 }
 
-type ByPriority<K> = BTreeMap<Priority, Turns<K>>;
+type ByPriority<K> = SortedMap<Priority, Turns<K>>;
 
 impl<K> Ready<K> {
     fn of(&mut self, item: &Item) -> &mut Turns<K> {
@@ -154,10 +157,10 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     pub(super) fn new(workers: usize, max_retries: usize, writes_per_second: u32, lane_of: fn(&K) -> Lane) -> Self {
         Self {
             items: HashMap::new(),
-            ready: Ready { new: BTreeMap::new(), failed: BTreeMap::new() },
+            ready: Ready { new: SortedMap::new(), failed: SortedMap::new() },
             lane_of,
             workers: Slots::new(workers),
-            later: BTreeSet::new(),
+            later: SortedSet::new(),
             numbers: 0,
             last: Priority::RecordStatus,
             next_status: Instant::now(),

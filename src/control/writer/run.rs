@@ -4,7 +4,7 @@
 //! Each job reconciles objects in the host cluster. A *term* is one uninterrupted period as the leader. A `StandingKey`
 //! identifies an object in the writer's cache.
 
-use std::{collections::BTreeSet, fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures::{
     FutureExt, StreamExt,
@@ -14,7 +14,7 @@ use futures::{
 use kube::Client;
 use mcdns_api::{StandingChange, StandingKey, StandingKind};
 use mcdns_backoff::Backoff;
-use mcdns_model::{ClusterName, NamespacedName, RecordId, WorkloadRef, turns::Lane};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, WorkloadRef, collections::SortedSet, turns::Lane};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
 
@@ -248,13 +248,13 @@ impl WriterLoop {
         }
         let mut state = self.shared.state();
         state.traffic.clear();
-        let cached: BTreeSet<Task> =
+        let cached: SortedSet<Task> =
             state.cache.keys().filter_map(|key| Task::of_object(key, &self.shared.options)).collect();
         let records = records.into_iter().map(Task::of_record).chain(cached);
         // Unused API groups are cleaned up last, because the DNSEndpoints in the configured groups must exist first.
         let unused = unused_groups::kinds(&self.shared.options.endpoint_groups).map(Task::UnusedGroup);
         let clusters = state.clusters.keys().cloned().map(Task::Cluster);
-        let zones: BTreeSet<&NamespacedName> = state.zones.keys().chain(state.domains.keys()).collect();
+        let zones: SortedSet<&NamespacedName> = state.zones.keys().chain(state.domains.keys()).collect();
         let zones = zones.into_iter().cloned().map(Task::Domain);
         // Clusters and Domains come first: there are few, and other replicas use them.
         let urgent: Vec<Task> = clusters.chain(zones).collect();

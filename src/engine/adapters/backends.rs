@@ -4,10 +4,9 @@
 //! A route has an ordered list of rules, and each rule forwards some hosts to backend Services. `RuleTable` indexes the
 //! rules by host, so the cost grows with the sum of the hosts and the rules, not with their product.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     NamespacedName,
+    collections::SortedMap,
     discovery::{HostMatch, RouteBackends},
     export::EndpointCount,
 };
@@ -21,7 +20,7 @@ const MAX_LISTED: usize = 32;
 /// The counted backends of some rules.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Backends {
-    pub(super) services: BTreeMap<NamespacedName, EndpointCount>,
+    pub(super) services: SortedMap<NamespacedName, EndpointCount>,
     /// The endpoints of the Services that did not fit into `services`; `None` if no Service needs to be ready.
     unlisted: Option<EndpointCount>,
     /// Whether the rules can serve requests without a counted endpoint, as with an `ExternalName` Service.
@@ -71,8 +70,8 @@ impl Backends {
 /// The backends of an ordered list of rules, by the hosts that the rules match.
 #[derive(Default)]
 pub(super) struct RuleTable {
-    exact: BTreeMap<String, Matched>,
-    prefixes: BTreeMap<String, Matched>,
+    exact: SortedMap<String, Matched>,
+    prefixes: SortedMap<String, Matched>,
     /// The backends of the rules that match any host.
     common: Backends,
     all: Backends,

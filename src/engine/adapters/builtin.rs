@@ -8,11 +8,12 @@
 mod annotated;
 mod nodes;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::{CollectBTree as _, SortedMap},
     discovery::{
         HOSTNAME_FIELD, HostBackends, Ingress, IngressFact, PUBLISH_LABEL, ServiceObject, ServiceType, SourceKind,
     },
@@ -64,7 +65,8 @@ pub(super) fn export_levels(
 /// Exports the hosts in `mcdns.io/hostname` with the addresses of the three-level names. A host that the annotations of
 /// external-dns have already exported is skipped.
 fn export_hostnames(view: &mut View<'_>, hosts: &[String], levels: &Export) {
-    let annotated: BTreeSet<_> = view.output.exports.iter().filter_map(|(record, _)| record.host().cloned()).collect();
+    let annotated: BTreeSet<_> =
+        view.output.exports.iter().filter_map(|(record, _)| record.host().cloned()).collect_btree();
     let workload = view.workload(WorkloadKind::Service);
     for host in hosts.iter().filter(|host| !annotated.contains(host.as_str())) {
         view.export_host(&workload, host, Export { field: HOSTNAME_FIELD, ..levels.clone() });
@@ -103,7 +105,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     let export =
         |source, addresses| Export { field: "spec.rules[].host", ..Export::new(source, cluster.clone(), addresses) };
     // If both sources give the same host, the export of the source `annotations` replaces that of `labels`.
-    let mut exports = BTreeMap::new();
+    let mut exports = SortedMap::new();
     if is_labelled {
         exports.extend(hosts.iter().map(|host| (host.clone(), export(SourceKind::Labels, load_balancer.clone()))));
     }
@@ -130,7 +132,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
         view.report(finding.field("spec.rules[].host").help("give a rule a host, such as www.example.com"));
     }
     let workload = view.workload(WorkloadKind::Ingress);
-    let mut counted = BTreeMap::new();
+    let mut counted = SortedMap::new();
     let template = Forwarding { load_balancers: load_balancer.iter().cloned().collect(), ..Forwarding::default() };
     for (host, mut export) in exports {
         let mut forwarding = template.clone();

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::CollectBTree as _,
     discovery::{FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind, targets},
     export::{ClientPolicy, Export},
     traffic::{FailoverPolicy, Policy, Tier, Weights},
@@ -95,7 +96,7 @@ fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing,
         }
     }
     weights.insert(local.clone(), DEFAULT_WEIGHT);
-    let mut pools = Some(weights.keys().cloned().collect());
+    let mut pools = Some(weights.keys().cloned().collect_btree());
     let mut policy = Policy::default();
     match balancing {
         FlomeshBalancing::Locality => {}

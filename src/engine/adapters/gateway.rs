@@ -6,11 +6,10 @@
 mod history;
 mod parents;
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Listener, Parent, Route, SourceKind},
     export::Export,
 };
@@ -47,9 +46,9 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
     let (Some(cluster), Some(kind)) = (view.member(), WorkloadKind::parse(view.key.kind.as_str())) else { return };
     let (uses_spec, annotated) = view.host_sources(annotations, "gateway-hostname-source");
     // How each host is served, and the ports of its listeners.
-    let mut hosts: BTreeMap<String, (Served<'_>, Vec<u32>)> = BTreeMap::new();
+    let mut hosts: SortedMap<String, (Served<'_>, Vec<u32>)> = SortedMap::new();
     // The hosts of the route, each with whether a listener serves it.
-    let mut requested: BTreeMap<&str, bool> = BTreeMap::new();
+    let mut requested: SortedMap<&str, bool> = SortedMap::new();
     let mut is_attached = false;
     for (parent, rules, removed) in route.attachments() {
         if removed.is_some_and(|since| !view.is_in_grace(since)) {

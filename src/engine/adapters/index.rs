@@ -12,14 +12,12 @@ mod remote;
 mod reported;
 mod usage;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, ResourceKind, Timestamp,
     check::Diagnostic,
+    collections::{SortedMap, SortedSet},
     discovery::DiscoveryOptions,
     export::RecentLists,
     report::{Entry, ListId, SiteReport},
@@ -32,7 +30,6 @@ use super::{
 };
 use crate::{
     options::Options,
-    small::{SmallSet, repack},
     store::{Discovered, Exported, Model, RemoteEntry},
 };
 
@@ -44,22 +41,22 @@ pub(crate) struct Discovery {
     /// The result of [`Discovery::choose_domain`].
     domain: Arc<str>,
     /// The last result for each object whose adapter has produced or read anything.
-    derived: BTreeMap<ObjectKey, Derived>,
-    readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
+    derived: SortedMap<ObjectKey, Derived>,
+    readers: SortedMap<Dependency, SortedSet<ObjectKey>>,
     children: Children,
     references: References,
-    deadlines: BTreeSet<(Timestamp, ObjectKey)>,
+    deadlines: SortedSet<(Timestamp, ObjectKey)>,
     /// The objects whose adapters must run again, each with the object whose change made that necessary.
-    stale: BTreeMap<ObjectKey, ObjectKey>,
+    stale: SortedMap<ObjectKey, ObjectKey>,
     /// This site's latest report.
     report: Arc<SiteReport>,
     /// The report's entries that stand in for objects, for the kinds and clusters that this server takes from the
     /// report.
-    substitutes: BTreeMap<ObjectKey, Arc<Entry>>,
+    substitutes: SortedMap<ObjectKey, Arc<Entry>>,
     /// The entries of other sites, the preferred one first.
-    remote: BTreeMap<ObjectKey, Vec<RemoteEntry>>,
+    remote: SortedMap<ObjectKey, Vec<RemoteEntry>>,
     /// This site's own entries for the objects whose exports are merged with, or displaced by, those of other sites.
-    unmerged: BTreeMap<ObjectKey, Arc<Entry>>,
+    unmerged: SortedMap<ObjectKey, Arc<Entry>>,
     /// The members, Services and Ingresses whose reported entries must be stored in the model again.
     stale_backends: BTreeSet<ObjectKey>,
     /// A message that describes what other sites have changed since the last update.
@@ -81,19 +78,6 @@ struct Derived {
 impl Discovery {
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.deadlines.first().map(|(at, _)| *at)
-    }
-
-    /// Estimates the number of entries in the large indices, in constant time.
-    pub(crate) fn index_size(&self) -> usize {
-        self.derived.len() + self.children.len()
-    }
-
-    /// Frees the spare room in the large indices.
-    pub(crate) fn repack(&mut self) {
-        repack(&mut self.derived);
-        repack(&mut self.readers);
-        repack(&mut self.children);
-        self.references.repack();
     }
 
     /// The findings of all adapters.
@@ -175,11 +159,11 @@ impl Discovery {
         model: &mut Model,
         options: &Options,
         now: Option<Timestamp>,
-    ) -> BTreeMap<RecordId, ObjectKey> {
+    ) -> SortedMap<RecordId, ObjectKey> {
         self.choose_domain(model, &options.system_namespace);
         let due = self.deadlines.iter().take_while(|(at, _)| now.is_none_or(|now| *at <= now));
         self.stale.extend(due.map(|(_, key)| (key.clone(), key.clone())));
-        let mut changed = BTreeMap::new();
+        let mut changed = SortedMap::new();
         for (key, cause) in std::mem::take(&mut self.stale) {
             let found = if model.reported.lists.contains(&ListId::of(&key)) {
                 self.substitute(&key)
@@ -288,7 +272,7 @@ impl Discovery {
 }
 
 /// Removes a value from a map of sets, and the set with its last value.
-fn remove<K: Ord, V: Ord>(map: &mut BTreeMap<K, SmallSet<V>>, key: &K, value: &V) {
+fn remove<K: Ord, V: Ord>(map: &mut SortedMap<K, SortedSet<V>>, key: &K, value: &V) {
     if map.get_mut(key).is_some_and(|values| values.remove(value) && values.is_empty()) {
         map.remove(key);
     }

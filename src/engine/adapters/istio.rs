@@ -5,11 +5,12 @@
 
 mod parent;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     NamespacedName, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::{IstioRule, RouterFact, RouterObject, SourceKind, VirtualService},
 };
 
@@ -60,7 +61,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
                 serving.retain(|(_, backends)| !backends.is_down());
             }
             let mut served = Served::default();
-            let mut working = BTreeSet::new();
+            let mut working = SortedSet::new();
             for (parent, backends) in serving {
                 served.backends.add(&backends);
                 working.extend(parent.add_to(&mut served, &host));
@@ -88,11 +89,11 @@ fn narrow_wildcards(wanted: BTreeSet<String>, parents: &[Parent<'_>]) -> BTreeSe
         let below: Vec<_> = suffix.into_iter().flat_map(below).map(str::to_owned).collect();
         if below.is_empty() { vec![host] } else { below }
     };
-    wanted.into_iter().flat_map(narrow).collect()
+    wanted.into_iter().flat_map(narrow).collect_btree()
 }
 
 fn count<'r>(view: &mut View<'_>, rules: &'r [IstioRule]) -> Vec<(&'r IstioRule, Backends)> {
-    let mut delegates = BTreeMap::new();
+    let mut delegates = SortedMap::new();
     let count = |rule: &'r IstioRule| {
         let mut backends = view.count(&rule.backends);
         for name in &rule.delegates {

@@ -12,21 +12,19 @@
 //! KubeFed relates these objects by namespace and name, and the model stores them together. One lookup therefore gives
 //! an export, which is derived on demand and takes no memory.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordKind, Resource, ResourceKind, Scope,
-    discovery::SourceKind, export::Export, report::Backend, steering::Terms,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    discovery::SourceKind,
+    export::Export,
+    report::Backend,
+    steering::Terms,
 };
 
 use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement};
-use crate::{
-    small::SmallMap,
-    store::{IngressFacts, Model, ServiceFacts, ServiceShard},
-};
+use crate::store::{IngressFacts, Model, ServiceFacts, ServiceShard};
 
 const RULES: ClaimRules = ClaimRules {
     yields: false,
@@ -47,13 +45,13 @@ pub(super) struct Objects<'a> {
     members: Members<'a>,
     /// What sites have reported about the members that this server does not read itself. It replaces their part of
     /// `members`.
-    backends: &'a BTreeMap<ClusterName, Arc<Backend>>,
+    backends: &'a SortedMap<ClusterName, Arc<Backend>>,
 }
 
 #[derive(Clone, Copy)]
 enum Members<'a> {
-    Services(&'a SmallMap<ClusterName, ServiceShard>),
-    Ingresses(&'a SmallMap<ClusterName, Arc<Object>>),
+    Services(&'a SortedMap<ClusterName, ServiceShard>),
+    Ingresses(&'a SortedMap<ClusterName, Arc<Object>>),
 }
 
 impl<'a> Objects<'a> {
@@ -176,7 +174,7 @@ impl<'a> Objects<'a> {
             let matched = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule));
             // Any backend may serve a host that no rule matches.
             let names = matched.map_or_else(|| rules.values().collect(), |one| vec![one]).into_iter().flatten();
-            let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect();
+            let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect_btree();
             let ready = behind.iter().filter_map(endpoints).map(|count| count.ready).reduce(usize::saturating_add);
             services.extend(behind);
             Some((host, ready?))
@@ -222,7 +220,7 @@ impl<'a> Objects<'a> {
     }
 
     /// The members that have any of the objects.
-    pub(super) fn clusters(self) -> BTreeSet<&'a ClusterName> {
+    pub(super) fn clusters(self) -> SortedSet<&'a ClusterName> {
         match self.members {
             Members::Services(shards) => shards.keys().chain(self.backends.keys()).collect(),
             Members::Ingresses(ingresses) => ingresses.keys().chain(self.backends.keys()).collect(),

@@ -3,11 +3,10 @@
 //! A Nacos service is treated like a Kubernetes Service. Its namespace is the `targetNamespace` that the settings give
 //! its group, and its name is the Nacos name converted to a DNS label.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind, WorkloadRef,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     discovery::{NacosFact, NacosInstance, SourceKind},
     export::{EndpointCount, Export, Outside},
 };
@@ -38,7 +37,7 @@ pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
     let mut weights = service.instances.iter().map(|instance| instance.weight).filter(|weight| *weight > 0);
     let is_weighted = weights.next().is_some_and(|first| weights.any(|weight| weight != first));
     // One pool for each member, and one for each address outside the members.
-    let mut pools: BTreeMap<(ClusterName, bool), Vec<&NacosInstance>> = BTreeMap::new();
+    let mut pools: SortedMap<(ClusterName, bool), Vec<&NacosInstance>> = SortedMap::new();
     for instance in &service.instances {
         let member = instance.cluster.as_ref().filter(|cluster| view.cluster(cluster).is_some());
         let pool = member.map_or_else(|| (instance.address.to_string().into(), true), |member| (member.clone(), false));

@@ -7,13 +7,11 @@
 //! Services can share an address, as all load balancers of k3s do. So a Service counts as the proxy only if it also has
 //! one of the route's ports.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope,
+    collections::{SortedMap, SortedSet},
     discovery::WEB_PORTS,
     export::{Export, Hop, HopState, Path},
     shared::Shared,
@@ -25,7 +23,7 @@ use super::{references::Reference, view::View};
 #[derive(Default)]
 pub(super) struct KnownProxies {
     /// The results of [`View::proxy_at`], by its arguments.
-    by_address: BTreeMap<(Arc<str>, bool, Vec<u32>), Path>,
+    by_address: SortedMap<(Arc<str>, bool, Vec<u32>), Path>,
     /// The last result of [`View::find_proxies`]. Most host names of an object have the same one.
     last: Option<(ProxyQuery, Path)>,
 }
@@ -34,7 +32,7 @@ pub(super) struct KnownProxies {
 #[derive(PartialEq)]
 struct ProxyQuery {
     addresses: Shared<Vec<LoadBalancerItem>>,
-    load_balancers: Shared<BTreeSet<LoadBalancerItem>>,
+    load_balancers: Shared<SortedSet<LoadBalancerItem>>,
     gateways: BTreeSet<NamespacedName>,
     ports: Vec<u32>,
 }

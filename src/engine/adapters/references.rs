@@ -4,10 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, ObjectKey, Resource, Scope,
+    collections::{SortedMap, SortedSet},
     discovery::{GATEWAY_LABELS, RouterFact},
 };
-
-use crate::small::{SmallSet, repack};
 
 /// What an object can be found by, within its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,13 +23,9 @@ pub(super) enum Reference {
 
 /// The objects that have each reference.
 #[derive(Debug, Default)]
-pub(super) struct References(BTreeMap<(Scope, Reference), SmallSet<NamespacedName>>);
+pub(super) struct References(SortedMap<(Scope, Reference), SortedSet<NamespacedName>>);
 
 impl References {
-    pub(super) fn repack(&mut self) {
-        repack(&mut self.0);
-    }
-
     /// Updates the index from the previous and the new version of an object. Returns its former and its new references.
     pub(super) fn update(&mut self, key: &ObjectKey, versions: [Option<&Resource>; 2]) -> Vec<(Scope, Reference)> {
         let scoped = |reference| (key.scope.clone(), reference);
@@ -48,7 +43,7 @@ impl References {
         [former, new].concat()
     }
 
-    pub(super) fn get(&self, scope: &Scope, reference: &Reference) -> Option<&SmallSet<NamespacedName>> {
+    pub(super) fn get(&self, scope: &Scope, reference: &Reference) -> Option<&SortedSet<NamespacedName>> {
         self.0.get(&(scope.clone(), reference.clone()))
     }
 }

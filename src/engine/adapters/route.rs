@@ -3,11 +3,10 @@
 //! A route of the Gateway API, Istio, OpenShift or Traefik gets one *export* for each host name (*host*): its addresses
 //! and its count of ready endpoints in its cluster.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     ClusterName, LoadBalancerItem, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedSet,
     discovery::{RouterObject, SourceKind},
     export::{Export, Forwarding},
 };
@@ -17,7 +16,7 @@ use super::{annotations::with_targets, backends::Backends, view::View};
 /// How a route serves one host.
 #[derive(Clone, Default)]
 pub(super) struct Served<'a> {
-    pub(super) addresses: BTreeSet<LoadBalancerItem>,
+    pub(super) addresses: SortedSet<LoadBalancerItem>,
     pub(super) target_annotation: Option<&'a str>,
     pub(super) forwarding: Forwarding,
     pub(super) backends: Backends,

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use mcdns_model::{
     NamespacedName, ResourceKind,
     check::{Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedSet},
     discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, SourceKind, TraefikRule},
 };
 
@@ -39,7 +40,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     };
     // One Traefik instance serves the routes of all namespaces, and only the target identifies that instance.
     let names = targets.iter().filter_map(|target| target.ip.as_ref().or(target.hostname.as_ref()));
-    let proxies: BTreeSet<_> = names.map(|name| NamespacedName::new("", &format!("traefik:{name}"))).collect();
+    let proxies: BTreeSet<_> = names.map(|name| NamespacedName::new("", &format!("traefik:{name}"))).collect_btree();
     let mut table = RuleTable::default();
     let children = children(view);
     for rule in rules {
@@ -52,7 +53,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     }
     // Only a rule without `services` passes requests to the children.
     let (passing, other): (Vec<_>, Vec<_>) = rules.iter().partition(|rule| rule.backends == RouteBackends::default());
-    let [passed, kept] = [&passing, &other].map(|all| all.iter().flat_map(|one| &one.hosts).collect::<BTreeSet<_>>());
+    let [passed, kept] = [&passing, &other].map(|all| all.iter().flat_map(|one| &one.hosts).collect::<SortedSet<_>>());
     let served = hosts.into_iter().map(|host| {
         let mut served = Served { backends: table.of(&host), ..Served::default() };
         served.forwarding.gateways.clone_from(&proxies);

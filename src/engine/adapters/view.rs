@@ -10,6 +10,7 @@ use mcdns_model::{
     ClusterFact, ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadKind, WorkloadRef,
     check::Diagnostic,
+    collections::{SortedMap, SortedSet},
     discovery::{DiscoveryOptions, IstioService, RouterFact, RouterObject, normal_host},
     export::{ClientPolicy, Export, RecentLists},
 };
@@ -18,7 +19,7 @@ use super::{
     Import,
     references::{Reference, References, labels},
 };
-use crate::{options::Options, small::SmallSet, store::Model};
+use crate::{options::Options, store::Model};
 
 /// Something that an adapter has read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +35,7 @@ pub(super) enum Dependency {
 }
 
 /// The names of the objects in each [`Dependency::Children`] group, such as the EndpointSlices of one Service.
-pub(super) type Children = BTreeMap<Dependency, SmallSet<Arc<str>>>;
+pub(super) type Children = SortedMap<Dependency, SortedSet<Arc<str>>>;
 
 /// The result of one run of an adapter.
 #[derive(Debug, Default)]
@@ -132,8 +133,8 @@ impl<'a> View<'a> {
         selector: &BTreeMap<String, String>,
     ) -> Vec<(&'a NamespacedName, &'a IstioService)> {
         let rarest =
-            labels(selector).min_by_key(|label| self.references.get(&self.key.scope, label).map(SmallSet::len));
-        let mut found = BTreeMap::new();
+            labels(selector).min_by_key(|label| self.references.get(&self.key.scope, label).map(SortedSet::len));
+        let mut found = SortedMap::new();
         for name in rarest.map(|label| self.referring(label)).unwrap_or_default() {
             if let Some((object, Resource::Router(router))) =
                 self.model.resource(ResourceKind::IstioService, &self.key.scope, name)

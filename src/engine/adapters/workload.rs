@@ -8,7 +8,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId, RecordKind, Requester, ResourceKind,
-    export::Export, steering::Terms, traffic::ReadyEndpoints,
+    collections::{CollectBTree as _, SortedSet},
+    export::Export,
+    steering::Terms,
+    traffic::ReadyEndpoints,
 };
 
 use super::{ClaimRules, Discovery, NameClaim, NameTemplate, Names, Placement, kubefed::Objects};
@@ -218,7 +221,7 @@ impl<'a> Workload<'a> {
                 Vec::new(),
             ),
         };
-        let by_host = by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect();
+        let by_host = by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect_btree();
         ReadyEndpoints { total: endpoints.map(|endpoints| count(endpoints.ready)), by_host }
     }
 
@@ -272,7 +275,7 @@ impl<'a> Workload<'a> {
     }
 
     /// Returns the clusters and pools where the workload has objects, exports or reported addresses.
-    pub(crate) fn clusters(self) -> BTreeSet<&'a ClusterName> {
+    pub(crate) fn clusters(self) -> SortedSet<&'a ClusterName> {
         let mut clusters = match self.adapter {
             Adapter::KubeFed(objects) => objects.clusters(),
             Adapter::Discovery(_, discovered) => self.effective(discovered).clusters.keys().collect(),

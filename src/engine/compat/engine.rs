@@ -15,6 +15,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, ForeignRrset, NamespacedName, RecordKey, Scope, Timestamp,
     check::Finding,
+    collections::{CollectBTree as _, SortedMap},
     compat::{
         Diagnostic, Extension, ExtensionKind, Fact, HostWord, Object, ObjectKey, Observation, PolicyStatus, ProbeKey,
         TrafficPolicy, convert,
@@ -32,13 +33,13 @@ use crate::{
 /// it is first read after an update.
 #[derive(Default)]
 struct ReleasedCache {
-    records: OnceLock<BTreeMap<RecordKey, OnceLock<Option<Object>>>>,
-    clusters: OnceLock<BTreeMap<ClusterName, ClusterState>>,
-    domains: OnceLock<BTreeMap<NamespacedName, Object>>,
-    foreign: OnceLock<BTreeMap<NamespacedName, Fact>>,
-    held: OnceLock<BTreeMap<String, BTreeSet<ObjectKey>>>,
-    extensions: OnceLock<BTreeMap<(ExtensionKind, NamespacedName), Extension>>,
-    policies: OnceLock<BTreeMap<NamespacedName, Arc<TrafficPolicy>>>,
+    records: OnceLock<SortedMap<RecordKey, OnceLock<Option<Object>>>>,
+    clusters: OnceLock<SortedMap<ClusterName, ClusterState>>,
+    domains: OnceLock<SortedMap<NamespacedName, Object>>,
+    foreign: OnceLock<SortedMap<NamespacedName, Fact>>,
+    held: OnceLock<SortedMap<String, BTreeSet<ObjectKey>>>,
+    extensions: OnceLock<SortedMap<(ExtensionKind, NamespacedName), Extension>>,
+    policies: OnceLock<SortedMap<NamespacedName, Arc<TrafficPolicy>>>,
     /// In the order of [`Engine::probe_results`].
     probes: OnceLock<Vec<ProbeKey>>,
 }
@@ -51,8 +52,8 @@ impl Engine {
 
     /// Returns the names that may get addresses once the host name of a load balancer has been resolved.
     pub fn unsettled_names(&self) -> Arc<WaitingNames> {
-        let names: BTreeSet<OwnerName> = self.released_view().unresolved_names().expand().collect();
-        let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
+        let names: BTreeSet<OwnerName> = self.released_view().unresolved_names().expand().collect_btree();
+        let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect_btree();
         Arc::new(WaitingNames { names, wildcards })
     }
 
@@ -120,7 +121,7 @@ impl Engine {
 
     /// Like [`Engine::apply_probes`]. A result applies to all probes with its key, regardless of their `retryInterval`.
     pub fn observe_probes(&mut self, results: Vec<(ProbeKey, ProbeResult)>, now: Option<Timestamp>) -> Update {
-        let by_key = BTreeMap::from_iter(results);
+        let by_key = SortedMap::from_iter(results);
         let results = self
             .traffic()
             .probe_results()
@@ -252,7 +253,7 @@ impl Engine {
     /// Like [`Engine::names_emptied_by`].
     pub fn emptied_names<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
         let successor = update.into();
-        let emptied: BTreeSet<_> = self.inspect().names_emptied_by(&successor).into_iter().collect();
+        let emptied: BTreeSet<_> = self.inspect().names_emptied_by(&successor).into_iter().collect_btree();
         update.changes.iter().map(|NameChange { owner, .. }| owner).filter(|owner| emptied.contains(owner)).collect()
     }
 
@@ -289,7 +290,7 @@ impl Engine {
             .into_iter()
             .zip(objects)
             .map(|((name, (_, conditions)), object)| (name, (object, conditions)))
-            .collect()
+            .collect_btree()
     }
 
     /// Like [`Engine::dns_endpoints`]. Read the entries with [`unpack_endpoints`](mcdns_model::compat::unpack_endpoints).
@@ -312,7 +313,12 @@ impl Engine {
         let all = || {
             self.guard().objects_by_hold().into_iter().map(|(hold, keys)| (hold.to_owned(), convert(keys))).collect()
         };
-        self.released().held.get_or_init(all).iter().map(|(hold, keys)| (&**hold, keys.iter().collect())).collect()
+        self.released()
+            .held
+            .get_or_init(all)
+            .iter()
+            .map(|(hold, keys)| (&**hold, keys.iter().collect()))
+            .collect_btree()
     }
 
     /// Like [`Engine::host_resource`].
@@ -330,7 +336,7 @@ impl Engine {
         self.released().extensions.get_or_init(convert).get(&(kind, name.clone()))
     }
 
-    fn released_records(&self) -> &BTreeMap<RecordKey, OnceLock<Option<Object>>> {
+    fn released_records(&self) -> &SortedMap<RecordKey, OnceLock<Option<Object>>> {
         self.released()
             .records
             .get_or_init(|| self.inspect().record_ids().map(|record| (record.into(), OnceLock::new())).collect())

@@ -19,7 +19,7 @@ use mcdns_model::{
     Timestamp, WorkloadRef,
     check::Diagnostic,
     discovery::DiscoveryOptions,
-    report::{ListId, ListState, Shard, UnknownList},
+    report::{ListId, ListState, UnknownList},
     steering::Target,
     traffic::{Confirmation, Drain, DrainStatus, Policy, PolicyStatus, Probe, ProbeResult, ReportedPool},
     view::View,
@@ -104,7 +104,7 @@ delegate! {
     fn discovery_domain() -> &Arc<str>;
     fn exporters() -> BTreeSet<ObjectKey>;
     fn report_entry(key: &ObjectKey) -> Option<Arc<mcdns_model::report::Entry>>;
-    fn report_clusters() -> Shard;
+    fn report_clusters() -> BTreeMap<ObjectKey, Arc<mcdns_model::report::Entry>>;
     fn client_map(options: &ClientOptions, geoip: Option<Arc<GeoTable>>) -> ClientMap;
     fn host_resource(kind: ResourceKind, name: &NamespacedName) -> Option<&Resource>;
     fn host_manages_traffic() -> bool;

@@ -12,6 +12,7 @@ use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Locality, NamespacedName, RecordKey,
+    collections::CollectBTree as _,
     compat::{ClusterFact, Fact, Object, ObjectKey, Observation, PolicyStatus, ProbeKey, TrafficPolicy, convert},
     health::{Health, Participation},
     traffic::{Drain, DrainEffect, DrainStatus},
@@ -120,7 +121,7 @@ pub struct WaitingNames {
 
 impl From<&NameSet> for BTreeSet<OwnerName> {
     fn from(names: &NameSet) -> Self {
-        names.expand().collect()
+        names.expand().collect_btree()
     }
 }
 
@@ -166,8 +167,8 @@ impl From<&crate::TrafficChanges> for TrafficChanges {
         let crate::TrafficChanges { ref probes, ref policies, ref drains, ref events, networks, memory, .. } = *changes;
         // An edit of `retryInterval` stops one probe and starts another with the same key.
         let starts_last = probes.iter().chain(probes.iter().filter(|(_, starts)| **starts));
-        let probes = starts_last.map(|(probe, starts)| (probe.into(), *starts)).collect();
-        let events = events.iter().map(|(record, event)| (record.into(), event.clone())).collect();
+        let probes = starts_last.map(|(probe, starts)| (probe.into(), *starts)).collect_btree();
+        let events = events.iter().map(|(record, event)| (record.into(), event.clone())).collect_btree();
         Self { probes, policies: policies.clone(), drains: drains.clone(), events, networks, memory }
     }
 }

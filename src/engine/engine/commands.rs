@@ -13,6 +13,7 @@ use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, InventoryReport, Timestamp,
+    collections::SortedSet,
     traffic::{Confirmation, Drain, Probe, ProbeFlags, ProbeResult},
 };
 
@@ -38,7 +39,7 @@ impl Engine {
     pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
         let mut names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
         // A workload may have one of the updated names as its target, and must then be recomputed.
-        let users = self.recompute(&BTreeSet::new(), &[]);
+        let users = self.recompute(&SortedSet::new(), &[]);
         names.extend(users.names);
         Update {
             records: users.records,
@@ -144,10 +145,10 @@ impl Engine {
         self.set_clock(now);
         let (clusters, _) = self.facts.refresh_clusters();
         let causes = Causes::of_clusters(&clusters);
-        Update { all_records: true, only_statuses: true, causes, ..self.update(&BTreeSet::new(), &clusters) }
+        Update { all_records: true, only_statuses: true, causes, ..self.update(&SortedSet::new(), &clusters) }
     }
 
     fn update_drains(&mut self, reason: String) -> Update {
-        Update { asked: Some(reason), causes: Causes::all("drains"), ..self.update(&BTreeSet::new(), &[]) }
+        Update { asked: Some(reason), causes: Causes::all("drains"), ..self.update(&SortedSet::new(), &[]) }
     }
 }

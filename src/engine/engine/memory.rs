@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use mcdns_model::{
     ClusterName, Locality, Timestamp,
+    collections::SortedMap,
     holders::{FormerNameHolders, MixedHosts, NameHolders},
 };
 use serde::{Deserialize, Serialize};
@@ -23,12 +24,12 @@ use crate::{
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     /// When clusters were first seen unready.
-    first_unready: BTreeMap<ClusterName, Timestamp>,
+    first_unready: SortedMap<ClusterName, Timestamp>,
     /// The held deletions.
     holds: Holds,
     /// The last known localities of clusters that no longer report one.
     #[serde(default)]
-    localities: BTreeMap<ClusterName, Locality>,
+    localities: SortedMap<ClusterName, Locality>,
     /// The namespaces that keep contested names.
     #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
     holders: NameHolders,

@@ -17,7 +17,10 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_model::{ClusterName, InventoryReport, Observation, Timestamp};
+use mcdns_model::{
+    ClusterName, InventoryReport, Observation, Timestamp,
+    collections::{CollectBTree as _, SortedSet},
+};
 
 use super::{Engine, transitions};
 use crate::{
@@ -47,9 +50,6 @@ impl Engine {
         let domains_changed = self.review_domains(&touched);
         let edits = self.layers.begin_edits(self.guard.take_edits(), &self.facts, &self.traffic);
         let has_expired_edits = self.layers.expire_edits(now);
-        if self.facts.repack_if_grown() {
-            self.layers.repack();
-        }
         // A record's precedence in name conflicts changes when its deletion is held, and when its object returns.
         let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
         touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
@@ -74,7 +74,7 @@ impl Engine {
             let update = self.patch(AffectedNames::All);
             // `all_records` does not cover deleted records.
             let records = touched.iter().filter_map(Touched::record).cloned();
-            Update { records: records.collect(), all_records: true, ..update }
+            Update { records: records.collect_btree(), all_records: true, ..update }
         } else {
             // The status of every record has an entry for each cluster. Statuses also need a review when the finding
             // about an edit of a Domain expires.
@@ -115,7 +115,7 @@ impl Engine {
 
     /// Stores the observations, and derives the names and addresses of workloads from them. Returns what must be
     /// recomputed, and the events that caused that.
-    fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, BatchEvents) {
+    fn store(&mut self, accepted: &mut [Observation]) -> (SortedSet<Touched>, BatchEvents) {
         let mut events = self.layers.collect_events();
         let mut touched = self.facts.store(accepted, |observation, touched| match touched {
             Touched::Resource => self.traffic.note_changed(&observation.key),
@@ -127,7 +127,7 @@ impl Engine {
 
     /// Lets the guard keep or drop the earlier version of a Domain whose edit would remove most of its names. Returns
     /// whether any Domain or kept version has changed.
-    fn review_domains(&mut self, touched: &BTreeSet<Touched>) -> bool {
+    fn review_domains(&mut self, touched: &SortedSet<Touched>) -> bool {
         let is_touched = touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
         let Some(held) = self.guard.review_edits(&self.facts, self.layers.previous_names(), is_touched) else {
             return is_touched;
@@ -141,24 +141,23 @@ impl Engine {
     fn overrule_cordons(&mut self, report: &InventoryReport) -> bool {
         let requested = self.facts.asked_cordons().keys().filter(|cluster| report.reported.contains(*cluster));
         let overruled: BTreeSet<_> =
-            requested.filter(|cluster| !self.guard().is_cluster_held(cluster)).cloned().collect();
+            requested.filter(|cluster| !self.guard().is_cluster_held(cluster)).cloned().collect_btree();
         self.facts.overrule_cordons(|cluster| overruled.contains(cluster))
     }
 
     /// Computes all zones and records.
     pub(super) fn rebuild(&mut self) {
         self.layers.rebuild(&self.facts, self.guard.read(&self.facts), &mut self.traffic);
-        self.layers.repack();
-        self.recompute(&BTreeSet::new(), &[]);
+        self.recompute(&SortedSet::new(), &[]);
     }
 
     /// Recomputes what depends on `touched` and `clusters`, and patches the snapshots.
-    pub(super) fn update(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Update {
+    pub(super) fn update(&mut self, touched: &SortedSet<Touched>, clusters: &[ClusterName]) -> Update {
         let Recomputed { names, records } = self.recompute(touched, clusters);
         Update { records, ..self.patch(AffectedNames::Names(names)) }
     }
 
-    pub(super) fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
+    pub(super) fn recompute(&mut self, touched: &SortedSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
         let Self { guard, facts, traffic, layers, .. } = self;
         let mut all = layers.recompute(facts, guard.read(facts), traffic, touched, clusters);
         // Drains and records depend on each other: a drain's progress follows from its records, and changes their

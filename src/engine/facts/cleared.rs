@@ -7,11 +7,12 @@
 //!
 //! Nothing is stored: after a restart of mcdns, the grace period begins again.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp,
     check::Diagnostic,
+    collections::SortedMap,
     discovery::{KarmadaFact, RouterFact, ServiceType},
 };
 
@@ -19,7 +20,7 @@ use super::Facts;
 use crate::adapters::status_cleared;
 
 /// The new versions of objects that wait for the grace period to end, each with the time when its status became empty.
-pub(super) type ClearedStatuses = BTreeMap<ObjectKey, (Timestamp, Observation)>;
+pub(super) type ClearedStatuses = SortedMap<ObjectKey, (Timestamp, Observation)>;
 
 impl Facts {
     /// Puts the last addresses back into the observations that clear a status. Appends the postponed observations whose
@@ -36,7 +37,7 @@ impl Facts {
         }
         let now = self.now;
         let grace = self.options.grace_seconds;
-        let due = self.cleared.extract_if(.., |_, (since, _)| now.is_none_or(|now| since.plus_seconds(grace) <= now));
+        let due = self.cleared.remove_if(|_, (since, _)| now.is_none_or(|now| since.plus_seconds(grace) <= now));
         accepted.extend(due.map(|(_, (_, observation))| observation));
     }
 

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_answer::Levels;
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
+    collections::SortedMap,
     health::{Health, Participation},
     site::SiteName,
 };
@@ -40,13 +41,13 @@ pub struct ClusterState {
 /// All clusters that the host knows.
 #[derive(Debug, Default)]
 pub(crate) struct Clusters {
-    pub(crate) states: BTreeMap<ClusterName, ClusterState>,
+    pub(crate) states: SortedMap<ClusterName, ClusterState>,
     /// Every region with its availability zones.
     pub(crate) levels: Arc<Levels>,
     /// When each cluster was first seen unready. Used if its conditions have no timestamp.
-    pub(crate) first_unready: BTreeMap<ClusterName, Timestamp>,
+    pub(crate) first_unready: SortedMap<ClusterName, Timestamp>,
     /// The last known localities of unready clusters that no longer report one.
-    pub(crate) last_localities: BTreeMap<ClusterName, Locality>,
+    pub(crate) last_localities: SortedMap<ClusterName, Locality>,
     /// The cordons (true) and uncordons that were requested at this replica. They override the annotation until the
     /// KubeFedCluster is read again.
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
@@ -104,8 +105,8 @@ impl Clusters {
         options: &Options,
         now: Option<Timestamp>,
     ) -> (Vec<ClusterName>, bool) {
-        let mut states = BTreeMap::new();
-        let mut last_localities = BTreeMap::new();
+        let mut states = SortedMap::new();
+        let mut last_localities = SortedMap::new();
         for (name, object) in &model.cluster_entries(&options.system_namespace) {
             let Resource::Cluster(cluster) = &object.resource else { continue };
             let readiness = cluster.readiness();
@@ -169,8 +170,8 @@ impl Clusters {
 }
 
 fn changed(
-    before: &BTreeMap<ClusterName, ClusterState>,
-    after: &BTreeMap<ClusterName, ClusterState>,
+    before: &SortedMap<ClusterName, ClusterState>,
+    after: &SortedMap<ClusterName, ClusterState>,
 ) -> Vec<ClusterName> {
     let gone = before.keys().filter(|name| !after.contains_key(*name));
     let other = after
@@ -179,7 +180,7 @@ fn changed(
     gone.chain(other.map(|(name, _)| name)).cloned().collect()
 }
 
-fn levels(states: &BTreeMap<ClusterName, ClusterState>) -> Levels {
+fn levels(states: &SortedMap<ClusterName, ClusterState>) -> Levels {
     let mut levels = Levels::default();
     for state in states.values() {
         if let Some(region) = &state.locality.region {

@@ -3,18 +3,20 @@
 //! With that setting, mcdns serves a zone of the Multi-Cluster Services API. Clients in a member get the names of that
 //! member's ServiceImports, and all other clients get those of the *default cluster*, which the setting names.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, ResourceKind, discovery::ClusterSetOptions, view::View};
+use mcdns_model::{
+    ClusterName, ResourceKind,
+    collections::{CollectBTree as _, SortedMap},
+    discovery::ClusterSetOptions,
+    view::View,
+};
 
 use super::Facts;
 
 /// The names that may have changed in each cluster.
-pub(crate) type ChangedImports = BTreeMap<ClusterName, BTreeSet<OwnerName>>;
+pub(crate) type ChangedImports = SortedMap<ClusterName, BTreeSet<OwnerName>>;
 
 impl Facts {
     /// Whether the ServiceImports of the default cluster have been read.
@@ -54,7 +56,7 @@ impl Facts {
             && !views.is_empty()
         {
             for (cluster, names) in &mut changed {
-                let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect();
+                let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect_btree();
                 let imports = imports.iter().filter_map(|import| self.discovery.imports.get(cluster, import));
                 names.extend(imports.flat_map(|import| import.names.keys()).cloned());
             }

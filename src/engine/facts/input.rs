@@ -4,15 +4,14 @@
 //! of it, such as a record or a cluster. An *adapter* is the function that derives DNS names and their addresses from
 //! one kind of object, such as an HTTPRoute.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterFact, ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource,
-    ResourceKind, Scope, Timestamp, discovery::DiscoveryOptions,
+    ResourceKind, Scope, Timestamp,
+    collections::{SortedMap, SortedSet},
+    discovery::DiscoveryOptions,
 };
 
 use super::Facts;
@@ -41,11 +40,11 @@ impl Facts {
         &mut self,
         accepted: &mut [Observation],
         mut on_change: impl FnMut(&Observation, &Touched),
-    ) -> BTreeSet<Touched> {
+    ) -> SortedSet<Touched> {
         keep_last_valid_domains(accepted, &self.model);
         Discovery::carry_over(accepted, &self.model, self.now);
         let mut all = std::mem::take(&mut self.staged);
-        let mut localities = BTreeMap::new();
+        let mut localities = SortedMap::new();
         for observation in &*accepted {
             let key = &observation.key;
             if let (Scope::Member(cluster), ResourceKind::Node) = (&key.scope, key.kind) {
@@ -89,7 +88,7 @@ impl Facts {
 
     /// Runs the adapters whose inputs have changed, and adds their results to `touched`. Returns the records among
     /// those, each with the object that caused its change.
-    pub(crate) fn run_adapters(&mut self, touched: &mut BTreeSet<Touched>) -> BTreeMap<RecordId, ObjectKey> {
+    pub(crate) fn run_adapters(&mut self, touched: &mut SortedSet<Touched>) -> SortedMap<RecordId, ObjectKey> {
         self.review_known_exports(touched);
         let mut changed = self.discovery.refresh(&mut self.model, &self.options, self.now);
         for (key, one) in self.discovery.refresh_backends(&mut self.model) {
@@ -111,19 +110,6 @@ impl Facts {
         self.model.held_domains = versions;
     }
 
-    /// Frees the unused capacity of the large indexes whenever they have grown by an eighth, which keeps the amortised
-    /// cost of an insertion constant. Returns whether it did.
-    pub(crate) fn repack_if_grown(&mut self) -> bool {
-        let size = self.model.index_size() + self.discovery.index_size();
-        if size <= self.packed_size + self.packed_size / 8 {
-            return false;
-        }
-        self.packed_size = size;
-        self.model.repack();
-        self.discovery.repack();
-        true
-    }
-
     /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of
     /// regions and availability zones has changed.
     pub(crate) fn refresh_clusters(&mut self) -> (Vec<ClusterName>, bool) {
@@ -135,8 +121,8 @@ impl Facts {
     /// Restores what was known about unready clusters before a restart.
     pub(crate) fn recover_clusters(
         &mut self,
-        first_unready: BTreeMap<ClusterName, Timestamp>,
-        last_localities: BTreeMap<ClusterName, Locality>,
+        first_unready: SortedMap<ClusterName, Timestamp>,
+        last_localities: SortedMap<ClusterName, Locality>,
     ) {
         self.clusters.first_unready = first_unready;
         self.clusters.last_localities = last_localities;

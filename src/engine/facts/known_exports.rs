@@ -4,10 +4,9 @@
 //! exporting cluster's address from either. But if a Service is deleted before its ServiceExport, the ServiceImports
 //! list it for ever. They therefore count only for exporting clusters whose ServiceExports are not known.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     ClusterFact, ClusterName, Inventory, Object, ObjectKey, Resource, ResourceKind, Scope,
+    collections::SortedSet,
     report::{ListId, ListState},
 };
 
@@ -44,7 +43,7 @@ impl Facts {
 
     /// Updates `known_exports` for the clusters that have changed. The ServiceExports of a cluster count as known if
     /// the site whose data is used for that cluster knows them.
-    pub(super) fn review_known_exports(&mut self, touched: &BTreeSet<Touched>) {
+    pub(super) fn review_known_exports(&mut self, touched: &SortedSet<Touched>) {
         for one in touched {
             let Touched::Cluster(name) = one else { continue };
             let is_known = match self.model.reported.remote.clusters.get(name) {

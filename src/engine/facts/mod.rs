@@ -23,6 +23,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, ObjectRef, RecordId, Resource,
     ResourceKind, Scope, Timestamp, WorkloadRef,
+    collections::{CollectBTree as _, SortedSet},
     discovery::DiscoveryOptions,
     traffic::{Location, Policy},
 };
@@ -55,9 +56,7 @@ pub struct Facts {
     now: Option<Timestamp>,
     /// What must be recomputed with the next batch of objects because another input has changed, such as a site's
     /// report.
-    staged: BTreeSet<Touched>,
-    /// The size of the large indexes when they were last repacked.
-    packed_size: usize,
+    staged: SortedSet<Touched>,
 }
 
 impl Facts {
@@ -72,8 +71,7 @@ impl Facts {
             cleared: ClearedStatuses::new(),
             has_default_imports: false,
             now: None,
-            staged: BTreeSet::new(),
-            packed_size: 0,
+            staged: SortedSet::new(),
         }
     }
 
@@ -226,6 +224,6 @@ impl Facts {
             region: state.locality.region.clone(),
             availability_zones: state.locality.availability_zones.clone(),
         });
-        clusters.map(member).collect()
+        clusters.map(member).collect_btree()
     }
 }

@@ -12,6 +12,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    collections::CollectBTree as _,
     report::{ListId, ListState},
     site::SiteName,
 };
@@ -48,7 +49,7 @@ impl Facts {
             return;
         }
         let before = std::mem::take(&mut self.model.reported.remote);
-        let elsewhere: BTreeSet<_> = remote.clusters.keys().chain(&remote.displaced).cloned().collect();
+        let elsewhere: BTreeSet<_> = remote.clusters.keys().chain(&remote.displaced).cloned().collect_btree();
         let moved = &elsewhere ^ &self.model.reported.elsewhere;
         let marked =
             &(&before.cordoned ^ &remote.cordoned) | &(&before.under_traffic_control ^ &remote.under_traffic_control);
@@ -94,7 +95,7 @@ impl Facts {
             let object = self.as_reported(&name, &object);
             (name, OwnReading { object, is_observed, state })
         };
-        self.model.own_cluster_entries(&self.options.system_namespace).into_iter().map(reading).collect()
+        self.model.own_cluster_entries(&self.options.system_namespace).into_iter().map(reading).collect_btree()
     }
 
     /// Returns the linked site that supplies the data about a workload in a pool; `None` if this site does.

@@ -6,12 +6,16 @@
 //! object that contributes addresses. A *list* is all objects of one kind in one cluster, and a server takes each list
 //! either from its own reading or from the report. An *inventory* is a list of clusters, such as the KubeFedClusters.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, ObjectKey, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
-    report::{Entry, ListId, Shard, SiteReport, Substitution, UnknownList},
+    collections::{CollectBTree as _, SortedSet},
+    report::{Entry, ListId, SiteReport, Substitution, UnknownList},
 };
 
 use super::Facts;
@@ -25,10 +29,11 @@ impl Facts {
         let namespace = self.options.system_namespace.clone();
         let clusters = self.model.own_cluster_entries(&namespace);
         let known = |facts: &Self| -> BTreeSet<_> {
-            clusters.keys().filter(|name| facts.knows_own_exports(name)).cloned().collect()
+            clusters.keys().filter(|name| facts.knows_own_exports(name)).cloned().collect_btree()
         };
         let was_known = known(self);
-        self.model.reported.clusters = report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect();
+        self.model.reported.clusters =
+            report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect_btree();
         let before = std::mem::replace(&mut self.model.reported.lists, lists);
         self.discovery.use_report(report, &before, &self.model);
         let after = self.model.own_cluster_entries(&namespace);
@@ -40,7 +45,7 @@ impl Facts {
         self.model.reported.unknown = unknown;
         self.model.reported.states = states;
         self.stage((&was_known ^ &known(self)).into_iter().map(Touched::Cluster));
-        let switched = &was_own ^ &self.own_record_lists();
+        let switched: SortedSet<_> = was_own.symmetric_difference(&self.own_record_lists()).cloned().collect();
         if link != self.model.reported.link {
             self.model.reported.link = link;
             self.invalidate_own_entries(|_| true);
@@ -51,7 +56,7 @@ impl Facts {
     }
 
     /// Returns the reported lists that record objects need and that this server reads directly.
-    fn own_record_lists(&self) -> BTreeSet<ListId> {
+    fn own_record_lists(&self) -> SortedSet<ListId> {
         let lists = self.model.reported.states.keys().filter(|list| list.kind.is_for_records());
         lists.filter(|list| !self.model.reported.lists.contains(list)).cloned().collect()
     }
@@ -66,10 +71,10 @@ impl Facts {
 
     /// Takes every list from a report, except the inventories that were read directly. CLI commands use this.
     pub(crate) fn substitute_all(&mut self, report: Arc<SiteReport>) {
-        let read: BTreeSet<ListId> = self.model.clusters.values().map(|entry| ListId::of_cluster(entry)).collect();
+        let read: SortedSet<ListId> = self.model.clusters.values().map(|entry| ListId::of_cluster(entry)).collect();
         let lists = report.lists().map(|(list, _)| list).filter(|list| !read.contains(list));
         let (lists, unknown) = lists.partition(|list| report.knows(list));
-        let states = report.lists().collect();
+        let states = report.lists().collect_btree();
         self.substitute(Substitution { report, lists, unknown, states, link: None });
     }
 
@@ -86,7 +91,7 @@ impl Facts {
 
     /// Returns the objects that may have an entry in the report.
     pub fn exporters(&self) -> BTreeSet<ObjectKey> {
-        let mut keys: BTreeSet<ObjectKey> = self.discovery.exporters().cloned().collect();
+        let mut keys: BTreeSet<ObjectKey> = self.discovery.exporters().cloned().collect_btree();
         if self.model.reported.link.is_some() {
             keys.extend(self.model.own_entry_keys());
         }
@@ -99,8 +104,8 @@ impl Facts {
     }
 
     /// Returns the entries of this site's clusters in the report.
-    pub fn report_clusters(&self) -> Shard {
-        self.cluster_report_entries().filter(|(key, entry)| self.violation(key, entry).is_none()).collect()
+    pub fn report_clusters(&self) -> BTreeMap<ObjectKey, Arc<Entry>> {
+        self.cluster_report_entries().filter(|(key, entry)| self.violation(key, entry).is_none()).collect_btree()
     }
 
     fn cluster_report_entries(&self) -> impl Iterator<Item = (ObjectKey, Arc<Entry>)> {

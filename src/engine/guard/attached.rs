@@ -11,7 +11,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, traffic::after};
+use mcdns_model::{
+    ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, collections::CollectBTree as _, traffic::after,
+};
 
 use super::{
     Holds, cluster_key, group_of,
@@ -52,7 +54,7 @@ impl Holds {
                 && !self.restores.covers(key)
                 && (self.hold_of(key).is_some() || wait.is_none() && !self.is_settling(key))
         });
-        let held: BTreeSet<_> = held.map(|(key, _)| key.namespaced_name()).collect();
+        let held: BTreeSet<_> = held.map(|(key, _)| key.namespaced_name()).collect_btree();
         let changed = held.symmetric_difference(&self.transient.held_policies);
         self.transient.policy_changes.extend(changed.map(|name| (name.clone(), held.contains(name))));
         self.transient.held_policies = held;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind};
+use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind, collections::SortedSet};
 
 use super::{
     HoldReason, ObjectGroup, group_of,
@@ -25,7 +25,7 @@ impl<'a> DraftModel<'a> {
 
     /// Returns why the deletion of discovered objects is held, if it is.
     pub(super) fn discovered_hold_reason(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<HoldReason> {
-        let deleted: BTreeSet<&ObjectKey> = deletion.keys.iter().chain(deletion.held).collect();
+        let deleted: SortedSet<&ObjectKey> = deletion.keys.iter().chain(deletion.held).collect();
         let affected = self.affected(deletion.group, &deleted) + deletion.removed;
         if !guard.is_many(affected) {
             return None;
@@ -39,9 +39,9 @@ impl<'a> DraftModel<'a> {
 
     /// Counts the users that the deletion affects. A Service is affected only if it loses all its EndpointSlices, and
     /// an object that uses the addresses of all Nodes only if all Nodes are deleted.
-    pub(super) fn affected(&self, group: &ObjectGroup, deleted: &BTreeSet<&ObjectKey>) -> usize {
+    pub(super) fn affected(&self, group: &ObjectGroup, deleted: &SortedSet<&ObjectKey>) -> usize {
         let created = self.created().filter(|(key, _)| group_of(key) == *group);
-        let renewed: BTreeSet<_> =
+        let renewed: SortedSet<_> =
             created.filter_map(|(key, object)| Some((&key.namespace, Discovery::parent_of_new(object)?))).collect();
         let loses_all_children = |key: &ObjectKey| {
             Discovery::parent_of(key, self.model).is_some_and(|parent| {
@@ -59,11 +59,11 @@ impl<'a> DraftModel<'a> {
     fn users(
         &self,
         (scope, kind): &ObjectGroup,
-        keys: &BTreeSet<&ObjectKey>,
+        keys: &SortedSet<&ObjectKey>,
         by_parent: impl Fn(&ObjectKey) -> bool,
         by_kind: bool,
     ) -> usize {
-        let mut users: BTreeSet<&ObjectKey> = BTreeSet::new();
+        let mut users: SortedSet<&ObjectKey> = SortedSet::new();
         for &key in keys {
             if self.discovery.gives_names(key) {
                 users.insert(key);

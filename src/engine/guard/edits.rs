@@ -6,9 +6,11 @@
 //! edit can add another held version. Returning to a held version undoes the later edits, so the names that they added
 //! are removed without a hold.
 
-use std::{collections::BTreeMap, mem::take, sync::Arc};
+use std::{mem::take, sync::Arc};
 
-use mcdns_model::{NamespacedName, ObjectKey, ResourceKind, check::shorten, hold::version_checksums};
+use mcdns_model::{
+    NamespacedName, ObjectKey, ResourceKind, check::shorten, collections::SortedMap, hold::version_checksums,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{Guard, Holds, NameLoss, PreviousNames};
@@ -141,7 +143,7 @@ impl Holds {
     }
 
     /// Ends the hold of each version that is current again, and of the later versions of its Domain.
-    fn end_undone(&mut self, current: &BTreeMap<Arc<str>, DomainVersion>) {
+    fn end_undone(&mut self, current: &SortedMap<Arc<str>, DomainVersion>) {
         let mut undone = Vec::new();
         self.end_versions(|HeldVersion { version, .. }| {
             if current.get(&version.domain) == Some(version) {

@@ -5,12 +5,12 @@
 //! *series*. Objects are counted and held by *group*, which is one kind in one cluster. *Attached* resources, such as
 //! policies and drains, stay in effect as long as the objects that they refer to.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{ClusterName, InventoryReport, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp};
+use mcdns_model::{
+    ClusterName, InventoryReport, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp,
+    collections::{SortedMap, StableSort as _},
+};
 
 use super::{
     Guard, Hold, HoldReason, Holds, ObjectGroup, PreviousNames, cluster_key, group_of,
@@ -20,7 +20,7 @@ use super::{
 };
 use crate::facts::Facts;
 
-pub(super) type Deletions = BTreeMap<ObjectGroup, BTreeSet<ObjectKey>>;
+pub(super) type Deletions = SortedMap<ObjectGroup, BTreeSet<ObjectKey>>;
 
 impl Guard {
     /// Returns the observations to apply now: the batch without the deletions that are settling or held, plus the
@@ -73,7 +73,7 @@ impl Guard {
         // The first observation is reported as the cause of the update. Prefer clusters, then the host, then members.
         let mut accepted = draft.accepted;
         holds.transient.restored.apply(&mut accepted, facts.model());
-        accepted.sort_by(|a, b| cause_order(&a.key).cmp(&cause_order(&b.key)));
+        accepted.stable_sort_by(|a, b| cause_order(&a.key).cmp(&cause_order(&b.key)));
         accepted
     }
 }

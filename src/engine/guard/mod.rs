@@ -44,13 +44,11 @@ mod sites;
 mod stored;
 mod teams;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, EndpointFamily, EndpointId, NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     hold::{Threshold, object_checksums},
 };
 use serde::{Deserialize, Serialize};
@@ -72,7 +70,7 @@ type ObjectGroup = (Scope, ResourceKind);
 const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
 
 /// The number of objects that the guard counts in each group, including settling and held ones.
-type GroupCounts = BTreeMap<ObjectGroup, usize>;
+type GroupCounts = SortedMap<ObjectGroup, usize>;
 
 /// The state of the deletion guard.
 #[derive(Debug, Default)]
@@ -80,7 +78,7 @@ pub(crate) struct Guard {
     holds: Holds,
     counts: GroupCounts,
     /// The valid Domains after the previous step, by name.
-    domains: BTreeMap<Arc<str>, DomainVersion>,
+    domains: SortedMap<Arc<str>, DomainVersion>,
     /// The edits of Domains in this step.
     edits: Vec<DomainEdit>,
 }
@@ -214,7 +212,7 @@ impl GuardReader<'_> {
 
     /// Every record for which [`GuardReader::is_record_held`] is true, except those that are still settling.
     pub fn held_record_ids(&self) -> BTreeSet<RecordId> {
-        self.holds.of_host().filter_map(RecordId::of).collect()
+        self.holds.of_host().filter_map(RecordId::of).collect_btree()
     }
 }
 
@@ -222,7 +220,7 @@ impl GuardReader<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredHolds", into = "StoredHolds")]
 pub struct Holds {
-    held: BTreeMap<ObjectGroup, Hold>,
+    held: SortedMap<ObjectGroup, Hold>,
     /// Earlier versions of edited Domains, oldest first.
     versions: Vec<HeldVersion>,
     released: BTreeSet<String>,
@@ -236,10 +234,10 @@ pub struct Holds {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct TransientState {
     thresholds: DeletionGuard,
-    series: BTreeMap<ObjectGroup, DeletionSeries>,
+    series: SortedMap<ObjectGroup, DeletionSeries>,
     /// When `deletionGuard.window` ends for each hold. Until then, deletions in any namespace count together with the
     /// hold. Later, a hold of one namespace's objects no longer affects other namespaces.
-    open_until: BTreeMap<ObjectGroup, Timestamp>,
+    open_until: SortedMap<ObjectGroup, Timestamp>,
     restored: RestoredObjects,
     /// Deletions that begin to settle once their namespace is restored, or another site has decided on them.
     postponed: BTreeSet<ObjectKey>,
@@ -251,7 +249,7 @@ struct TransientState {
     held_elsewhere: BTreeSet<ObjectKey>,
     /// Deleted policies, drains and statuses that are still in effect, each with the end of its wait for further
     /// deletions.
-    deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
+    deferred: SortedMap<ObjectKey, Option<Timestamp>>,
     /// The objects in effect whose copy in this host vanished with its CRD. Another site may still have a copy.
     without_crd: BTreeSet<ObjectKey>,
     /// The deleted policies that are still in effect, and rank after existing policies.
@@ -306,7 +304,7 @@ impl Holds {
     fn persistent_part(&self) -> Self {
         let Self { held, versions, released, unwatched, restores, transient: _ } = self;
         let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &*hold.keys);
-        let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
+        let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect_btree();
         Self {
             held: held.clone(),
             versions: versions.clone(),

@@ -6,13 +6,12 @@
 //! replica still has. So a tenant who forges the label that Velero puts on restored objects gains at most the age that
 //! the same object once had.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
-    ClusterName, Locality, Object, ObjectKey, Observation, Resource, ResourceKind, Restored, Scope, Timestamp, stored,
+    ClusterName, Locality, Object, ObjectKey, Observation, Resource, ResourceKind, Restored, Scope, Timestamp,
+    collections::{SortedMap, SortedSet},
+    stored,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -30,9 +29,9 @@ type WrittenLocality = (Arc<str>, Vec<Arc<str>>);
 pub(super) struct OriginalValues {
     /// The creation times of objects that are or were in a conflict that age decides.
     #[serde(serialize_with = "write_ages", deserialize_with = "read_ages")]
-    ages: BTreeMap<ObjectKey, Timestamp>,
+    ages: SortedMap<ObjectKey, Timestamp>,
     /// The localities of clusters whose Nodes have no region label.
-    places: BTreeMap<ClusterName, WrittenLocality>,
+    places: SortedMap<ClusterName, WrittenLocality>,
 }
 
 /// Applies [`OriginalValues`] to restored objects.
@@ -42,7 +41,7 @@ pub(super) struct RestoredObjects {
     /// True until the known objects have been compared with new `originals`.
     has_changed: bool,
     /// The UID of each restored object.
-    restored: BTreeMap<ObjectKey, Option<Arc<str>>>,
+    restored: SortedMap<ObjectKey, Option<Arc<str>>>,
 }
 
 impl OriginalValues {
@@ -81,7 +80,7 @@ impl RestoredObjects {
             }
         }
         if has_changed {
-            let in_batch: BTreeSet<&ObjectKey> = accepted.iter().map(|one| &one.key).collect();
+            let in_batch: SortedSet<&ObjectKey> = accepted.iter().map(|one| &one.key).collect();
             let known = self.restored.keys().filter(|key| !in_batch.contains(key)).filter_map(|key| {
                 let object = self.corrected(key, model.host_object(key)?, model)?;
                 Some(Observation { key: key.clone(), object: Some(object) })
@@ -144,14 +143,14 @@ impl GuardReader<'_> {
 }
 
 /// Writes the ages as a list, in the order that the binary search of earlier mcdns versions expects.
-fn write_ages<S: Serializer>(ages: &BTreeMap<ObjectKey, Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
+fn write_ages<S: Serializer>(ages: &SortedMap<ObjectKey, Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
     let mut ages: Vec<_> = ages.iter().collect();
     ages.sort_by_cached_key(|(key, _)| stored::order(key));
     ages.serialize(serializer)
 }
 
-fn read_ages<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<ObjectKey, Timestamp>, D::Error> {
-    Vec::deserialize(deserializer).map(BTreeMap::from_iter)
+fn read_ages<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SortedMap<ObjectKey, Timestamp>, D::Error> {
+    Vec::deserialize(deserializer).map(SortedMap::from_iter)
 }
 
 fn written_locality(cluster: &Object) -> Option<WrittenLocality> {

@@ -5,14 +5,12 @@
 //! objects in them, and the checksums that were released. A hold that is missing from the exchange is not released:
 //! losing the shared copy deletes nothing.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
     Scope, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     holders::{FormerNameHolders, MixedHosts, NameHolders},
     stored::HoldKind,
     traffic::ReportedPool,
@@ -162,7 +160,7 @@ impl SharedHolds {
             .chain(self.traffic)
             .chain(added)
             .filter(|hold| !self.released.contains(&hold.checksum));
-        let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
+        let by_group: SortedMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
         let (traffic, holds) = by_group.into_values().partition(SharedHold::is_traffic);
         Self { holds, traffic, ..self }
     }
@@ -193,7 +191,7 @@ impl GuardReader<'_> {
     ) -> SharedHolds {
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
-        let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
+        let mut in_members: SortedMap<Scope, Vec<Observation>> = SortedMap::new();
         if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == ResourceKind::Cluster) {
             for observation in member_objects(model).into_iter().chain(self.discovered_in_members()) {
                 in_members.entry(observation.key.scope.clone()).or_default().push(observation);
@@ -264,7 +262,7 @@ impl GuardReader<'_> {
         let pools = keys.iter().filter_map(RecordId::of).filter_map(|record| {
             Some((record.pools_key()?, Arc::new(Object::new(Resource::Pools(records.pools(&record)?)))))
         });
-        let attached: BTreeMap<_, _> = pools.chain(deferred).filter(|(_, object)| object.origin.is_none()).collect();
+        let attached: SortedMap<_, _> = pools.chain(deferred).filter(|(_, object)| object.origin.is_none()).collect();
         attached.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect()
     }
 }
@@ -286,7 +284,7 @@ impl Holds {
             if is_over {
                 continue;
             }
-            let listed: BTreeSet<ObjectKey> = objects.iter().map(|one| one.key.clone()).collect();
+            let listed: BTreeSet<ObjectKey> = objects.iter().map(|one| one.key.clone()).collect_btree();
             let is_new = !self.held.contains_key(&group);
             self.hold_missing(objects.into_iter().filter(|one| group_of(&one.key) == group), reason, draft);
             let Some(hold) = self.held.get_mut(&group) else { continue };
@@ -327,7 +325,7 @@ impl Holds {
         reason: HoldReason,
         draft: &mut DraftModel<'_>,
     ) {
-        let mut groups: BTreeMap<ObjectGroup, BTreeSet<ObjectKey>> = BTreeMap::new();
+        let mut groups: SortedMap<ObjectGroup, BTreeSet<ObjectKey>> = SortedMap::new();
         for observation in objects {
             let key = observation.key.clone();
             let is_valid = observation.object.as_ref().is_some_and(|object| object.resource.fits(key.kind));

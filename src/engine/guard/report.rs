@@ -10,6 +10,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
     check::{self, Diagnostic},
+    collections::{CollectBTree as _, SortedMap},
     hold::{RETURN_SECONDS, for_namespace, still_in_effect},
 };
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,7 @@ impl<'a> GuardReader<'a> {
         let holds = self.holds.releasable(&self.facts.options().system_namespace);
         let remote = self.facts.model().reported.remote.holds.iter().map(|hold| (&hold.checksum, &*hold.keys));
         let holds = holds.map(|(_, hold)| (&hold.checksum, &*hold.keys)).chain(remote);
-        holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect()
+        holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect_btree()
     }
 
     /// Returns the condition `Held` for each KubeFedCluster that needs one. It describes the holds in that member, and
@@ -68,7 +69,7 @@ impl<'a> GuardReader<'a> {
     pub fn held_members(&self) -> BTreeMap<ClusterName, RecordCondition> {
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
-        let mut texts: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
+        let mut texts: SortedMap<&ClusterName, Vec<String>> = SortedMap::new();
         let has_domain = self.holds.first_live(ResourceKind::Domain, namespace, model).is_some();
         for (group, hold) in self.holds.releasable(namespace) {
             let clusters = match &group.0 {
@@ -87,7 +88,7 @@ impl<'a> GuardReader<'a> {
                 texts.entry(cluster).or_default().push(format!("{}; {help}", message(group, hold)));
             }
         }
-        texts.into_iter().map(|(cluster, texts)| (cluster.clone(), condition(texts.join(". ")))).collect()
+        texts.into_iter().map(|(cluster, texts)| (cluster.clone(), condition(texts.join(". ")))).collect_btree()
     }
 
     /// Conditions for the deleted objects that a record's answers rely on.

@@ -7,14 +7,12 @@
 //! set that label. So a restore concerns only the namespace of its objects, unless that is the system namespace, and it
 //! ends after [`LIMIT_SECONDS`] at the latest.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     EndpointId, ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     hold::restore_checksum,
 };
 use serde::{Deserialize, Serialize};
@@ -34,8 +32,8 @@ pub(super) struct Restores {
     #[serde(default, rename = "restore", skip_serializing_if = "Option::is_none")]
     pub(super) host: Option<Restore>,
     /// Restores of single namespaces. Empty while the whole host is being restored.
-    #[serde(default, rename = "namespaceRestores", skip_serializing_if = "BTreeMap::is_empty")]
-    namespaces: BTreeMap<Arc<str>, Restore>,
+    #[serde(default, rename = "namespaceRestores", skip_serializing_if = "SortedMap::is_empty")]
+    namespaces: SortedMap<Arc<str>, Restore>,
 }
 
 /// A restore in progress.
@@ -119,7 +117,7 @@ impl Holds {
         let is_over = |restore: &mut Restore| {
             now.is_none_or(|now| restore.until <= now) || self.released.contains(&restore_checksum(&restore.name))
         };
-        let of_namespaces = self.restores.namespaces.extract_if(.., |_, restore| is_over(restore)).count();
+        let of_namespaces = self.restores.namespaces.remove_if(|_, restore| is_over(restore)).count();
         if self.restores.host.take_if(is_over).is_some() || of_namespaces > 0 {
             self.rerank_deleted_records();
         }
@@ -180,7 +178,7 @@ impl Restores {
             let effect = if restore.is_partial { "this replica writes no names" } else { "deletions in the host wait" };
             (&restore.name, effect.to_owned())
         });
-        let mut by_name: BTreeMap<&Arc<str>, BTreeSet<&str>> = BTreeMap::new();
+        let mut by_name: SortedMap<&Arc<str>, BTreeSet<&str>> = SortedMap::new();
         for (namespace, restore) in &self.namespaces {
             by_name.entry(&restore.name).or_default().insert(namespace);
         }

@@ -10,7 +10,11 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, hold::Threshold};
+use mcdns_model::{
+    Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope,
+    collections::{SortedMap, SortedSet},
+    hold::Threshold,
+};
 
 use super::{ENDPOINTS, GroupCounts, HoldReason, NameLoss, ObjectGroup, PreviousNames, group_of};
 use crate::{adapters::Discovery, facts::Facts, store::Model};
@@ -60,11 +64,11 @@ pub(super) struct DraftModel<'a> {
     pub(super) system_namespace: &'a Arc<str>,
     pub(super) accepted: Vec<Observation>,
     /// Clusters, including the host, that have lost an object.
-    pub(super) shrunk: BTreeSet<Scope>,
+    pub(super) shrunk: SortedSet<Scope>,
     pub(super) previous: &'a dyn PreviousNames,
     counts: &'a mut GroupCounts,
     /// Accepted changes in the host, and creations and deletions in members.
-    changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+    changed: SortedMap<ObjectKey, Option<Arc<Object>>>,
 }
 
 /// Deleted objects of one group, to be compared with the thresholds.
@@ -90,7 +94,7 @@ impl Deletion<'_> {
 struct DomainLoss {
     /// For each deleted Domain, how many objects have names in it, and how many would lose them. A Domain without such
     /// objects has no entry.
-    by_domain: BTreeMap<Arc<str>, NameLoss>,
+    by_domain: SortedMap<Arc<str>, NameLoss>,
     /// No valid Domain would remain.
     is_last: bool,
 }
@@ -102,10 +106,10 @@ impl<'a> DraftModel<'a> {
             discovery: facts.discovery(),
             system_namespace: &facts.options().system_namespace,
             accepted: Vec::new(),
-            shrunk: BTreeSet::new(),
+            shrunk: SortedSet::new(),
             previous,
             counts,
-            changed: BTreeMap::new(),
+            changed: SortedMap::new(),
         }
     }
 
@@ -276,7 +280,7 @@ impl<'a> DraftModel<'a> {
     fn domain_loss(&self, is_deleted: impl Fn(&ObjectKey) -> bool) -> DomainLoss {
         // Whether each Domain is deleted, and the Domains of each zone.
         let mut deleted = BTreeMap::new();
-        let mut zones = BTreeMap::<_, Vec<_>>::new();
+        let mut zones = SortedMap::<_, Vec<_>>::new();
         for (key, object) in self.in_use(ResourceKind::Domain) {
             let held = self.model.held_domains.iter().filter(|version| version.domain == key.name);
             for apex in held.map(|version| version.zone.clone()).chain(apex_of(object)) {
@@ -304,7 +308,7 @@ impl<'a> DraftModel<'a> {
         let discovered = self.discovered(None).filter(|(key, _)| !self.previous.has_no_claims(key));
         let discovered =
             discovered.filter_map(|(_, one)| one.host.as_deref().map_or_else(|| of_service(&one.domain), of_host));
-        let mut by_domain = BTreeMap::<_, NameLoss>::new();
+        let mut by_domain = SortedMap::<_, NameLoss>::new();
         for (is_lost, domain) in objects.chain(discovered) {
             by_domain.entry(domain).or_default().add(is_lost);
         }

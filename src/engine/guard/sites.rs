@@ -5,7 +5,10 @@
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_model::{EndpointId, Object, ObjectKey, ResourceKind, Scope};
+use mcdns_model::{
+    EndpointId, Object, ObjectKey, ResourceKind, Scope,
+    collections::{CollectBTree as _, SortedSet},
+};
 
 use super::{Guard, GuardReader, HoldReason, Holds, ObjectGroup, filter::Deletions, group_of, rule::DraftModel};
 
@@ -91,10 +94,10 @@ impl Holds {
         let mut held = take(&mut self.transient.held_elsewhere);
         confirmed.retain(|key| !self.restores.covers(key));
         held.retain(|key| !self.restores.covers(key) && self.transient.thresholds.min_objects > 0);
-        for group in confirmed.iter().chain(&held).map(group_of).collect::<BTreeSet<ObjectGroup>>() {
+        for group in confirmed.iter().chain(&held).map(group_of).collect::<SortedSet<ObjectGroup>>() {
             let new = deletions.entry(group.clone()).or_default();
             draft.remove(new.extract_if(.., |key| confirmed.contains(key)));
-            let mut to_hold: BTreeSet<_> = new.extract_if(.., |key| held.contains(key)).collect();
+            let mut to_hold: BTreeSet<_> = new.extract_if(.., |key| held.contains(key)).collect_btree();
             if let Some(series) = self.transient.series.get_mut(&group) {
                 let finalized: Vec<_> = series.keys.extract_if(.., |key| confirmed.contains(key)).collect();
                 series.removed += finalized.len();
@@ -102,7 +105,7 @@ impl Holds {
                 to_hold.extend(series.keys.extract_if(.., |key| held.contains(key)));
             }
             if let Some(hold) = self.held.get_mut(&group).filter(|hold| !hold.keys.is_disjoint(&confirmed)) {
-                let ended = hold.keys_mut().extract_if(.., |key| confirmed.contains(key)).collect();
+                let ended = hold.keys_mut().extract_if(.., |key| confirmed.contains(key)).collect_btree();
                 let reason = hold.reason;
                 // The rest of the hold gets the checksum that it has at the other sites. Replicas may still list the
                 // old checksum.

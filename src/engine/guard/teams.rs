@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{ObjectKey, Timestamp, hold::only_namespace, traffic::after};
+use mcdns_model::{ObjectKey, Timestamp, collections::CollectBTree as _, hold::only_namespace, traffic::after};
 
 use super::{
     Hold, HoldReason, Holds, ObjectGroup,
@@ -40,7 +40,7 @@ impl Holds {
             return none;
         }
         let Some(team) = self.team_of(hold, draft.system_namespace) else { return none };
-        let others: BTreeSet<_> = keys.iter().filter(|key| key.namespace != *team).cloned().collect();
+        let others: BTreeSet<_> = keys.iter().filter(|key| key.namespace != *team).cloned().collect_btree();
         let alone = Deletion { group, keys: &others, held: &none, apart: &hold.keys, removed };
         if draft.hold_reason(&self.transient.thresholds, &alone).is_some() {
             return none;

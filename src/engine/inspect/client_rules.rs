@@ -7,6 +7,7 @@ use mcdns_answer::clients::ClientMap;
 use mcdns_model::{
     NamespacedName, ObjectKey, RecordId, ResourceKind,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     traffic::{ClientRule, Policy},
 };
 
@@ -47,8 +48,8 @@ impl Inspector<'_> {
     }
 
     /// Returns the affected records for each pair of a client rule's index and a fault.
-    fn rule_faults(&self, name: &NamespacedName, policy: &Policy) -> BTreeMap<(usize, RuleFault), Vec<String>> {
-        let mut faults = BTreeMap::<_, Vec<_>>::new();
+    fn rule_faults(&self, name: &NamespacedName, policy: &Policy) -> SortedMap<(usize, RuleFault), Vec<String>> {
+        let mut faults = SortedMap::<_, Vec<_>>::new();
         if policy.client_rules.is_empty() {
             return faults;
         }

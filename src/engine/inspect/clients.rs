@@ -7,6 +7,7 @@ use mcdns_answer::clients::{ClientMap, ClientOptions};
 use mcdns_model::{
     ClusterName, Resource, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, Severity, shorten},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::ExternalTarget,
 };
 
@@ -20,7 +21,7 @@ impl Inspector<'_> {
 
     /// Returns one warning for each region whose missing coordinates can change an answer.
     fn diagnose_regions(&self, options: &ClientOptions) -> Vec<Diagnostic> {
-        let mut choices = BTreeMap::new();
+        let mut choices = SortedMap::new();
         for key in self.layer.tracked().keys() {
             let regions =
                 self.layer.records().get(key).and_then(|state| Some(&state.traffic.as_ref()?.proximity_regions));
@@ -35,9 +36,9 @@ impl Inspector<'_> {
             return Vec::new();
         }
         let of_members: BTreeSet<_> =
-            self.facts.members().into_values().filter_map(|one| one.location.region).collect();
+            self.facts.members().into_values().filter_map(|one| one.location.region).collect_btree();
         let of_networks = options.networks.iter().filter_map(|network| network.region.as_ref());
-        let of_clients: BTreeSet<_> = of_networks.chain(&of_members).collect();
+        let of_clients: SortedSet<_> = of_networks.chain(&of_members).collect();
         // If a record has only two regions and every client is in one of them, no distance is ever needed.
         choices.retain(|regions, _| {
             regions.len() > 2
@@ -45,7 +46,7 @@ impl Inspector<'_> {
                 || of_clients.iter().any(|one| !regions.contains(*one))
         });
         let map = ClientMap::new(options, &BTreeMap::new(), None);
-        let mut missing = BTreeMap::new();
+        let mut missing = SortedMap::new();
         for (regions, policy) in choices {
             for region in regions.union(&of_members).filter(|region| !map.has_coordinates(region)) {
                 missing.entry(region).or_insert(policy);

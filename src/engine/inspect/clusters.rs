@@ -1,11 +1,10 @@
 //! Findings about clusters that are unready, cordoned, unread or without a region. Their help refers to the
 //! *inventory*: the system that lists the cluster, such as KubeFed or Argo CD.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, Severity, nearest},
+    collections::SortedSet,
     discovery::SourceKind,
     health::Health,
 };
@@ -27,7 +26,7 @@ impl Inspector<'_> {
                 finding.at_origin(object.origin.as_ref()).with_subject(ResourceKind::Cluster.key(Scope::Host, name)),
             );
         }
-        let reported: BTreeSet<_> =
+        let reported: SortedSet<_> =
             self.layer.model().workloads().flat_map(Workload::reported).map(|(name, _)| name).collect();
         for (name, state) in &self.facts.clusters().states {
             let unread = self.unread_records(name, state, reported.contains(name));
@@ -70,7 +69,7 @@ impl Inspector<'_> {
         }
         let used =
             model.discovered.values().flat_map(|one| one.clusters.keys().filter_map(|name| one.in_cluster(name)));
-        let imported: BTreeSet<_> =
+        let imported: SortedSet<_> =
             used.filter(|one| one.key.kind == ResourceKind::FlomeshImport).map(|one| &one.export.cluster).collect();
         let findings = states.iter().filter(|(name, _)| imported.contains(name)).map(|(name, state)| {
             let key = ObjectKey::host(ResourceKind::Cluster, &self.facts.options().system_namespace, name);

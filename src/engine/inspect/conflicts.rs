@@ -1,12 +1,11 @@
 //! Several objects may *claim* (ask for) the same DNS name, and only one gets it. This file tells the others who has
 //! the name, and what to do about it.
 
-use std::collections::BTreeSet;
-
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
     check::{Diagnostic, Reason},
+    collections::{SortedSet, StableSort as _},
     view::VIEW_ANNOTATION,
 };
 
@@ -108,12 +107,12 @@ impl Inspector<'_> {
             && self.addresses_at(&key, name).is_subset(&self.addresses_at(&winner, name))
     }
 
-    fn addresses_at(&self, key: &RecordId, name: &OwnerName) -> BTreeSet<&[u8]> {
+    fn addresses_at(&self, key: &RecordId, name: &OwnerName) -> SortedSet<&[u8]> {
         match self.layer.records().get(key).and_then(|state| state.wanted(name)) {
             Some(WantedContent::Addresses(rrsets)) => {
                 rrsets.iter().flat_map(|rrset| rrset.data().iter().map(|data| &data[..])).collect()
             }
-            _ => BTreeSet::new(),
+            _ => SortedSet::new(),
         }
     }
 
@@ -148,7 +147,7 @@ impl Inspector<'_> {
                 taken.extend(self.conflicting_owner(&state.claimant, name).map(|winner| (name.clone(), winner)));
             }
         }
-        taken.sort();
+        taken.stable_sort();
         taken.dedup();
         taken
     }

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource, ResourceKind,
     check::{Diagnostic, FindingCode},
+    collections::SortedMap,
 };
 
 use super::Inspector;
@@ -17,7 +18,7 @@ use crate::condition::RecordCondition;
 impl<'a> Inspector<'a> {
     /// Returns the conditions of every known Domain: `Ready`, and `Held` if a deletion in the host is held.
     pub fn domain_statuses(&self) -> BTreeMap<NamespacedName, (&'a Arc<Object>, Vec<RecordCondition>)> {
-        let faults: BTreeMap<&ObjectKey, &Diagnostic> =
+        let faults: SortedMap<&ObjectKey, &Diagnostic> =
             self.layer.zones().findings.iter().filter_map(|one| domain_fault(one)).collect();
         let mut conditions = BTreeMap::new();
         for (key, object) in &self.layer.model().domains {

@@ -1,11 +1,12 @@
 //! The statuses and findings of drains.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
     Object, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedSet,
     traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
 };
 
@@ -120,7 +121,7 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
     let Some(status) = state.status.as_ref().filter(|status| status.phase == DrainPhase::LoweringTtl) else {
         return Vec::new();
     };
-    let mut warned = BTreeSet::new();
+    let mut warned = SortedSet::new();
     let records =
         state.ttls().filter(|(record, ttl)| *ttl > LONG_TTL.max(state.spec.ttl) && warned.insert(&record.name));
     let findings = records.map(|(record, ttl)| {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::{RecordId, ResourceKind, health::Health, steering::Choice, traffic::Location};
+use mcdns_model::{
+    RecordId, ResourceKind, collections::SortedMap, health::Health, steering::Choice, traffic::Location,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -268,7 +270,7 @@ impl Inspector<'_> {
         // Reversed, so that the first record wins a tie.
         let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
         let Some((key, state)) = best else { return Vec::new() };
-        let mut found = BTreeMap::new();
+        let mut found = SortedMap::new();
         for name in state.names_with_addresses() {
             let level = match self.role(name, key) {
                 NameRole::Global => (0, "global"),

@@ -3,16 +3,13 @@
 //! A *verdict* says whether an address passes its health check. The *zone's content* is the plain records that
 //! transfers and publishers get.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_answer::{PoolShare, clients::ClientMap, explain_steering};
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, RecordId,
+    collections::{CollectBTree as _, SortedSet},
     traffic::{
         AddressVerdict, Affinity, Decision, DrainEffect, Failback, Family, FamilyDecision, Pool, Protocol, Removal,
         SteeredName, Vote, Weights,
@@ -313,7 +310,7 @@ impl EvaluationAtName<'_> {
         let step = |(step, summary): (&str, String)| {
             let own = removals.iter().filter(|(_, (other, _))| *other == step);
 
-            let removed = own.map(|(pool, (_, reason))| (pool.name.clone(), reason.clone())).collect();
+            let removed = own.map(|(pool, (_, reason))| (pool.name.clone(), reason.clone())).collect_btree();
             StepExplanation { step: step.to_owned(), summary, removed }
         };
         summaries.map(step).into()
@@ -446,7 +443,7 @@ impl EvaluationAtName<'_> {
             name: pool.name.clone(),
             tier: (!policy.failover.tiers.is_empty()).then_some(pool.tier + 1),
             weight: policy.weights.as_ref().map(|_| self.evaluation.weight(pool, self.coverage.host(), ready)),
-            shares: shares.map(|share| (share.record_type.to_string(), share.percent)).collect(),
+            shares: shares.map(|share| (share.record_type.to_string(), share.percent)).collect_btree(),
             addresses: pool.addresses().into_iter().map(|address| self.explain_address(pool, address)).collect(),
         }
     }
@@ -473,14 +470,14 @@ impl EvaluationAtName<'_> {
 
     /// Lists the addresses that this server answers with but does not publish, and the reverse.
     fn differences(&self) -> Vec<String> {
-        let addresses = |decision: &Decision| -> BTreeSet<(&ClusterName, IpAddr)> {
+        let addresses = |decision: &Decision| -> SortedSet<(&ClusterName, IpAddr)> {
             let remaining = self.evaluation.pools_at(decision, self.coverage).into_iter();
             remaining
                 .flat_map(|one| one.decided.addresses.iter().map(move |address| (one.index, *address)))
                 .map(|(index, address)| (&self.evaluation.pools[index].name, address))
                 .collect()
         };
-        let own: BTreeSet<_> = self.evaluation.stages.iter().flat_map(|(_, decision)| addresses(decision)).collect();
+        let own: SortedSet<_> = self.evaluation.stages.iter().flat_map(|(_, decision)| addresses(decision)).collect();
         let published = addresses(&self.evaluation.published);
         let added = own
             .difference(&published)

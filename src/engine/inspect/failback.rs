@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::{Diagnostic, Reason, Severity},
+    collections::CollectBTree as _,
     traffic::{
         Failback, Policy,
         failback::{Pin, PinEffect, PinStatus},
@@ -17,7 +18,7 @@ use super::Inspector;
 impl Inspector<'_> {
     /// Returns `status.pins` of a policy.
     pub(super) fn pins_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<PinStatus> {
-        let workloads: BTreeSet<RecordId> = policy.records().collect();
+        let workloads: BTreeSet<RecordId> = policy.records().collect_btree();
         let governed = workloads.iter().filter(|workload| self.traffic.governing_policy(workload) == Some(name));
         let states = governed.filter_map(|workload| self.traffic.failbacks().of(workload));
         states.flat_map(|state| state.statuses.iter().cloned()).collect()

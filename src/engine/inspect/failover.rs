@@ -3,11 +3,12 @@
 //! An *export* is what a workload offers in one cluster: its addresses and its endpoint counts. *Host* means a host
 //! name here. A *shared host* is one that several objects serve together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, RecordKind, Requester, Resource, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, SortedSet},
     discovery::{SourceKind, UNREADY_ANNOTATION, WEB_PORTS},
     export::Export,
     traffic::Protocol,
@@ -86,17 +87,17 @@ struct InnerRoutes<'a> {
     model: &'a Model,
     /// By host and cluster, a route that is down there but ready in another cluster. Routes on a shared host of
     /// another namespace are not listed, because they get their own warning.
-    down: BTreeMap<(&'a str, &'a str), &'a RecordId>,
+    down: SortedMap<(&'a str, &'a str), &'a RecordId>,
     /// By cluster, the proxy Services of published routes, with the hosts of those routes.
-    proxies: BTreeMap<(&'a str, &'a NamespacedName), BTreeSet<&'a str>>,
+    proxies: SortedMap<(&'a str, &'a NamespacedName), BTreeSet<&'a str>>,
     /// By cluster, the addresses in the statuses of all Ingresses, published or not.
-    addresses: BTreeSet<(&'a str, &'a str)>,
+    addresses: SortedSet<(&'a str, &'a str)>,
 }
 
 impl<'a> InnerRoutes<'a> {
     fn new(viewed: ViewedModel<'a>) -> Self {
         let model = *viewed;
-        let mut all = Self { model, down: BTreeMap::new(), proxies: BTreeMap::new(), addresses: BTreeSet::new() };
+        let mut all = Self { model, down: SortedMap::new(), proxies: SortedMap::new(), addresses: SortedSet::new() };
         let mut has_hosts = false;
         for (id, route) in &model.discovered {
             let Some(host) = id.routed_host() else { continue };

@@ -8,6 +8,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, RecordId, ResourceKind,
     check::{Diagnostic, FindingCode, Reason, Severity},
+    collections::StableSort as _,
     discovery::UNREADY_ANNOTATION,
     traffic::WhenNone,
 };
@@ -52,7 +53,7 @@ impl Inspector<'_> {
             );
         }
 
-        findings.sort();
+        findings.stable_sort();
         findings.dedup();
         findings
     }

@@ -6,6 +6,7 @@
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
     check::{Cause, Diagnostic, Reason, Severity},
+    collections::StableSort as _,
     health::Health,
     traffic::{Policy, Weights},
 };
@@ -39,7 +40,7 @@ impl Inspector<'_> {
         }));
         findings.extend(self.served_findings(Self::hidden_outage_findings));
         findings.extend(self.layers.edit_findings(self.facts, self.traffic));
-        findings.sort();
+        findings.stable_sort();
         findings.dedup();
         findings
     }
@@ -147,7 +148,7 @@ impl Inspector<'_> {
             });
             (Reason::PoolDown, "not every pool is available".to_owned(), down.collect())
         };
-        causes.sort_by_key(|pool| (pool.fault == Some(PoolFault::Absent), &pool.name));
+        causes.stable_sort_by_key(|pool| (pool.fault == Some(PoolFault::Absent), &pool.name));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
         if worst == PoolFault::AwaitsFailback {
             // The pin has its own finding.

@@ -2,9 +2,13 @@
 //! objects. This file supplies the computed state that goes with them: the load balancers and pools of held records,
 //! and the objects whose age must survive a restore from a backup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use mcdns_model::{ClusterName, LoadBalancerItem, ObjectKey, RecordId, ResourceKind, Scope, traffic::ReportedPool};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, ObjectKey, RecordId, ResourceKind, Scope,
+    collections::{CollectBTree as _, SortedMap},
+    traffic::ReportedPool,
+};
 
 use super::Inspector;
 use crate::{
@@ -29,7 +33,7 @@ impl Inspector<'_> {
     fn ranked_objects(&self) -> Vec<ObjectKey> {
         let contested = self.layer.claims().contested();
         let records: BTreeSet<_> =
-            contested.iter().flat_map(|name| self.layer.claimants(name)).map(Claimant::key).collect();
+            contested.iter().flat_map(|name| self.layer.claimants(name)).map(Claimant::key).collect_btree();
         let mut keys: Vec<ObjectKey> = self.layer.foreign().sharing_names().collect();
         for record in records {
             keys.extend(record.object_key());
@@ -43,7 +47,7 @@ impl Inspector<'_> {
                 ObjectKey::host(ResourceKind::Domain, &self.facts.options().system_namespace, &domain.name)
             }),
         );
-        let mut policies: BTreeMap<RecordId, Vec<ObjectKey>> = BTreeMap::new();
+        let mut policies: SortedMap<RecordId, Vec<ObjectKey>> = SortedMap::new();
         for name in self.traffic.policy_names() {
             for record in self.facts.policy(name).into_iter().flat_map(|policy| policy.records()) {
                 policies.entry(record).or_default().push(ObjectKey::host(

@@ -3,16 +3,13 @@
 //! If several policies refer to one record, only the oldest applies: it *governs* the record. A *target* of a policy is
 //! an entry of its `targetRefs`.
 
-use std::{
-    cell::OnceCell,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cell::OnceCell, collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadRef,
     check::{Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{Family, Policy, PolicyStatus, RecordHealth},
 };
 
@@ -62,7 +59,7 @@ impl Inspector<'_> {
     pub fn records_governed_by(&self, name: &NamespacedName) -> BTreeSet<RecordId> {
         let targets = self.facts.policy(name).into_iter().flat_map(|policy| &policy.targets);
         let records = targets.flat_map(|target| self.records_of_target(target));
-        records.filter(|key| self.traffic.governing_policy(key) == Some(name)).collect()
+        records.filter(|key| self.traffic.governing_policy(key) == Some(name)).collect_btree()
     }
 
     /// Returns the existing records that a target of a policy refers to.
@@ -72,7 +69,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the tracked health of each record that a policy governs.
-    pub(super) fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &TrackedHealth> {
+    pub(super) fn governed_by(&self, name: &NamespacedName) -> SortedMap<&RecordId, &TrackedHealth> {
         self.records_governed_by(name).iter().filter_map(|key| self.layer.tracked().get_key_value(key)).collect()
     }
 
@@ -121,7 +118,7 @@ impl Inspector<'_> {
             };
             Some((state, reason, inspector.with_view_name(format!("{key}: {message}"))))
         });
-        let health: BTreeSet<_> = health.collect();
+        let health: SortedSet<_> = health.collect();
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
         let conditions = vec![
             condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
@@ -195,7 +192,7 @@ impl Inspector<'_> {
             |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
         let mut findings = Vec::new();
         let records = self.records_of_target(target);
-        let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect();
+        let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect_btree();
         if records.is_empty() && !unread.get_or_init(list_unread).contains(target) {
             let key = target;
             let (message, help) = if key.workload().is_some() {

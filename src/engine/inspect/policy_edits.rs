@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     ClusterName, LabelOperator, LabelSelector, RecordId,
     check::{Diagnostic, Reason},
+    collections::{CollectBTree as _, SortedSet},
     health::Health,
     level_label,
     traffic::{ClientRule, ExternalTarget, Policy, Weights},
@@ -128,14 +129,14 @@ impl<'a> Edit<'a> {
     /// too, because the edit may have renamed the target.
     fn added_references(&self) -> Vec<Reference<'a>> {
         let identity = |one: Reference<'a>| (one.referent, one.list);
-        let old: BTreeSet<_> = references(self.before).map(identity).collect();
+        let old: SortedSet<_> = references(self.before).map(identity).collect();
         let was_external = |referent| self.before.external_targets.iter().any(|target| refers_to(referent, target));
         references(self.after).filter(|one| !old.contains(&identity(*one)) || was_external(one.referent)).collect()
     }
 
     /// Describes the first target that the policy no longer covers.
     fn lost_target(&self) -> Option<String> {
-        let kept: BTreeSet<_> = self.after.records().collect();
+        let kept: BTreeSet<_> = self.after.records().collect_btree();
         let is_lost = |target: &&RecordId| {
             let mut dropped = Policy::selected_by(target).filter(|one| !kept.contains(one));
             dropped.any(|one| self.has_records(&one) || self.may_be_unread(&one))
@@ -226,7 +227,7 @@ impl<'a> Edit<'a> {
             Some(self.role(policy, name, region.as_deref(), None, weight))
         };
         let targets = self.before.external_targets.iter().chain(&self.after.external_targets);
-        let mut names: BTreeSet<&str> = targets.map(|target| &*target.name).collect();
+        let mut names: BTreeSet<&str> = targets.map(|target| &*target.name).collect_btree();
         names.retain(|name| !self.inspector.facts.clusters().states.contains_key(*name));
         let changes = |pool| RoleChange { pool, before: role(self.before, pool), after: role(self.after, pool) };
         names.into_iter().map(changes).collect()
@@ -239,7 +240,7 @@ impl<'a> Edit<'a> {
             return Vec::new();
         }
         let known = self.inspector.known_names(self.before);
-        let mut referents: BTreeSet<_> = references(self.before).map(|one| one.referent).collect();
+        let mut referents: SortedSet<_> = references(self.before).map(|one| one.referent).collect();
         referents.retain(|referent| !known.contains(*referent));
         // A single new reference needs no possible pool: if it turns out to match, the edit is accepted anyway.
         if unmatched.len() > 1 {
@@ -336,5 +337,5 @@ fn refers_to(referent: Referent<'_>, target: &ExternalTarget) -> bool {
 fn labels_for(selector: &LabelSelector) -> BTreeMap<String, String> {
     let requirements = selector.requirements.iter();
     let required = requirements.filter(|one| matches!(one.operator, LabelOperator::In | LabelOperator::Exists));
-    required.map(|one| (one.key.clone(), one.values.first().cloned().unwrap_or_default())).collect()
+    required.map(|one| (one.key.clone(), one.values.first().cloned().unwrap_or_default())).collect_btree()
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use mcdns_model::{
     ClusterName, LabelSelector, RecordId,
     check::{Diagnostic, Reason, shorten, suggestion},
+    collections::{CollectBTree as _, SortedSet},
     report::UnknownList,
     traffic::{Policy, Tier, Weights},
 };
@@ -87,15 +88,15 @@ impl Inspector<'_> {
         let external = policy.external_targets.iter().map(|target| (&target.name, target.region.as_deref()));
         let (pools, regions): (_, Vec<_>) =
             external.chain(outside).map(|(name, region)| (name.clone(), region)).unzip();
-        let regions = regions.into_iter().flatten().map(str::to_ascii_lowercase).collect();
+        let regions = regions.into_iter().flatten().map(str::to_ascii_lowercase).collect_btree();
         KnownNames { inspector: *self, pools, regions }
     }
 
     /// Returns the help for a selector without a match. It lists the values that clusters have for the selector's keys.
     fn selector_help(&self, selector: &LabelSelector) -> String {
-        let keys: BTreeSet<_> = selector.requirements.iter().map(|requirement| &requirement.key).collect();
+        let keys: SortedSet<_> = selector.requirements.iter().map(|requirement| &requirement.key).collect();
         let labels = self.facts.clusters().states.values().flat_map(|state| &state.fact().labels);
-        let labels: BTreeSet<_> = labels.filter(|(key, _)| keys.contains(key)).collect();
+        let labels: SortedSet<_> = labels.filter(|(key, _)| keys.contains(key)).collect();
         let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let found = if labels.is_empty() { "none of its labels".to_owned() } else { shorten(&labels.join(", ")) };
         format!("correct it or label a cluster; the clusters have {found}")

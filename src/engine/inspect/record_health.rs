@@ -1,8 +1,8 @@
 //! Summarizes the health of each record in one of four states, for the counts and the timeline of a server.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::cmp::Reverse;
 
-use mcdns_model::{ClusterName, RecordId};
+use mcdns_model::{ClusterName, RecordId, collections::SortedMap};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -64,8 +64,8 @@ impl<'a> Inspector<'a> {
 
     /// Sums each pool's share of the traffic ([`PoolUsage::parts`]) over all records that have a name.
     #[doc(hidden)]
-    pub fn parts_by_pool(&self) -> BTreeMap<&'a ClusterName, u64> {
-        let mut sums = BTreeMap::new();
+    pub fn parts_by_pool(&self) -> SortedMap<&'a ClusterName, u64> {
+        let mut sums = SortedMap::new();
         let records = self.layer.records().values().filter(|state| self.has_name(state));
         for pool in records.flat_map(|state| &state.usage.pools) {
             *sums.entry(&pool.name).or_default() += u64::from(pool.parts);

@@ -11,6 +11,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, RecordId,
+    collections::{CollectBTree as _, SortedSet},
     traffic::{Backends, ReportedPool},
     turns::{Lane, Users},
 };
@@ -56,7 +57,8 @@ impl<'a> Inspector<'a> {
     pub fn names_by_zone(&self, record: &RecordId) -> BTreeMap<OwnerName, Vec<OwnerName>> {
         let mut names: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
         let Some(state) = self.layer.records().get(record) else { return names };
-        let all: BTreeSet<OwnerName> = state.names_with_addresses().cloned().chain(state.unresolved_names()).collect();
+        let all: BTreeSet<OwnerName> =
+            state.names_with_addresses().cloned().chain(state.unresolved_names()).collect_btree();
         for name in &all {
             if let Some(zone) = self.layer.zones().zone_of(name) {
                 names.entry(self.layer.zones().list[zone].apex.clone()).or_default().push(name.clone());
@@ -114,7 +116,7 @@ impl<'a> Inspector<'a> {
         if computed.traffic.clusters.iter().any(|one| one.pool.backends != Backends::Enough) {
             served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
         }
-        let kept: BTreeSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
+        let kept: SortedSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
         let pools = computed
             .traffic
             .into_inner()

@@ -4,15 +4,13 @@
 //! This file reports the objects whose addresses are not published at the host name, and the namespaces whose outages
 //! do not affect the answer.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, RecordId,
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, SortedSet},
 };
 
 use super::{Inspector, findings::origin_of};
@@ -26,7 +24,7 @@ struct NamespaceBackends<'a> {
     /// The first object in the namespace that has backends. Findings are attached to it.
     subject: &'a RecordId,
     /// The clusters in which the namespace has a ready backend.
-    ready: BTreeSet<&'a ClusterName>,
+    ready: SortedSet<&'a ClusterName>,
     has_pods: bool,
 }
 
@@ -44,7 +42,7 @@ impl<'a> Inspector<'a> {
         let mut findings = Vec::new();
         for (name, shared) in self.served_shared_hosts() {
             for (key, unused) in shared.members.iter().filter(|(key, _)| self.layer.is_present(key)) {
-                let mut by_reason: BTreeMap<UnusedAddresses, Vec<&str>> = BTreeMap::new();
+                let mut by_reason: SortedMap<UnusedAddresses, Vec<&str>> = SortedMap::new();
                 for (cluster, why) in unused {
                     by_reason.entry(*why).or_default().push(cluster);
                 }
@@ -84,7 +82,7 @@ impl<'a> Inspector<'a> {
                 continue;
             }
             let used = lead.usage.pools.iter().filter(|pool| pool.parts > 0).map(|pool| &pool.name);
-            let used: Vec<_> = used.filter(|cluster| shared.pooled.clusters.contains_key(cluster)).collect();
+            let used: Vec<_> = used.filter(|cluster| shared.pooled.clusters.contains_key(*cluster)).collect();
             for backends in namespaces.values() {
                 let finding = backends.outage(&name, &shared.namespace, &used);
                 findings.extend(finding.map(|finding| self.about(backends.subject, finding)));
@@ -93,12 +91,12 @@ impl<'a> Inspector<'a> {
         findings
     }
 
-    fn backends_by_namespace(&self, shared: &'a SharedHost) -> BTreeMap<&'a Arc<str>, NamespaceBackends<'a>> {
+    fn backends_by_namespace(&self, shared: &'a SharedHost) -> SortedMap<&'a Arc<str>, NamespaceBackends<'a>> {
         let discovered = &self.facts.model().discovered;
-        let mut namespaces = BTreeMap::new();
+        let mut namespaces = SortedMap::new();
         for (key, member) in shared.members.keys().filter_map(|key| discovered.get_key_value(key)) {
             for export in member.exports().map(|one| &one.export).filter(|export| has_backends(export)) {
-                let new = NamespaceBackends { subject: key, ready: BTreeSet::new(), has_pods: false };
+                let new = NamespaceBackends { subject: key, ready: SortedSet::new(), has_pods: false };
                 let backends = namespaces.entry(&key.name.namespace).or_insert(new);
                 backends.has_pods |= export.endpoints.is_some_and(|count| count.total > 0);
                 if export.has_ready_backend() {

@@ -3,11 +3,12 @@
 //! A record's *placement* lists the clusters that its workload is meant to run in. The *zone's content* is the plain
 //! records that transfers and publishers get.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, ResourceKind,
+    collections::SortedSet,
     health::Health,
     steering::{Choice, TargetProblem},
     traffic::{Family, Removal},
@@ -245,7 +246,7 @@ impl Inspector<'_> {
         let used = computed.used_pools();
         let names = held.count();
         let clusters = used.len();
-        let addresses: BTreeSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
+        let addresses: SortedSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
         if names == 0 || computed.is_idle() {
             let message = if clusters == 0 || names > 0 {
                 why_no_targets(computed)
@@ -267,7 +268,7 @@ impl Inspector<'_> {
 /// Describes the clusters that a public host leaves out, because they have only private addresses.
 fn private_clusters(workload: Workload<'_>) -> Option<String> {
     let host = workload.shared_host()?;
-    let clusters: BTreeSet<_> = host.members.values().flat_map(|unused| unused.keys()).collect();
+    let clusters: SortedSet<_> = host.members.values().flat_map(|unused| unused.keys()).collect();
     let left_out =
         clusters.into_iter().filter(|one| host.is_private_in(one) && !host.pooled.clusters.contains_key(*one));
     let messages: Vec<_> =

@@ -1,11 +1,12 @@
 //! Findings and explanations that compare the split-horizon views.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, Object, ObjectKey, RecordId, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity, shorten, suggestion},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     view::{VIEW_ANNOTATION, ViewNames},
 };
 
@@ -25,7 +26,8 @@ impl Inspector<'_> {
 
     /// Collects findings from each served view. A finding that applies to only some views names its view.
     pub(super) fn served_findings(&self, find: impl Fn(&Self) -> Vec<Diagnostic>) -> Vec<Diagnostic> {
-        let by_view: Vec<BTreeSet<_>> = self.served().map(|inspector| find(&inspector).into_iter().collect()).collect();
+        let by_view: Vec<SortedSet<_>> =
+            self.served().map(|inspector| find(&inspector).into_iter().collect()).collect();
         let mut all = Vec::new();
         for (inspector, findings) in self.served().zip(&by_view) {
             for mut one in findings.iter().cloned() {
@@ -79,7 +81,7 @@ impl Inspector<'_> {
     }
 
     fn unknown_view_findings(&self) -> Vec<Diagnostic> {
-        let mut annotated: BTreeMap<ObjectKey, (&Object, &ViewNames)> = BTreeMap::new();
+        let mut annotated: SortedMap<ObjectKey, (&Object, &ViewNames)> = SortedMap::new();
         for one in self.layer.model().workloads().flat_map(Workload::stored_exports) {
             annotated.extend(one.export.views.as_ref().map(|views| (one.key.clone(), (&*one.object, views))));
         }
@@ -143,7 +145,7 @@ impl Inspector<'_> {
                     let exports = self.layer.model().workload(&key).into_iter().flat_map(Workload::stored_exports);
                     let own = self.facts.record_object(&key).map(|object| &object.views);
                     let all = exports.map(|one| &one.export.views).chain(own).flatten();
-                    let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
+                    let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect_btree();
                     let is_unknown = listed.is_empty();
                     let listed = Vec::from_iter(listed).join(",");
                     if is_unknown {

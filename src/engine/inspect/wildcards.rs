@@ -4,10 +4,11 @@
 //! example, the host `a.b.example.com` makes `b.example.com` an empty non-terminal, so `*.example.com` answers for
 //! neither `b.example.com` nor `c.b.example.com` (RFC 4592 section 2.2.2).
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
+};
 
 use super::Inspector;
 
@@ -20,12 +21,12 @@ impl Inspector<'_> {
         };
         let wildcards =
             hosts().filter(|(key, name)| name.is_wildcard() && self.layer.records()[*key].rules.has_deep_wildcards);
-        let wildcards: BTreeMap<OwnerName, _> =
+        let wildcards: SortedMap<OwnerName, _> =
             wildcards.filter_map(|(key, name)| Some((name.parent()?, (key, name)))).collect();
         if wildcards.is_empty() {
             return Vec::new();
         }
-        let mut hidden = BTreeMap::new();
+        let mut hidden = SortedMap::new();
         for (_, host) in hosts() {
             for name in std::iter::successors(host.parent(), OwnerName::parent) {
                 if let Some(wildcard) = name.parent().and_then(|parent| wildcards.get(&parent))

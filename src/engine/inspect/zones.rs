@@ -10,6 +10,7 @@ use std::{
 
 use mcdns_answer::{Entry, Generation, Zone};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial};
+use mcdns_model::collections::CollectBTree as _;
 
 use super::Inspector;
 use crate::{
@@ -123,18 +124,18 @@ impl<'a> Inspector<'a> {
         let zone = zones.zone_of(name).map(|index| &zones.list[index]).filter(|zone| zone.apex == *apex)?;
         let layer = self.layer;
         let served = self.layer.snapshot().authoritative(apex)?;
-        let dynamic: BTreeSet<_> = layer.dynamic_rrsets(zone, name).map(|rrset| rrset.record_type).collect();
+        let dynamic: BTreeSet<_> = layer.dynamic_rrsets(zone, name).map(|rrset| rrset.record_type).collect_btree();
         let mut fixed = self.shown(name, served.entry(name).as_ref());
         fixed.retain(|rrset| !dynamic.contains(&rrset.record_type));
         fixed.extend((name == apex).then(|| served.soa_record().to_rrset()));
         let conflict = |&record_type| Some((record_type, layer.dynamic_conflict(zone, name, record_type)?));
-        Some(UpdateTarget { fixed, conflicts: types.iter().filter_map(conflict).collect() })
+        Some(UpdateTarget { fixed, conflicts: types.iter().filter_map(conflict).collect_btree() })
     }
 
     /// Returns the names that the latest update has left without addresses in some view, except levels that fall back.
     pub fn names_emptied_by<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
         let names = self.served().flat_map(|inspector| inspector.emptied_in_layer(inspector.own_part(update)));
-        names.collect::<BTreeSet<_>>().into_iter().collect()
+        names.collect_btree::<BTreeSet<_>>().into_iter().collect()
     }
 
     fn emptied_in_layer<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {

@@ -17,6 +17,7 @@ use mcdns_answer::{Patch, PatchError, ZonePatch};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, Observation, RecordId, Scope, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     holders::{FormerNameHolders, NameHolders},
     view::View,
 };
@@ -36,7 +37,6 @@ use super::{
 use crate::{
     facts::{ChangedImports, Facts},
     guard::{GuardReader, PreviousNames},
-    small::repack,
     store::Touched,
     traffic::{DrainInputs, LayerId, Traffic},
     update::Update,
@@ -120,7 +120,7 @@ impl Layers {
     /// Returns the host names among the targets of all layers.
     pub(crate) fn host_names(&self) -> impl Iterator<Item = &Arc<str>> {
         let of_views = self.views.iter().flat_map(|layer| layer.host_users.names());
-        let more: BTreeSet<_> = of_views.filter(|host| self.union.host_users.of(host).next().is_none()).collect();
+        let more: SortedSet<_> = of_views.filter(|host| self.union.host_users.of(host).next().is_none()).collect();
         self.union.host_users.names().chain(more)
     }
 
@@ -180,11 +180,6 @@ impl Layers {
         self.all_mut().for_each(|layer| layer.scope.restore_replacements(saved));
     }
 
-    /// Frees the spare room in the large indices.
-    pub(crate) fn repack(&mut self) {
-        self.all_mut().for_each(|layer| repack(&mut layer.records));
-    }
-
     /// Builds the zones and computes all records.
     pub(crate) fn rebuild(&mut self, facts: &Facts, guard: GuardReader<'_>, traffic: &mut Traffic) {
         self.requesters = HostRequesters::default();
@@ -199,7 +194,7 @@ impl Layers {
             dynamic: &self.dynamic,
             requesters: &self.requesters,
             views: &self.definitions,
-            union_targets: BTreeMap::new(),
+            union_targets: SortedMap::new(),
             holders: &self.holder_inputs,
             union_holders: None,
             is_rebuild: true,
@@ -219,7 +214,7 @@ impl Layers {
         facts: &Facts,
         guard: GuardReader<'_>,
         traffic: &mut Traffic,
-        touched: &BTreeSet<Touched>,
+        touched: &SortedSet<Touched>,
         clusters: &[ClusterName],
     ) -> Recomputed {
         let records = touched.iter().filter_map(Touched::record);
@@ -232,7 +227,7 @@ impl Layers {
             dynamic: &self.dynamic,
             requesters: &self.requesters,
             views: &self.definitions,
-            union_targets: BTreeMap::new(),
+            union_targets: SortedMap::new(),
             holders: &self.holder_inputs,
             union_holders: None,
             is_rebuild: false,
@@ -260,7 +255,12 @@ impl Layers {
     ) -> BTreeSet<OwnerName> {
         let before = self.dynamic.zones.insert(apex.clone(), Arc::clone(records)).unwrap_or_default();
         self.dynamic.index(&self.union.scope.context(facts, traffic));
-        before.keys().chain(records.keys()).filter(|name| before.get(*name) != records.get(*name)).cloned().collect()
+        before
+            .keys()
+            .chain(records.keys())
+            .filter(|name| before.get(*name) != records.get(*name))
+            .cloned()
+            .collect_btree()
     }
 
     /// Composes the affected names, and applies the differences to all snapshots.

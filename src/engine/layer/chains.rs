@@ -9,13 +9,11 @@
 //! backends that each route has in each cluster. So this also works for clusters that are known only from a site's
 //! report.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
+    collections::{SortedMap, SortedSet},
     discovery::SourceKind,
     export::{Export, Forwarding},
 };
@@ -35,9 +33,9 @@ type Link<'a> = (Route<'a>, &'a NamespacedName);
 impl Context<'_> {
     /// Returns the records whose exports differ because of a chain. `routes` has the oldest first, and `owner` is the
     /// namespace that has the host.
-    pub(super) fn join_chains<'a>(&self, routes: &[Route<'a>], owner: &str) -> BTreeMap<&'a RecordId, Discovered> {
+    pub(super) fn join_chains<'a>(&self, routes: &[Route<'a>], owner: &str) -> SortedMap<&'a RecordId, Discovered> {
         let links = links(routes);
-        let mut joined = BTreeMap::new();
+        let mut joined = SortedMap::new();
         for &inner in routes {
             let is_linked = |link: &Link<'_>, export: &Export| is_behind(inner.0, export, *link, owner);
             let links: Vec<_> =
@@ -89,11 +87,11 @@ impl Context<'_> {
 /// Returns the routes that forward to the proxy of another route, in any cluster.
 fn links<'a>(routes: &[Route<'a>]) -> Vec<Link<'a>> {
     let forwardings = |one: &'a Discovered| one.exports().flat_map(|one| &one.export.forwarding);
-    let proxies: BTreeSet<_> =
+    let proxies: SortedSet<_> =
         routes.iter().flat_map(|one| forwardings(one.1)).flat_map(|one| &one.path.proxies).collect();
     let of_route = |&route: &Route<'a>| {
         let services = forwardings(route.1).filter(|one| !one.path.is_internal).flat_map(|one| one.services.keys());
-        let services: BTreeSet<_> = services.filter(|name| proxies.contains(name)).collect();
+        let services: SortedSet<_> = services.filter(|name| proxies.contains(name)).collect();
         services.into_iter().map(move |name| (route, name))
     };
     routes.iter().flat_map(of_route).collect()
@@ -118,7 +116,7 @@ fn is_behind(id: &RecordId, inner: &Export, ((outer_id, outer), proxy): Link<'_>
 
 /// Changes the exports of a route in one cluster, in its copy in `joined`.
 fn edit<'a>(
-    joined: &mut BTreeMap<&'a RecordId, Discovered>,
+    joined: &mut SortedMap<&'a RecordId, Discovered>,
     (id, original): Route<'a>,
     cluster: &ClusterName,
     change: impl Fn(&mut Export),

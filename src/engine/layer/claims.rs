@@ -23,12 +23,14 @@
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, Timestamp};
+use mcdns_model::{
+    RecordId, Timestamp,
+    collections::{CollectBTree as _, SortedSet},
+};
 
 use super::presence::Presence;
 use crate::{
     adapters::NameClaim,
-    small::SmallSet,
     store::SharedHost,
     wire::{NameMap, WireKey},
 };
@@ -57,12 +59,12 @@ pub(crate) struct Claimant {
 /// The claims of all records in one view.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    single: NameMap<SmallSet<Claimant>>,
-    families: NameMap<SmallSet<Claimant>>,
+    single: NameMap<SortedSet<Claimant>>,
+    families: NameMap<SortedSet<Claimant>>,
     /// Individually claimed names that have the form of a level name, by the global name of that level.
-    level_names: NameMap<SmallSet<OwnerName>>,
+    level_names: NameMap<SortedSet<OwnerName>>,
     /// The same index for names that static records or name servers reserve.
-    reserved: NameMap<SmallSet<OwnerName>>,
+    reserved: NameMap<SortedSet<OwnerName>>,
 }
 
 impl Claimant {
@@ -203,7 +205,7 @@ impl Claims {
     }
 
     /// Returns the records that claim `name` itself, or as a level of one of `globals`.
-    pub(super) fn all(&self, name: &OwnerName, globals: &[OwnerName]) -> BTreeSet<&Claimant> {
+    pub(super) fn all(&self, name: &OwnerName, globals: &[OwnerName]) -> SortedSet<&Claimant> {
         let families = globals.iter().chain([name]).flat_map(|global| self.families(global));
         self.single(name).chain(families).collect()
     }
@@ -221,10 +223,10 @@ impl Claims {
     /// Names with more than one claim, in canonical order: single claims with another claim or with a family over them,
     /// families of one global name, and reserved names that are levels of a family.
     pub(crate) fn contested(&self) -> BTreeSet<OwnerName> {
-        let many = |map: &NameMap<SmallSet<Claimant>>| -> Vec<OwnerName> {
+        let many = |map: &NameMap<SortedSet<Claimant>>| -> Vec<OwnerName> {
             map.iter().filter(|(_, claimants)| claimants.len() > 1).map(|(name, _)| name.clone()).collect()
         };
-        let mut names: BTreeSet<OwnerName> = many(&self.single).into_iter().chain(many(&self.families)).collect();
+        let mut names: BTreeSet<OwnerName> = many(&self.single).into_iter().chain(many(&self.families)).collect_btree();
         names.extend(self.single.keys().filter(|name| self.families.contains_key(*name)).cloned());
         for (global, level_names) in self.level_names.iter().chain(&self.reserved) {
             if self.families.contains_key(global) {
@@ -237,7 +239,7 @@ impl Claims {
 
 /// Returns the claimant that gets a name. The first one, or the first of `holder`, wins unless it has no address in the
 /// view or matches nothing. In those cases, a better record of its namespace takes its place.
-fn winner<'a>(claimants: &'a SmallSet<Claimant>, holder: Option<&Arc<str>>) -> Option<&'a Claimant> {
+fn winner<'a>(claimants: &'a SortedSet<Claimant>, holder: Option<&Arc<str>>) -> Option<&'a Claimant> {
     let first = match holder {
         Some(holder) => claimants.into_iter().find(|one| one.claims_for() == holder)?,
         None => claimants.first()?,

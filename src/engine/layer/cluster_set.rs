@@ -9,7 +9,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
-use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions, health::Participation};
+use mcdns_model::{
+    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, health::Participation,
+};
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
 use crate::{
@@ -74,7 +76,7 @@ impl Layer {
             };
             let entry =
                 |name: &OwnerName| Some(Entry::fixed(self.scope.context(facts, traffic).imported(&cluster, name)?.1));
-            let names = names.iter().map(|name| (name.clone(), entry(name))).collect();
+            let names = names.iter().map(|name| (name.clone(), entry(name))).collect_btree();
             Arc::make_mut(&mut views).change(cluster, state, &ZonePatch { names, ..ZonePatch::default() });
         }
         self.cluster_views = Some(views);

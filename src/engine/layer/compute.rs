@@ -24,6 +24,7 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
+    collections::{CollectBTree as _, SortedMap},
     shared::Shared,
     steering::Choice,
 };
@@ -110,7 +111,7 @@ pub(crate) struct ComputedRecord {
     pub(crate) undrained_ttl: Ttl,
     pub(crate) claims: Vec<Claim>,
     /// Sorted by name.
-    pub(crate) wanted: BTreeMap<OwnerName, WantedContent>,
+    pub(crate) wanted: SortedMap<OwnerName, WantedContent>,
     pub(crate) omitted: Vec<OmittedName>,
     /// RRsets that are omitted because no message can carry them.
     pub(crate) too_large: Vec<(OwnerName, Mistake)>,
@@ -375,7 +376,7 @@ impl Context<'_> {
     fn addresses_by_name(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, BTreeSet<IpAddr>> {
         let names = self.coverage(computed).into_iter();
         let addresses = names.map(|(name, coverage)| (name, computed.traffic.published_addresses(&coverage)));
-        addresses.filter(|(_, addresses)| !addresses.is_empty()).collect()
+        addresses.filter(|(_, addresses)| !addresses.is_empty()).collect_btree()
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
@@ -424,7 +425,7 @@ impl Context<'_> {
 
     /// Removes the names that the namespace may not claim or their zone cannot have, and RRsets that are too large.
     fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut ComputedRecord) {
-        let mut removed = BTreeMap::new();
+        let mut removed = SortedMap::new();
         for name in computed.explicit_names() {
             let Some(zone) = self.zones.zone_of(name).map(|index| &self.zones.list[index]) else { continue };
             let alias =
@@ -433,7 +434,7 @@ impl Context<'_> {
             removed.extend(verdict.transpose().map(|why| (name.clone(), why)));
         }
         computed.claims.retain(|claim| claim.family || !removed.contains_key(&claim.name));
-        computed.removed = removed.keys().cloned().collect();
+        computed.removed = removed.keys().cloned().collect_btree();
         for (name, why) in removed {
             let is_prefix = matches!(computed.wanted.remove(&name), Some(WantedContent::Prefix(_)));
             let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };

@@ -9,14 +9,14 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{EndpointId, Timestamp};
+use mcdns_model::{EndpointId, Timestamp, collections::SortedSet};
 
 use super::{Claimant, Context, claims::Claims, compose::Slot, foreign::ForeignEndpoints};
 use crate::guard::GuardReader;
 
 /// The objects that compete for one name, in order of precedence.
 pub(super) struct Contest<'a> {
-    records: BTreeSet<&'a Claimant>,
+    records: SortedSet<&'a Claimant>,
     endpoints: Vec<&'a EndpointId>,
 }
 

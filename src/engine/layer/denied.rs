@@ -6,15 +6,13 @@
 //! The error lasts an hour. It omits a name while the Domain admits that name again, or another namespace serves it. An
 //! edit that the deletion guard holds denies nothing. Releasing or undoing a held edit does not count as an edit.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, Timestamp,
     check::{Diagnostic, Reason},
+    collections::{SortedMap, SortedSet},
     turns::in_turns,
 };
 use serde::{Deserialize, Serialize};
@@ -98,7 +96,7 @@ impl DenyingEdits {
 
     /// Returns one finding for each Domain that still denies such names.
     pub(crate) fn findings(&self, layers: &[LayerReader<'_>], facts: &Facts) -> Vec<Diagnostic> {
-        let mut by_domain: BTreeMap<&str, BTreeSet<_>> = BTreeMap::new();
+        let mut by_domain: SortedMap<&str, SortedSet<_>> = SortedMap::new();
         for edit in &self.0 {
             for one in edit.names.iter().filter(|one| edit.denies(one, layers)) {
                 by_domain.entry(&edit.domain).or_default().insert((&one.namespace, &one.name));
@@ -168,7 +166,7 @@ impl<'a> LayerReader<'a> {
 }
 
 /// Builds the finding for a Domain from pairs of namespace and denied name.
-fn finding(domain: &str, names: &BTreeSet<(&Arc<str>, &OwnerName)>) -> Diagnostic {
+fn finding(domain: &str, names: &SortedSet<(&Arc<str>, &OwnerName)>) -> Diagnostic {
     let first = in_turns(names, |(namespace, _)| Arc::clone(namespace)).take(MAX_LISTED);
     let mut listed: Vec<_> = first.map(|(namespace, name)| format!("{name} (namespace {namespace})")).collect();
     if names.len() > MAX_LISTED {

@@ -3,11 +3,12 @@
 //! This file *composes* each name that may have changed, which builds its content from all sources. It compares the
 //! result with the snapshot, and applies only the differences.
 
-use std::collections::BTreeMap;
-
 use mcdns_answer::{Entry, Levels, Patch, Zone, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa};
-use mcdns_model::shared::Recent;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap},
+    shared::Recent,
+};
 
 use super::{
     AffectedNames, Layer, LayerReader,
@@ -90,7 +91,7 @@ impl LayerReader<'_> {
                 changes.extend(zone.entries().map(gone));
             }
         }
-        let mut by_zone: BTreeMap<usize, Vec<OwnerName>> = BTreeMap::new();
+        let mut by_zone: SortedMap<usize, Vec<OwnerName>> = SortedMap::new();
         match affected {
             AffectedNames::Names(names) => {
                 for name in names {
@@ -122,7 +123,8 @@ impl LayerReader<'_> {
                 Some(NameChange { apex: zone.apex.clone(), owner, before, after })
             }));
             changes[first..].sort_unstable_by(|one, other| one.owner.cmp(&other.owner));
-            let names = changes[first..].iter().map(|change| (change.owner.clone(), change.after.clone())).collect();
+            let names =
+                changes[first..].iter().map(|change| (change.owner.clone(), change.after.clone())).collect_btree();
             let mut change = ZonePatch { names, ..ZonePatch::default() };
             if full {
                 let levels = if zone.domains.is_empty() { Levels::default() } else { levels.clone() };
@@ -144,7 +146,7 @@ impl LayerReader<'_> {
 
     /// Collects all served or wanted names, each once, by zone. Zones without names are included. The names of a record
     /// are adjacent, so that composing them finds the record in the processor's cache.
-    fn all_names(&self, by_zone: &mut BTreeMap<usize, Vec<OwnerName>>) {
+    fn all_names(&self, by_zone: &mut SortedMap<usize, Vec<OwnerName>>) {
         let mut seen = hashbrown::HashSet::with_hasher(foldhash::fast::RandomState::default());
         let wanted = self.layer.records.values().flat_map(RecordState::names);
         let claimed = self.layer.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));

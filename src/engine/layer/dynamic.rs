@@ -6,7 +6,10 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
-use mcdns_model::check::{Diagnostic, FindingCode};
+use mcdns_model::{
+    check::{Diagnostic, FindingCode},
+    collections::CollectBTree as _,
+};
 
 use super::{Context, LayerReader, compose::Slot, zones::ZoneInfo};
 use crate::wire::NameMap;
@@ -35,8 +38,8 @@ impl DynamicZones {
         }
         self.level_names = level_names;
         let is_attribute = |name: &&OwnerName| name.labels().next().is_some_and(|label| label.starts_with(b"_"));
-        let attributes = |records: &DynamicRecords| records.keys().filter(is_attribute).cloned().collect();
-        self.attributes = self.zones.iter().map(|(apex, all)| (apex.clone(), attributes(all))).collect();
+        let attributes = |records: &DynamicRecords| records.keys().filter(is_attribute).cloned().collect_btree();
+        self.attributes = self.zones.iter().map(|(apex, all)| (apex.clone(), attributes(all))).collect_btree();
     }
 
     pub(crate) fn has_zone(&self, apex: &OwnerName) -> bool {

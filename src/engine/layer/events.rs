@@ -7,10 +7,10 @@
 //! So the names of a record get the observation that affected that record, and only the other names get the cause of
 //! the batch. If the record itself is deleted, that is always the cause.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind};
+use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind, collections::SortedMap};
 
 use super::{Layer, LayerReader, record_state::RecordState};
 use crate::{
@@ -22,9 +22,9 @@ use crate::{
 /// The events of one batch of observations, by the record or name that they affect.
 #[derive(Debug, Default)]
 pub(crate) struct BatchEvents {
-    records: BTreeMap<RecordId, Arc<Event>>,
+    records: SortedMap<RecordId, Arc<Event>>,
     /// The previous names of edited or deleted records. These names may have no owner now.
-    before: BTreeMap<OwnerName, Arc<Event>>,
+    before: SortedMap<OwnerName, Arc<Event>>,
     /// The cause for all other names.
     others: Arc<str>,
 }
@@ -58,12 +58,12 @@ impl<'a> EventCollector<'a> {
     /// Adds the records that discovery has changed, each with the object that caused that.
     pub(crate) fn finish(
         mut self,
-        derived: BTreeMap<RecordId, ObjectKey>,
+        derived: SortedMap<RecordId, ObjectKey>,
         accepted: &[Observation],
         facts: &Facts,
     ) -> BatchEvents {
         // In the first step every record is new, so no causes are collected.
-        let derived = if self.layer.records.is_empty() { BTreeMap::new() } else { derived };
+        let derived = if self.layer.records.is_empty() { SortedMap::new() } else { derived };
         for (record, key) in derived {
             let cluster = if key.kind == ResourceKind::Cluster { facts.clusters().states.get(&key.name) } else { None };
             let is_reported = facts.discovery().is_substituted(&key) || facts.discovery().is_remote(&key);

@@ -4,6 +4,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction},
+    collections::StableSort as _,
     discovery::SourceKind,
     steering::{Choice, TargetProblem, Terms},
 };
@@ -137,7 +138,7 @@ impl Context<'_> {
             let help = "it replaces only the first label of the names; for a name directly in the zone, use dnsPrefix";
             findings.push(finding.with_severity(Severity::Warning).field(claim.names_field).help(help));
         }
-        findings.sort();
+        findings.stable_sort();
         findings.dedup();
         findings
     }

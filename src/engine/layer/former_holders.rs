@@ -10,10 +10,10 @@
 //! sites. An entry stays after the holder has returned, so that it outlasts every report of another site that still
 //! names the interim namespace as the holder.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{Timestamp, holders::FormerHolder};
+use mcdns_model::{Timestamp, collections::SortedMap, holders::FormerHolder};
 
 /// The highest TTL of a name while its former holder may take it back.
 pub(super) const INTERIM_TTL: Ttl = 30;
@@ -27,13 +27,13 @@ const PROPAGATION_SECONDS: i64 = 300;
 /// The former holders of the names in one view.
 #[derive(Debug, Default)]
 pub(super) struct FormerHolders {
-    entries: BTreeMap<OwnerName, FormerHolder>,
+    entries: SortedMap<OwnerName, FormerHolder>,
     /// No entry ends before this time.
     next_deadline: Option<Timestamp>,
 }
 
 impl FormerHolders {
-    pub(super) fn entries(&self) -> &BTreeMap<OwnerName, FormerHolder> {
+    pub(super) fn entries(&self) -> &SortedMap<OwnerName, FormerHolder> {
         &self.entries
     }
 

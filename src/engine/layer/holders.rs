@@ -14,14 +14,13 @@
 //! Each *layer*, the computed names of one view, has its own holders. They are decided again in each *step*, which
 //! applies one batch of changes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::holders::{FormerHolder, FormerNameHolders, NameHolders, ViewHolders};
+use mcdns_model::{
+    collections::SortedMap,
+    holders::{FormerHolder, FormerNameHolders, NameHolders, ViewHolders},
+};
 
 use super::{
     Context, Layer, LayerReader,
@@ -81,7 +80,7 @@ pub(super) struct Holders {
     /// The names to decide again although their claims may be unchanged.
     pub(super) due: BTreeSet<OwnerName>,
     /// The names whose claims change in this step, as they were before it.
-    before: BTreeMap<OwnerName, Ownership>,
+    before: SortedMap<OwnerName, Ownership>,
 }
 
 /// Who claims a name, and who has it.

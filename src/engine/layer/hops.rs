@@ -5,12 +5,13 @@
 //! serves. An address is *blocked* if a hop behind it is down. An *export* is what one object contributes to a record
 //! in one cluster, mainly its addresses and its count of ready endpoints.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedSet,
     export::{Export, Hop, HopState, Path},
     steering::Target,
 };
@@ -29,11 +30,11 @@ use crate::{
 /// cluster.
 pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Export]) {
     let mut path = Path::default();
-    let mut working = BTreeSet::new();
+    let mut working = SortedSet::new();
     let mut is_reached = false;
     let proxies = |is_ready| {
         let all = routes.iter().filter(|one| one.has_ready_backend() == is_ready).flat_map(|one| &one.forwarding);
-        all.flat_map(|one| &one.path.proxies).collect::<BTreeSet<_>>()
+        all.flat_map(|one| &one.path.proxies).collect::<SortedSet<_>>()
     };
     let dead_ends = &proxies(false) - &proxies(true);
     for one in behind.iter().filter(|one| one.has_ready_backend()) {
@@ -157,7 +158,7 @@ impl Context<'_> {
         }
         let targets = clusters.iter().flat_map(|one| &one.load_balancer.targets);
         let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));
-        findings.extend(looping.collect::<BTreeSet<_>>().into_iter().map(|host| {
+        findings.extend(looping.collect::<SortedSet<_>>().into_iter().map(|host| {
             let message = format!("the target {host} leads back to itself, so the resolver is asked for it");
             Diagnostic::new(Reason::TargetLoop, message)
                 .help("give one name of the loop the address of a load balancer")

@@ -3,18 +3,15 @@
 //! If a load balancer has a host name instead of an address, a resolver must look it up. The index says which names to
 //! look up, and which records (*users*) to recompute when an answer changes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::RecordId;
+use mcdns_model::{RecordId, collections::SortedMap};
 
 /// Records by target host name. The resolver looks up exactly these names, and is notified only when the set changes.
 /// Recomputing a record removes its names and adds them again, which is not a change.
 #[derive(Debug, Default)]
 pub(super) struct HostUsers {
-    users: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
+    users: SortedMap<Arc<str>, BTreeSet<RecordId>>,
     /// Names that may have lost their last user.
     idle: BTreeSet<Arc<str>>,
     added: bool,

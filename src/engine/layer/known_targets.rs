@@ -5,22 +5,22 @@
 //! removed when they fail. So the engine remembers every target that it has seen for a record. Once one fails or
 //! disappears, `output/partial.rs` replaces these *known targets* with the wanted ones, and keeps all others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
+    collections::SortedMap,
     steering::{ClusterTarget, Target},
     traffic::Removal,
 };
 
 use super::{Context, compute::ComputedRecord};
-use crate::small::SmallMap;
 
 /// The names and targets that each record has had since a list became unknown, by the name of the DNSEndpoint that
 /// mcdns writes for the record.
 #[derive(Debug, Default)]
-pub(crate) struct KnownTargets(BTreeMap<String, SmallMap<RecordId, RecordTargets>>);
+pub(crate) struct KnownTargets(SortedMap<String, SortedMap<RecordId, RecordTargets>>);
 
 #[derive(Debug, Default)]
 pub(crate) struct RecordTargets {
@@ -37,7 +37,7 @@ impl KnownTargets {
 
     /// Returns the records of a DNSEndpoint.
     pub(crate) fn records_in(&self, endpoint: &str) -> impl Iterator<Item = &RecordId> {
-        self.0.get(endpoint).into_iter().flat_map(SmallMap::keys)
+        self.0.get(endpoint).into_iter().flat_map(SortedMap::keys)
     }
 
     pub(crate) fn of(&self, key: &RecordId) -> Option<&RecordTargets> {
@@ -46,7 +46,7 @@ impl KnownTargets {
 
     /// Returns the records that have had targets.
     pub(super) fn records(&self) -> impl Iterator<Item = &RecordId> {
-        self.0.values().flat_map(SmallMap::keys)
+        self.0.values().flat_map(SortedMap::keys)
     }
 
     /// Adds the current targets of a record; `computed` is `None` if the record has gone.
@@ -84,11 +84,7 @@ impl KnownTargets {
                 }
             }
         }
-        let record = self
-            .0
-            .entry(key.system_endpoint_name())
-            .or_default()
-            .get_or_insert_with(key.clone(), RecordTargets::default);
+        let record = self.0.entry(key.system_endpoint_name()).or_default().entry(key.clone()).or_default();
         record.names.extend(names);
         record.targets = &(&record.targets | &seen) - &waiting;
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);

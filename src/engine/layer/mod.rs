@@ -65,13 +65,18 @@ mod usage;
 mod zones;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{Arc, OnceLock},
 };
 
 use mcdns_answer::{Snapshot, Views};
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, holders::ViewHolders, view::View};
+use mcdns_model::{
+    RecordId,
+    collections::{SortedMap, SortedSet},
+    holders::ViewHolders,
+    view::View,
+};
 
 pub(crate) use self::{
     all::Layers,
@@ -114,7 +119,7 @@ struct Layer {
     holders: Holders,
     /// False until the first rebuild.
     is_built: bool,
-    records: BTreeMap<RecordId, RecordState>,
+    records: SortedMap<RecordId, RecordState>,
     foreign: ForeignEndpoints,
     host_users: HostUsers,
     target_users: TargetUsers,
@@ -148,7 +153,7 @@ struct LayerScope {
     holders: ViewHolders,
     /// The names that a namespace has recently lost by deleting its object, and may still take back.
     interim_names: BTreeSet<OwnerName>,
-    shared_hosts: BTreeMap<Arc<str>, SharedHost>,
+    shared_hosts: SortedMap<Arc<str>, SharedHost>,
     history: sharing::HostHistory,
     own_targets: OwnTargets,
     replacements: replaced::Replacements,
@@ -238,7 +243,7 @@ impl<'a> LayerReader<'a> {
         &self.layer.claims
     }
 
-    pub(crate) fn records(&self) -> &'a BTreeMap<RecordId, RecordState> {
+    pub(crate) fn records(&self) -> &'a SortedMap<RecordId, RecordState> {
         &self.layer.records
     }
 
@@ -269,7 +274,7 @@ impl<'a> LayerReader<'a> {
     }
 
     /// Returns the last evaluation of each record that has a policy.
-    pub(crate) fn tracked(&self) -> &'a BTreeMap<RecordId, TrackedHealth> {
+    pub(crate) fn tracked(&self) -> &'a SortedMap<RecordId, TrackedHealth> {
         self.context.traffic.tracked(self.context.id)
     }
 
@@ -284,7 +289,7 @@ impl<'a> LayerReader<'a> {
     }
 
     /// Every record that claims `name`, as itself or as one of its levels; oldest first.
-    pub(crate) fn claimants(&self, name: &OwnerName) -> BTreeSet<&Claimant> {
+    pub(crate) fn claimants(&self, name: &OwnerName) -> SortedSet<&Claimant> {
         self.layer.claims.all(name, &self.context.globals_above(name))
     }
 }

@@ -10,14 +10,12 @@
 //! may define it at a provider. The other is a name in a loop: some load balancers report a host name that is defined
 //! elsewhere, and that their own Ingress also lists as a host.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, display_rdata};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::targets,
     steering::Choice,
     traffic::{AddressVerdict, Removal},
@@ -37,8 +35,8 @@ type Hosts = BTreeSet<Arc<str>>;
 /// The records that have targets inside the zones.
 #[derive(Debug, Default)]
 pub(super) struct TargetUsers {
-    by_host: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
-    by_record: BTreeMap<RecordId, Hosts>,
+    by_host: SortedMap<Arc<str>, BTreeSet<RecordId>>,
+    by_record: SortedMap<RecordId, Hosts>,
 }
 
 impl TargetUsers {
@@ -72,7 +70,7 @@ impl Layer {
         let reader = self.read(step.facts, step.traffic, step.dynamic);
         let before = &self.scope.own_targets;
         let mut defined = OwnTargets::new();
-        let mut next = BTreeMap::new();
+        let mut next = SortedMap::new();
         let mut pending: Vec<_> = self.target_users.by_host.keys().cloned().collect();
         while let Some(host) = pending.pop() {
             if defined.contains_key(&host) {
@@ -97,15 +95,15 @@ impl Layer {
             pending.extend(next.entry(host.clone()).or_insert(target.host_names()).iter().cloned());
             defined.insert(host, target);
         }
-        let loops: Hosts = defined.keys().filter(|host| reachable(&next, host).contains(host)).cloned().collect();
+        let loops: Hosts = defined.keys().filter(|host| reachable(&next, host).contains(host)).cloned().collect_btree();
         defined.retain(|host, _| !loops.contains(host));
         let differs = |host: &Arc<str>| {
             before.get(host) != defined.get(host) || self.scope.target_loops.contains(host) != loops.contains(host)
         };
         let users = self.target_users.by_host.iter();
         let users = users.filter(|(host, _)| differs(host) || reachable(&next, host).into_iter().any(differs));
-        let mut records: BTreeSet<_> = users.flat_map(|(_, users)| users).cloned().collect();
-        let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::host).cloned().collect();
+        let mut records: BTreeSet<_> = users.flat_map(|(_, users)| users).cloned().collect_btree();
+        let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::host).cloned().collect_btree();
         let shared = hosts.iter().filter_map(|host| self.scope.shared_hosts.get(host));
         records.extend(shared.flat_map(|shared| shared.members.keys()).cloned());
         self.scope.own_targets = defined;
@@ -115,8 +113,8 @@ impl Layer {
 }
 
 /// Returns the host names that a target leads to in one step or more.
-fn reachable<'a>(next: &'a BTreeMap<Arc<str>, Hosts>, start: &str) -> BTreeSet<&'a Arc<str>> {
-    let mut seen = BTreeSet::new();
+fn reachable<'a>(next: &'a SortedMap<Arc<str>, Hosts>, start: &str) -> SortedSet<&'a Arc<str>> {
+    let mut seen = SortedSet::new();
     let mut pending = Vec::from_iter(next.get(start));
     while let Some(hosts) = pending.pop() {
         pending.extend(hosts.iter().filter(|host| seen.insert(*host)).filter_map(|host| next.get(host)));
@@ -131,7 +129,7 @@ impl LayerReader<'_> {
         let all = records.iter().filter_map(|key| model.discovered.get(key));
         all.flat_map(|one| one.clusters.keys().filter(move |cluster| model.export_of(one, cluster).is_none()))
             .cloned()
-            .collect()
+            .collect_btree()
     }
 
     /// Returns what a name stands for as a target; `None` if this layer does not define it.

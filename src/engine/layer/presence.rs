@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{ClusterName, LoadBalancerItem, steering::Choice};
+use mcdns_model::{ClusterName, LoadBalancerItem, collections::CollectBTree as _, steering::Choice};
 
 use super::{Context, compute::ComputedRecord};
 use crate::{
@@ -65,7 +65,7 @@ impl<'a> Context<'a> {
         all.extend(pooled.map(|one| (&one.export.cluster, &one.export.addresses[..])));
         all.into_iter()
             .flat_map(|(cluster, items)| host_names(&self.model.resolve(cluster, items, IfDown::Local).items))
-            .collect()
+            .collect_btree()
     }
 
     /// Returns the load balancers in the objects of a workload, as written.

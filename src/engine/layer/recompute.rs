@@ -7,13 +7,16 @@
 //! keeps it. An *own target* is a load balancer host name that mcdns itself serves, so a record that has one is
 //! computed after the record that defines it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, EndpointId, RecordId, holders::ViewHolders, steering::Target, view::View};
+use mcdns_model::{
+    ClusterName, EndpointId, RecordId,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    holders::ViewHolders,
+    steering::Target,
+    view::View,
+};
 
 use super::{
     Layer,
@@ -49,7 +52,7 @@ pub(super) struct StepInputs<'a> {
     pub(super) views: &'a [Arc<View>],
     /// For a view: the own targets of the union, with the records that claim them. If the view lacks one of these
     /// names, it must not fall back to the resolver.
-    pub(super) union_targets: BTreeMap<Arc<str>, Vec<RecordId>>,
+    pub(super) union_targets: SortedMap<Arc<str>, Vec<RecordId>>,
     pub(super) holders: &'a HolderInputs,
     /// For a view: the recorded holders of the union.
     pub(super) union_holders: Option<&'a ViewHolders>,
@@ -68,7 +71,7 @@ pub(crate) struct Recomputed {
 struct AffectedClaims {
     names: BTreeSet<OwnerName>,
     /// Names that other records claim too. The value is true if a claim was added, removed or reranked.
-    shared: BTreeMap<OwnerName, bool>,
+    shared: SortedMap<OwnerName, bool>,
 }
 
 impl Recomputed {
@@ -133,11 +136,11 @@ impl Layer {
     pub(super) fn recompute(
         &mut self,
         step: &mut StepInputs<'_>,
-        touched: &BTreeSet<Touched>,
+        touched: &SortedSet<Touched>,
         clusters: &[ClusterName],
     ) -> Recomputed {
         let mut records = self.records_of_clusters(step, clusters);
-        let mut foreign = BTreeSet::new();
+        let mut foreign = SortedSet::new();
         let before = std::mem::replace(&mut self.unknown, step.facts.unknown_summary());
         if before != self.unknown {
             records.extend(self.records.keys().filter(|key| before.affects(key) || self.unknown.affects(key)).cloned());
@@ -168,7 +171,8 @@ impl Layer {
                 return all;
             }
             let reader = self.read(step.facts, step.traffic, step.dynamic);
-            let rivals: BTreeSet<_> = names.iter().flat_map(|name| reader.claimants(name)).map(Claimant::key).collect();
+            let rivals: BTreeSet<_> =
+                names.iter().flat_map(|name| reader.claimants(name)).map(Claimant::key).collect_btree();
             names.extend(rivals.iter().filter_map(|key| self.records.get(key)).flat_map(RecordState::names).cloned());
             self.names_to_republish.extend(names.iter().cloned());
             all.names.append(&mut names);
@@ -188,7 +192,7 @@ impl Layer {
             if pending.is_empty() {
                 break;
             }
-            all.add(self.recompute_records(step, std::mem::take(&mut pending), &BTreeSet::new()));
+            all.add(self.recompute_records(step, std::mem::take(&mut pending), &SortedSet::new()));
         }
         if self.scope.id == LayerId::Union && !step.views.is_empty() {
             let reader = self.read(step.facts, step.traffic, step.dynamic);
@@ -205,7 +209,7 @@ impl Layer {
         &mut self,
         step: &mut StepInputs<'_>,
         mut records: BTreeSet<RecordId>,
-        foreign: &BTreeSet<EndpointId>,
+        foreign: &SortedSet<EndpointId>,
     ) -> Recomputed {
         let new = records.iter().filter(|key| !self.records.contains_key(key)).filter_map(RecordId::host);
         for name in new.filter_map(|host| OwnerName::parse_host(host, true).ok()).collect::<Vec<_>>() {
@@ -255,7 +259,7 @@ impl Layer {
         }
         let model = self.scope.model(step.facts);
         let inside = model.workloads().filter(|workload| clusters.iter().any(|cluster| workload.is_in(cluster)));
-        let mut records: BTreeSet<_> = inside.filter_map(Workload::record_id).collect();
+        let mut records: BTreeSet<_> = inside.filter_map(Workload::record_id).collect_btree();
         // A policy depends on every cluster, even on one without an object of the record.
         records.extend(step.traffic.tracked(self.scope.id).keys().cloned());
         records
@@ -336,7 +340,8 @@ impl Layer {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,
         });
-        let hosts = hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect();
+        let hosts =
+            hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect_btree();
         // A record without an address in the view leaves its name to another record of its namespace. At a host name
         // that several records serve together, only the holder's records may do so. So a record of another namespace, a
         // *guest*, always counts as present.
@@ -449,7 +454,7 @@ impl Layer {
     /// Returns the records that claim a name in `affected.shared`, and notes their names where a claim has changed.
     /// Each claim and each record is visited once, however many recomputed records share it.
     fn take_competitors(&self, affected: &mut AffectedClaims) -> BTreeSet<RecordId> {
-        let mut competitors: BTreeMap<RecordId, bool> = BTreeMap::new();
+        let mut competitors: SortedMap<RecordId, bool> = SortedMap::new();
         for (name, has_changed) in std::mem::take(&mut affected.shared) {
             for claimant in self.claims.single(&name).chain(self.claims.families(&name)) {
                 *competitors.entry(claimant.key()).or_default() |= has_changed;
@@ -459,6 +464,6 @@ impl Layer {
         affected
             .names
             .extend(changed.filter_map(|(key, _)| self.records.get(key)).flat_map(RecordState::names).cloned());
-        competitors.into_keys().collect()
+        competitors.into_keys().collect_btree()
     }
 }

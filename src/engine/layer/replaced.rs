@@ -7,11 +7,12 @@
 //! objects have them, not the kept ones. A server that never saw the old load balancer treats the names as
 //! [unresolved](super::unresolved).
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     health::Participation,
     shared::Recent,
 };
@@ -32,7 +33,7 @@ pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadB
 #[derive(Debug, Default)]
 pub(super) struct Replacements {
     /// The load balancers that had addresses when their record was last computed.
-    working: BTreeMap<RecordId, ByCluster>,
+    working: SortedMap<RecordId, ByCluster>,
     recent: Recent<ByCluster>,
     pub(super) kept: KeptLoadBalancers,
 }

@@ -27,10 +27,15 @@ mod mix;
 mod public_or_internal;
 mod public_supplier;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, Timestamp, export::Export, holders::ViewHolders};
+use mcdns_model::{
+    RecordId, Timestamp,
+    collections::{SortedMap, SortedSet, StableSort as _},
+    export::Export,
+    holders::ViewHolders,
+};
 
 pub(crate) use self::candidate::has_backends;
 use self::{
@@ -45,14 +50,11 @@ pub(super) use self::{
     history::HostHistory,
 };
 use super::{Context, LayerScope, chains::Route, recompute::StepInputs};
-use crate::{
-    small::SmallSet,
-    store::{Discovered, Exported, Model, SharedHost},
-};
+use crate::store::{Discovered, Exported, Model, SharedHost};
 
 /// The discovered records that ask for each host.
 #[derive(Debug, Default)]
-pub(super) struct HostRequesters(BTreeMap<Arc<str>, SmallSet<RecordId>>);
+pub(super) struct HostRequesters(SortedMap<Arc<str>, SortedSet<RecordId>>);
 
 /// The objects that ask for one host.
 struct Host<'h, 'a> {
@@ -63,7 +65,7 @@ struct Host<'h, 'a> {
     /// Those of `routes` that the view admits.
     in_view: &'h [Route<'a>],
     /// The combined exports of proxies in series.
-    chained: &'h BTreeMap<&'a RecordId, Discovered>,
+    chained: &'h SortedMap<&'a RecordId, Discovered>,
 }
 
 /// The objects from which the members of a host are chosen.
@@ -143,7 +145,7 @@ impl Context<'_> {
     fn share(
         &self,
         host: &str,
-        requesters: &SmallSet<RecordId>,
+        requesters: &SortedSet<RecordId>,
         holders: &ViewHolders,
         past: &Past<'_>,
         mixes: &mut MixCheck,
@@ -155,7 +157,7 @@ impl Context<'_> {
         }
         let name = OwnerName::parse_host(host, true).ok()?;
         routes.retain(|(id, _)| self.zones.admit(&id.name.namespace, &name).is_ok());
-        routes.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.0.compare_by_name(other.0)));
+        routes.stable_sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.0.compare_by_name(other.0)));
 
         let challenges = self.set_challenges_aside(&mut routes);
         let oldest = self.first_of_holder(&routes, holders.get(&name))?;
@@ -172,7 +174,7 @@ impl Context<'_> {
         let host = Host { oldest, routes: &routes, in_view: &in_view, chained: &chained };
         let (mut shared, observed) = self.serve_public_or_internal(&host, past)?;
         // ACME challenges become members, so that they neither lose a conflict nor block a drain.
-        shared.members.extend(challenges.into_iter().map(|id| (id.clone(), BTreeMap::new())));
+        shared.members.extend(challenges.into_iter().map(|id| (id.clone(), SortedMap::new())));
         Some(Decision { shared: Some(shared), observed })
     }
 

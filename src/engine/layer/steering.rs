@@ -4,15 +4,13 @@
 //! has *steered* answers, from which this server chooses for each query, for example by weight or proximity. The
 //! *snapshot*, from which queries are answered, has both.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
+    collections::SortedMap,
     shared::Recent,
     steering::ClusterTarget,
     traffic::{NameAnswers, RuleAnswers, SteeredName},
@@ -37,7 +35,7 @@ pub(super) struct RecentAnswers {
 
 impl Context<'_> {
     /// Returns the names at which the pools of an accepted record can appear.
-    pub(crate) fn coverage(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, Coverage> {
+    pub(crate) fn coverage(&self, computed: &ComputedRecord) -> SortedMap<OwnerName, Coverage> {
         if !computed.has_levels {
             let hosts = computed.claims.iter().map(|claim| &claim.name);
             return hosts.map(|name| (name.clone(), Coverage::Host(name.to_string()))).collect();
@@ -50,8 +48,8 @@ impl Context<'_> {
         evaluation: &Evaluation,
         global: &OwnerName,
         levels: &LevelNames<'_>,
-    ) -> BTreeMap<OwnerName, Coverage> {
-        let mut names = BTreeMap::from([(global.clone(), Coverage::Global)]);
+    ) -> SortedMap<OwnerName, Coverage> {
+        let mut names = SortedMap::from([(global.clone(), Coverage::Global)]);
         for location in evaluation.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location) {
             // Only clusters create region and availability-zone names. An external target appears in those that exist.
             let known =
@@ -72,7 +70,7 @@ impl Context<'_> {
     }
 
     /// Returns the targets in the zone's content at each name that has any.
-    pub(crate) fn published_targets(&self, computed: &ComputedRecord) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
+    pub(crate) fn published_targets(&self, computed: &ComputedRecord) -> SortedMap<OwnerName, Vec<ClusterTarget>> {
         let names = self.coverage(computed).into_iter();
         let targets = names.map(|(name, coverage)| (name, computed.traffic.published_targets(&coverage)));
         targets.filter(|(_, targets)| !targets.is_empty()).collect()
@@ -86,7 +84,7 @@ impl Context<'_> {
         computed: &ComputedRecord,
         served: &Snapshot,
         recent: &mut RecentAnswers,
-    ) -> BTreeMap<OwnerName, NameAnswers> {
+    ) -> SortedMap<OwnerName, NameAnswers> {
         let evaluation = &computed.traffic;
         let names = self.coverage(computed).into_iter();
         let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {

@@ -3,14 +3,12 @@
 //! Such a request, a *suspended claim*, gets no name and no answer. It only lets the [holder](super::holders), the
 //! namespace that already has the name, keep it. A typo therefore does not hand the name to another namespace.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointId, Object, RecordId, Resource,
+    collections::{SortedMap, SortedSet},
     view::{View, ViewNames},
 };
 
@@ -20,8 +18,8 @@ use crate::adapters::{NameClaim, Workload};
 /// The suspended claims of one view.
 #[derive(Debug, Default)]
 pub(super) struct SuspendedClaims {
-    by_requester: BTreeMap<Requester, Vec<OwnerName>>,
-    by_name: BTreeMap<OwnerName, BTreeSet<Requester>>,
+    by_requester: SortedMap<Requester, Vec<OwnerName>>,
+    by_name: SortedMap<OwnerName, SortedSet<Requester>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

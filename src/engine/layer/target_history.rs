@@ -4,13 +4,11 @@
 //! A publisher that has missed an edit may replace a record's former targets at the provider, but not targets that it
 //! does not know.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     RecordId,
+    collections::{CollectBTree as _, SortedMap},
     shared::{Recent, Shared},
     steering::Target,
 };
@@ -24,7 +22,7 @@ const MAX_FORMER: usize = 64;
 /// The targets that each record has had in any cluster, the most recent ones first.
 #[derive(Debug, Default)]
 pub(crate) struct TargetHistory {
-    by_record: BTreeMap<RecordId, Arc<[Target]>>,
+    by_record: SortedMap<RecordId, Arc<[Target]>>,
     recent: Recent<Arc<[Target]>>,
     /// The last update, which usually applies to the next host name of the same object too.
     last: Option<Update>,
@@ -81,7 +79,7 @@ impl TargetHistory {
         let pools = computed.traffic.pools.iter();
         let mut current = offered(computed);
         current.extend(pools.flat_map(|pool| &pool.targets).cloned().flat_map(with_addresses));
-        self.without(key, &current).cloned().collect()
+        self.without(key, &current).cloned().collect_btree()
     }
 
     fn without(&self, key: &RecordId, current: &BTreeSet<Target>) -> impl Iterator<Item = &Target> {
@@ -95,5 +93,6 @@ impl TargetHistory {
 
 fn offered(computed: &ComputedRecord) -> BTreeSet<Target> {
     let all = computed.traffic.clusters.iter().map(|one| &one.load_balancer);
-    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned())).collect()
+    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned()))
+        .collect_btree()
 }

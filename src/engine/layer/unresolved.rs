@@ -22,14 +22,11 @@
 //! has disappeared. A resolver outage alone never changes anything, and a record without other addresses waits
 //! indefinitely.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
     RecordId, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::{Choice, Target},
 };
 
@@ -63,9 +60,9 @@ pub(crate) struct UnresolvedNames {
 /// The records that wait for a resolver, and when they give up.
 #[derive(Debug, Default)]
 pub(super) struct ResolverWaits {
-    records: BTreeMap<RecordId, ResolverWait>,
+    records: SortedMap<RecordId, ResolverWait>,
     /// The deadlines of records that have lost an address, and now wait only for the minimum time to pass.
-    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    deadlines: SortedSet<(Timestamp, RecordId)>,
 }
 
 #[derive(Debug)]
@@ -163,13 +160,13 @@ impl Context<'_> {
             Refusal::NamespaceNotAllowed { name, .. } => name.as_ref(),
             _ => None,
         });
-        let refused: BTreeSet<_> = refused.collect();
+        let refused: BTreeSet<_> = refused.collect_btree();
         if !refused.is_empty() {
             names = names.expand().filter(|name| !refused.contains(name)).collect();
         }
         let ready = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Ready);
         let known = if may_end {
-            ready.flat_map(|one| one.load_balancer.addresses.iter().copied()).collect()
+            ready.flat_map(|one| one.load_balancer.addresses.iter().copied()).collect_btree()
         } else {
             BTreeSet::new()
         };
@@ -187,7 +184,7 @@ impl Context<'_> {
         let clusters = &computed.traffic.clusters;
         let has_ready_cluster = computed.traffic.has_ready_cluster();
         let mut hosts = BTreeSet::new();
-        let mut affected = BTreeSet::new();
+        let mut affected = SortedSet::new();
         for one in clusters {
             let matters = match one.choice {
                 // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.

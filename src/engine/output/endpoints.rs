@@ -4,7 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, Rrset, Ttl, display_rdata};
-use mcdns_model::RecordId;
+use mcdns_model::{
+    RecordId,
+    collections::{CollectBTree as _, StableSort as _},
+};
 
 use super::ServedView;
 use crate::{
@@ -62,7 +65,7 @@ impl ServedView<'_> {
             let label = if prefix_names.contains(&name) { None } else { service_name.clone() };
             endpoints.extend(rrsets.iter().map(|rrset| endpoint(&name, rrset, label.clone())));
         }
-        endpoints.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
+        endpoints.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
         Some(endpoints)
     }
 
@@ -91,7 +94,7 @@ fn endpoint(name: &OwnerName, rrset: &Rrset, service_name: Option<String>) -> En
         let text = display_rdata(rrset.record_type, data);
         text.strip_suffix('.').map_or(text.clone(), str::to_owned)
     };
-    let targets: BTreeSet<String> = rrset.data().iter().map(|data| text(data)).collect();
+    let targets: BTreeSet<String> = rrset.data().iter().map(|data| text(data)).collect_btree();
     EndpointRrset {
         owner: name.to_string(),
         record_type: rrset.record_type.to_string(),

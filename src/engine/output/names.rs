@@ -16,6 +16,7 @@ use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
 use mcdns_model::{
     ObjectKey, RecordId,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     steering::ClusterTarget,
     view::{View, is_private},
 };
@@ -40,7 +41,7 @@ pub struct ChangedNames {
 }
 
 /// Caches the targets at each name of a record, so that each record is computed once.
-type TargetCache = BTreeMap<RecordId, BTreeMap<OwnerName, Vec<ClusterTarget>>>;
+type TargetCache = SortedMap<RecordId, SortedMap<OwnerName, Vec<ClusterTarget>>>;
 
 impl ServedView<'_> {
     /// Returns every name of the zone that has records or is still unresolved, in canonical order; empty if there is no
@@ -57,13 +58,13 @@ impl ServedView<'_> {
         }
         let waiting = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key));
         let mut more: BTreeSet<OwnerName> =
-            waiting.flat_map(RecordState::unresolved_names).filter(|name| name.is_at_or_below(apex)).collect();
+            waiting.flat_map(RecordState::unresolved_names).filter(|name| name.is_at_or_below(apex)).collect_btree();
         if !more.is_empty() {
             for (owner, _) in &names {
                 more.remove(owner);
             }
             names.extend(more.into_iter().map(|owner| (owner, Vec::new())));
-            names.sort_by(|(one, _), (other, _)| one.cmp(other));
+            names.stable_sort_by(|(one, _), (other, _)| one.cmp(other));
         }
         names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut cache)).collect()
     }
@@ -157,8 +158,8 @@ impl ServedView<'_> {
     /// The names that may have lost their answer in an update because of an object in their own application namespace,
     /// each with that object.
     #[doc(hidden)]
-    pub fn losses_by_namespace(&self, update: &Update, system_namespace: &str) -> BTreeMap<OwnerName, Arc<ObjectKey>> {
-        let mut losses = BTreeMap::new();
+    pub fn losses_by_namespace(&self, update: &Update, system_namespace: &str) -> SortedMap<OwnerName, Arc<ObjectKey>> {
+        let mut losses = SortedMap::new();
         for change in self.own_part(update).changes.iter().filter(|change| change.before.is_some()) {
             let Some(event) = update.causes.names.get(&change.owner) else { continue };
             let namespace = &*event.key.namespace;
@@ -208,7 +209,7 @@ impl ServedView<'_> {
         {
             rrsets = rrsets.into_iter().filter_map(|rrset| without_hidden_addresses(&rrset, view)).collect();
         }
-        rrsets.sort_by_key(|rrset| rrset.record_type);
+        rrsets.stable_sort_by_key(|rrset| rrset.record_type);
         let address = |rrset: &&Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
         let with_addresses = rrsets.iter().find(address);
         let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
@@ -262,7 +263,7 @@ impl ServedView<'_> {
         (None, Vec::new(), endpoints.or_else(|| self.import_at(owner)).unwrap_or_else(|| "the zone itself".to_owned()))
     }
 
-    fn targets_by_name(&self, key: &RecordId) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
+    fn targets_by_name(&self, key: &RecordId) -> SortedMap<OwnerName, Vec<ClusterTarget>> {
         let context = self.layer.context();
         context.compute(key, false).map(|computed| context.published_targets(&computed)).unwrap_or_default()
     }

@@ -7,7 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, steering::Target};
+use mcdns_model::{
+    RecordId,
+    collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _},
+    steering::Target,
+};
 
 use super::{ServedView, endpoints::EndpointRrset};
 use crate::layer::RecordTargets;
@@ -26,7 +30,7 @@ impl ServedView<'_> {
 
     /// Returns the known targets of a DNSEndpoint's records, and of the records that now own their host names. The
     /// DNSEndpoint keeps such a host name because unknown members may serve it, so it must follow the new owner.
-    fn known_in(&self, endpoint: &str) -> BTreeMap<RecordId, &RecordTargets> {
+    fn known_in(&self, endpoint: &str) -> SortedMap<RecordId, &RecordTargets> {
         let own = || self.layer.known_targets().records_in(endpoint);
         let owners = own().filter_map(|key| self.owner_of(&OwnerName::parse_host(key.host()?, true).ok()?));
         own()
@@ -46,11 +50,12 @@ impl ServedView<'_> {
         known.retain(|key, _| {
             records.contains(key) || key.host().is_none_or(|host| published.iter().any(|one| *one.owner == **host))
         });
-        let sources: BTreeSet<&RecordId> = records.iter().chain(known.keys()).collect();
+        let sources: SortedSet<&RecordId> = records.iter().chain(known.keys()).collect();
         let wanted: Vec<EndpointRrset> =
             sources.into_iter().filter_map(|key| self.endpoints_of(key)).flatten().collect();
         let known = self.targets_after_loss(known.iter().map(|(key, record)| (key, *record)), None);
-        let known: BTreeMap<String, _> = known.into_iter().map(|(name, targets)| (name.to_string(), targets)).collect();
+        let known: SortedMap<String, _> =
+            known.into_iter().map(|(name, targets)| (name.to_string(), targets)).collect();
         let has_addresses = |rrset: &EndpointRrset| rrset.record_type != "CNAME" && !rrset.targets.is_empty();
         let mut others = published.to_vec();
         for rrset in &mut others {
@@ -70,11 +75,11 @@ impl ServedView<'_> {
             result.retain(|one| rrsets.is_empty() || one.owner != *name);
             result.extend(rrsets);
         }
-        result.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
+        result.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
         result.dedup_by(|later, first| {
             let is_same = (&later.owner, &later.record_type) == (&first.owner, &first.record_type);
             if is_same {
-                let all: BTreeSet<String> = first.targets.drain(..).chain(later.targets.drain(..)).collect();
+                let all: BTreeSet<String> = first.targets.drain(..).chain(later.targets.drain(..)).collect_btree();
                 first.targets.extend(all);
             }
             is_same

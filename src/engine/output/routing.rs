@@ -13,6 +13,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
+    collections::{CollectBTree as _, SortedMap},
     steering::{Choice, ClusterTarget, LoadBalancer, Target},
     traffic::{AddedField, AddressVerdict, ClientRule, Decider, Decision, Drain, HealthView, ReadyEndpoints, Removal},
 };
@@ -100,7 +101,7 @@ impl Evaluation {
         &self,
         decision: &Decision,
         coverage: &Coverage,
-        ready: &BTreeMap<ClusterName, ReadyEndpoints>,
+        ready: &SortedMap<ClusterName, ReadyEndpoints>,
         with_standbys: bool,
     ) -> Vec<RoutedPool> {
         let mut entries = Vec::new();
@@ -118,7 +119,7 @@ impl Evaluation {
                 let demotion = if decided.is_reserve() { self.policy.failover.tiers.len() + 1 } else { 0 };
                 let rank = 2 * (decided.tier + demotion) + usize::from(weight == 0);
                 let regions: BTreeSet<_> =
-                    self.merged(decided, index, &coverage).map(|pool| pool.location.region.clone()).collect();
+                    self.merged(decided, index, &coverage).map(|pool| pool.location.region.clone()).collect_btree();
                 entries.push(((index, if with_standbys { rank } else { 0 }, weight.max(1), regions), decided));
             }
         }
@@ -134,7 +135,7 @@ impl ServedView<'_> {
     /// Returns the policy at each of these names that has one.
     #[allow(deprecated, reason = "publishers receive the released spec")]
     pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
-        let mut by_record: BTreeMap<RecordId, Vec<&OwnerName>> = BTreeMap::new();
+        let mut by_record: SortedMap<RecordId, Vec<&OwnerName>> = SortedMap::new();
         for name in names.iter().filter(|name| !name.targets.is_empty()) {
             let owner = name.record.as_ref().and_then(|_| self.owner_of(&name.owner));
             if let Some(record) = owner.filter(|record| self.traffic.governing_policy(record).is_some()) {
@@ -142,7 +143,7 @@ impl ServedView<'_> {
             }
         }
         let mut policies = BTreeMap::new();
-        let mut specs = BTreeMap::new();
+        let mut specs = SortedMap::new();
         for (record, owners) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
@@ -173,14 +174,14 @@ impl ServedView<'_> {
 
     /// Returns the client rules at each of these global names and hosts.
     #[doc(hidden)]
-    pub fn client_rules(&self, names: BTreeSet<OwnerName>) -> BTreeMap<OwnerName, Vec<RoutedRule>> {
-        let mut by_record = BTreeMap::<RecordId, Vec<OwnerName>>::new();
+    pub fn client_rules(&self, names: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
+        let mut by_record = SortedMap::<RecordId, Vec<OwnerName>>::new();
         for name in names {
             if let Some(record) = self.owner_of(&name) {
                 by_record.entry(record).or_default().push(name);
             }
         }
-        let mut all = BTreeMap::<OwnerName, Vec<RoutedRule>>::new();
+        let mut all = SortedMap::<OwnerName, Vec<RoutedRule>>::new();
         for (record, names) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
@@ -212,8 +213,8 @@ impl ServedView<'_> {
 
     /// Returns the [`AddedField`]s of each of these policies. Policies without any are omitted.
     #[doc(hidden)]
-    pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> BTreeMap<NamespacedName, Vec<AddedField>> {
-        let mut all = BTreeMap::new();
+    pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
+        let mut all = SortedMap::new();
         for name in policies {
             let fields = self.facts.policy(&name).map(|policy| policy.added_fields()).unwrap_or_default();
             if !fields.is_empty() {
@@ -264,7 +265,7 @@ impl ServedView<'_> {
     /// Returns those of these region and availability-zone names from which a health check or a drain has removed a
     /// pool. If such a name is empty, that is intended.
     pub fn withdrawn_levels(&self, names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect();
+        let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect_btree();
         let mut withdrawn = BTreeSet::new();
         for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
             let removed = evaluation.pools.iter().zip(&evaluation.published.pools).filter(|(_, decided)| {
@@ -300,7 +301,7 @@ impl ServedView<'_> {
     }
 
     /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can appear.
-    fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Evaluation, BTreeMap<OwnerName, Coverage>)> {
+    fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Evaluation, SortedMap<OwnerName, Coverage>)> {
         self.layer.records().get(record)?.traffic.as_ref()?;
         let computed = self.layer.context().compute(record, false)?;
         let coverages = self.layer.context().coverage(&computed);

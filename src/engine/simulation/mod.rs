@@ -5,19 +5,14 @@ mod result;
 mod scenario;
 mod survival;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    iter::repeat,
-    net::IpAddr,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc, time::Duration};
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, ObjectKey, Observation, RecordId, Resource,
     ResourceKind, Scope,
     check::suggestion,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     health::Health,
     level_label,
     steering::{Choice, TargetProblem},
@@ -34,7 +29,6 @@ use crate::{
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
-    small::SmallMap,
     traffic::{Coverage, DrainScope, Evaluation, RemainingAddress, remaining_addresses},
 };
 
@@ -53,28 +47,28 @@ enum PoolEvent<'a> {
 }
 
 /// The pools in the answers at a name for each address family, each with whether it is healthy.
-type AnsweringPools = SmallMap<(ClusterName, Family), bool>;
+type AnsweringPools = SortedMap<(ClusterName, Family), bool>;
 
 /// A name, and the client rule whose clients ask for it.
 type Audience = (OwnerName, Option<Arc<str>>);
 
 /// The addresses of all records by the name and region of their pool, each with whether that pool is up.
-type PoolAddresses = BTreeMap<(ClusterName, Option<String>), Vec<(IpAddr, bool)>>;
+type PoolAddresses = SortedMap<(ClusterName, Option<String>), Vec<(IpAddr, bool)>>;
 
 /// The answers of all records, by record and view name.
-type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
+type AnswersByRecord = SortedMap<(RecordId, Option<String>), RecordAnswers>;
 
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 struct RecordAnswers {
-    names: SmallMap<Audience, AnsweringPools>,
+    names: SortedMap<Audience, AnsweringPools>,
     /// The records that serve one host name together, if this record answers for all of them.
     members: Vec<RecordId>,
     ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
     is_idle: bool,
     /// The pools whose addresses are all probed, each with the time that its check takes to fail.
-    checked: SmallMap<ClusterName, Duration>,
+    checked: SortedMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
     /// The addresses of the removed pools that other pools still serve.
@@ -118,7 +112,7 @@ impl Simulator {
             let all = pools.iter().flat_map(|((pool, _), addresses)| repeat(pool).zip(addresses));
             all.filter(|(pool, (_, is_up))| !is_up || failed.contains(*pool))
                 .map(|(_, (address, _))| *address)
-                .collect()
+                .collect_btree()
         };
         self.set_failing(&failing(&BTreeSet::new()));
         inspect(&self.0);
@@ -231,7 +225,7 @@ impl Simulator {
     ) -> Result<BTreeSet<ClusterName>, UnknownLocation> {
         let clusters = self.0.facts().cluster_states().map(|(name, state)| (name, state.locality.region.as_deref()));
         let pools = pools.keys().map(|(name, region)| (name, region.as_deref()));
-        let known: BTreeSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
+        let known: SortedSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
         let unknown = |kind, name: &str, known: BTreeSet<&str>| UnknownLocation {
             kind,
             name: name.to_owned(),
@@ -241,13 +235,15 @@ impl Simulator {
         for name in names {
             let all = || known.iter().map(|(name, _)| *name);
             let found = all().find(|other| other.as_ref() == name.as_str());
-            selected.insert(found.ok_or_else(|| unknown("cluster", name, all().map(|one| &**one).collect()))?.clone());
+            selected.insert(
+                found.ok_or_else(|| unknown("cluster", name, all().map(|one| &**one).collect_btree()))?.clone(),
+            );
         }
         for region in regions {
             let label = level_label(region);
             let inside = known.iter().filter(|(_, other)| other.is_some() && *other == label.as_deref());
             if inside.clone().next().is_none() {
-                return Err(unknown("region", region, known.iter().filter_map(|(_, region)| *region).collect()));
+                return Err(unknown("region", region, known.iter().filter_map(|(_, region)| *region).collect_btree()));
             }
             selected.extend(inside.map(|(name, _)| ClusterName::clone(name)));
         }
@@ -266,7 +262,7 @@ impl Simulator {
 
     fn answers_in(&self, inspector: &Inspector<'_>, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
         let layer = inspector.layer;
-        let mut all = BTreeMap::new();
+        let mut all = SortedMap::new();
         for (key, computed) in computed_records(inspector) {
             let evaluation = &computed.traffic;
             let mut names = layer.context().coverage(&computed);
@@ -275,7 +271,7 @@ impl Simulator {
             let is_own = |name: &OwnerName| {
                 layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
             };
-            let mut answers = BTreeMap::new();
+            let mut answers = SortedMap::new();
             for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
                 answers.insert((name.clone(), None), self.answers_at(evaluation, &names, at));
                 if matches!(at, Coverage::Level { .. }) {
@@ -311,8 +307,8 @@ impl Simulator {
     }
 
     /// Returns [`RecordAnswers::checked`].
-    fn checked(&self, evaluation: &Evaluation) -> BTreeMap<ClusterName, Duration> {
-        let Some(check) = &evaluation.check else { return BTreeMap::new() };
+    fn checked(&self, evaluation: &Evaluation) -> SortedMap<ClusterName, Duration> {
+        let Some(check) = &evaluation.check else { return SortedMap::new() };
         let time = check.detection_time();
         let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
         let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
@@ -341,7 +337,7 @@ impl Simulator {
     fn answers_at(
         &self,
         evaluation: &Evaluation,
-        names: &BTreeMap<OwnerName, Coverage>,
+        names: &SortedMap<OwnerName, Coverage>,
         at: &Coverage,
     ) -> AnsweringPools {
         let answers = answering_pools(evaluation, &[evaluation], at);
@@ -424,10 +420,10 @@ impl Simulator {
                 client_rule: rule.as_deref().map(str::to_owned),
                 view: key.1.clone(),
                 record: key.0.to_string(),
-                before: pools_in(before).cloned().collect(),
-                after: pools_in(&after).cloned().collect(),
+                before: pools_in(before).cloned().collect_btree(),
+                after: pools_in(&after).cloned().collect_btree(),
                 outcome,
-                remaining_addresses: remaining.map(|one| one.address.clone()).collect(),
+                remaining_addresses: remaining.map(|one| one.address.clone()).collect_btree(),
                 lost_type: lost_family.map(|family| family.record_type().to_string()),
                 ttl: Some(record.ttl),
                 detection,
@@ -436,7 +432,7 @@ impl Simulator {
         }
         names.sort_by_cached_key(|one| (one.view.clone(), one.record.clone(), one.name.label_count()));
         all.retain(|(key, _), record| is_covered(key, &record.members));
-        let remaining_addresses = all.values().flat_map(|record| &record.remaining).cloned().collect();
+        let remaining_addresses = all.values().flat_map(|record| &record.remaining).cloned().collect_btree();
         let unresolved = all.into_values().flat_map(|record| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
         let unread = self
@@ -448,7 +444,7 @@ impl Simulator {
             pools: pools.clone(),
             names,
             remaining_addresses,
-            unresolved_hosts: unresolved.collect(),
+            unresolved_hosts: unresolved.collect_btree(),
             unread_workloads: unread.map(|workload| workload.to_string()).collect(),
             unknown_lists: self.0.facts().unknown_lists().map(ToString::to_string).collect(),
             failed_host,
@@ -465,7 +461,7 @@ fn answering_pools(whole: &Evaluation, parts: &[&Evaluation], at: &Coverage) -> 
         let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
         index.is_some_and(|index| whole.choice(index) == Choice::Ready) || pool.addresses().iter().any(passes)
     };
-    let mut answers = BTreeMap::new();
+    let mut answers = SortedMap::new();
     for (part, (_, decision)) in parts.iter().flat_map(|part| repeat(part).zip(&part.stages)) {
         for family in &decision.families {
             let pools = part.family_at(decision, family, at).into_iter().map(|one| &part.pools[one.index]);

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use mcdns_model::{ClusterName, RecordId, RecordKind, level_label, traffic::Drain};
+use mcdns_model::{ClusterName, RecordId, RecordKind, collections::SortedSet, level_label, traffic::Drain};
 
 use super::{
     Simulator,
@@ -75,7 +75,7 @@ fn records_for(inspector: Inspector<'_>, scenario: &Scenario) -> BTreeSet<Record
     }
     affected.extend(drains.iter().map(|drain| &*drain.cluster));
     drains.retain(|drain| !drain.namespaces.is_empty() || !drain.records.is_empty());
-    let listed: BTreeSet<_> = drains
+    let listed: SortedSet<_> = drains
         .iter()
         .flat_map(|drain| inspector.traffic.records_in(inspector.layer.records(), &DrainScope::new(drain)))
         .collect();

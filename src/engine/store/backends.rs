@@ -151,7 +151,7 @@ mod tests {
         for address in ["10.0.0.1", "10.0.0.2", "fd00::1", "fd00::2"] {
             let endpoints = [Endpoint { address: address.parse().ok(), ready: address.ends_with('1') }].into();
             let slice = Object::new(Resource::Endpoints(EndpointsFact { service: "web".into(), endpoints }));
-            shard.slices.replace(&Arc::<str>::from(address), Some(&Arc::new(slice)));
+            replace(&mut shard.slices, &Arc::<str>::from(address), Some(&Arc::new(slice)));
         }
         assert_eq!(shard.count_endpoints(), EndpointCount { ready: 1, total: 2 });
     }

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{DomainRules, NamespacedName, Resource, ResourceKind, Scope};
+use mcdns_model::{DomainRules, NamespacedName, Resource, ResourceKind, Scope, collections::CollectBTree as _};
 use serde::{Deserialize, Serialize};
 
 use super::Model;
@@ -37,7 +37,10 @@ impl Model {
             domain: name.name.clone(),
             zone: OwnerName::parse_host(&fact.domain, false).ok()?,
             name_server: fact.name_server.clone(),
-            allowed_namespaces: fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect())),
+            allowed_namespaces: fact
+                .allowed_namespaces
+                .as_ref()
+                .map(|all| Arc::new(all.iter().cloned().collect_btree())),
             rules: DomainRules { invalid: None, is_previous: false, ..rules }.into(),
         })
     }

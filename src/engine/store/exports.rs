@@ -4,11 +4,11 @@
 //! endpoints. A *host* is a host name here. Several records can serve one host together, such as two Ingresses that
 //! divide its paths.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use mcdns_model::{ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, export::Export};
-
-use crate::small::SmallMap;
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, collections::SortedMap, export::Export,
+};
 
 /// An export with the object that it was derived from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub(crate) struct Discovered {
     /// The host; `None` for the global, region and availability-zone names of a Service.
     pub(crate) host: Option<String>,
     /// The exports in each cluster, sorted by source and object. No list is empty.
-    pub(crate) clusters: SmallMap<ClusterName, Vec<Exported>>,
+    pub(crate) clusters: SortedMap<ClusterName, Vec<Exported>>,
 }
 
 /// The Services, Ingresses and routes that serve one host together.
@@ -40,7 +40,7 @@ pub(crate) struct SharedHost {
     pub(crate) created: Option<Timestamp>,
     /// The records that share the host. Each has the clusters in which it has ready or private addresses that the
     /// host does not use.
-    pub(crate) members: BTreeMap<RecordId, BTreeMap<ClusterName, UnusedAddresses>>,
+    pub(crate) members: SortedMap<RecordId, SortedMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the records in `members`.
     pub(crate) pooled: Discovered,
     /// The record that has lost all its public addresses, and still keeps the private ones of the host out.
@@ -96,7 +96,7 @@ impl Discovered {
     }
 
     pub(crate) fn insert(&mut self, exported: Exported) {
-        let exports = self.clusters.get_or_insert_with(exported.export.cluster.clone(), Vec::new);
+        let exports = self.clusters.entry(exported.export.cluster.clone()).or_default();
         // A ServiceImport of ErieCanal or FSM has no readiness, so the cluster's own ServiceExport precedes it.
         let rank = |one: &Exported| (one.export.source, one.key.kind == ResourceKind::FlomeshImport);
         let position = exports.partition_point(|other| (rank(other), &other.key) <= (rank(&exported), &exported.key));

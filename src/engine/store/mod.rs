@@ -38,10 +38,9 @@ use std::{
 
 use mcdns_model::{
     ClusterName, EndpointId, HostAddressesFact, MemberFacts, NamespacedName, Object, ObjectKey, Observation, RecordId,
-    RecordKind, Requester, Resource, ResourceKind, Scope, export::ClientPolicy, report::Backend,
+    RecordKind, Requester, Resource, ResourceKind, Scope, collections::SortedMap, export::ClientPolicy,
+    report::Backend,
 };
-
-use crate::small::{SmallMap, repack};
 
 /// The objects that a record depends on because they have its namespace and name. `S` is the part in one member.
 #[derive(Debug, Clone)]
@@ -54,9 +53,9 @@ pub(crate) struct RecordFacts<S> {
     /// is the record's own status, on a server that observes no member.
     pub(crate) status: Option<Arc<Object>>,
     /// The objects in each member.
-    pub(crate) shards: SmallMap<ClusterName, S>,
+    pub(crate) shards: SortedMap<ClusterName, S>,
     /// What a site has reported about the objects in a member. It is used in place of that member's part of `shards`.
-    pub(crate) backends: BTreeMap<ClusterName, Arc<Backend>>,
+    pub(crate) backends: SortedMap<ClusterName, Arc<Backend>>,
 }
 
 /// Facts of a service record.
@@ -71,7 +70,7 @@ pub(crate) struct ServiceShard {
     /// The Service.
     pub(crate) service: Option<Arc<Object>>,
     /// Its EndpointSlices by name.
-    pub(crate) slices: SmallMap<Arc<str>, Arc<Object>>,
+    pub(crate) slices: SortedMap<Arc<str>, Arc<Object>>,
     /// Its Endpoints; ignored if there is a slice.
     pub(crate) endpoints: Option<Arc<Object>>,
 }
@@ -79,28 +78,28 @@ pub(crate) struct ServiceShard {
 /// All stored objects. Other modules of this crate only read the fields.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Model {
-    pub(crate) domains: BTreeMap<NamespacedName, Arc<Object>>,
+    pub(crate) domains: SortedMap<NamespacedName, Arc<Object>>,
     /// The earlier versions of edited Domains that the deletion guard holds, oldest first.
     pub(crate) held_domains: Vec<DomainVersion>,
-    pub(crate) clusters: BTreeMap<NamespacedName, Arc<Object>>,
-    pub(crate) members: BTreeMap<ClusterName, MemberFacts>,
-    pub(crate) services: BTreeMap<NamespacedName, ServiceFacts>,
-    pub(crate) ingresses: BTreeMap<NamespacedName, IngressFacts>,
-    pub(crate) foreign: BTreeMap<EndpointId, Arc<Object>>,
+    pub(crate) clusters: SortedMap<NamespacedName, Arc<Object>>,
+    pub(crate) members: SortedMap<ClusterName, MemberFacts>,
+    pub(crate) services: SortedMap<NamespacedName, ServiceFacts>,
+    pub(crate) ingresses: SortedMap<NamespacedName, IngressFacts>,
+    pub(crate) foreign: SortedMap<EndpointId, Arc<Object>>,
     pub(crate) host_addresses: BTreeMap<Arc<str>, HostAddressesFact>,
     /// The attached and the discovered resources, by kind and cluster.
-    resources: BTreeMap<(ResourceKind, Scope), BTreeMap<NamespacedName, Arc<Object>>>,
+    resources: SortedMap<(ResourceKind, Scope), SortedMap<NamespacedName, Arc<Object>>>,
     /// The discovered records with their addresses, which the [adapters](crate::adapters) derive from `resources`.
-    pub(crate) discovered: BTreeMap<RecordId, Discovered>,
+    pub(crate) discovered: SortedMap<RecordId, Discovered>,
     /// The policies that apply only to the clients in one cluster, by record and cluster. They are derived from
     /// `resources` too.
-    pub(crate) client_policies: BTreeMap<RecordId, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
+    pub(crate) client_policies: SortedMap<RecordId, SortedMap<ClusterName, Arc<ClientPolicy>>>,
     /// The clusters whose ServiceExports of ErieCanal or FSM are all known.
     pub(crate) known_exports: BTreeSet<ClusterName>,
     /// What this server takes from the reports of its own and of linked sites, instead of reading it itself.
     pub(crate) reported: reported::Reported,
     /// Service of each EndpointSlice, to find where it was when its label changes.
-    slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
+    slice_services: SortedMap<(ClusterName, NamespacedName), Arc<str>>,
 }
 
 /// What an observation has changed. Later stages use it to find the records and names to recompute.
@@ -124,7 +123,7 @@ pub(crate) enum Touched {
 
 impl<S> Default for RecordFacts<S> {
     fn default() -> Self {
-        Self { record: None, placement: None, status: None, shards: SmallMap::default(), backends: BTreeMap::new() }
+        Self { record: None, placement: None, status: None, shards: SortedMap::default(), backends: SortedMap::new() }
     }
 }
 
@@ -186,7 +185,7 @@ impl Model {
                 .then(|| record(RecordKind::Service)),
             (Scope::Member(cluster), ResourceKind::EndpointSlice) => self.apply_slice(cluster, &name, object),
             (Scope::Member(cluster), ResourceKind::Ingress) => self
-                .with_ingress(&name, |facts| facts.shards.replace(cluster, object))
+                .with_ingress(&name, |facts| replace(&mut facts.shards, cluster, object))
                 .then(|| record(RecordKind::Ingress)),
             (Scope::Member(cluster), ResourceKind::Member) => {
                 let member = self.members.entry(cluster.clone()).or_default();
@@ -223,25 +222,12 @@ impl Model {
         }
     }
 
-    /// Estimates the number of entries in the large indices, in constant time.
-    pub(crate) fn index_size(&self) -> usize {
-        self.services.len() + self.discovered.len() + self.slice_services.len()
-    }
-
-    /// Frees the spare room in the large indices.
-    pub(crate) fn repack(&mut self) {
-        repack(&mut self.services);
-        repack(&mut self.discovered);
-        repack(&mut self.slice_services);
-        self.resources.values_mut().for_each(repack);
-    }
-
     /// Copies what is needed to compute these records, and no other record or DNSEndpoint.
     pub(crate) fn subset(&self, records: &BTreeSet<RecordId>) -> Self {
         fn pick<'k, K: Ord + Clone + 'k, V: Clone>(
-            map: &BTreeMap<K, V>,
+            map: &SortedMap<K, V>,
             keys: impl Iterator<Item = &'k K>,
-        ) -> BTreeMap<K, V> {
+        ) -> SortedMap<K, V> {
             keys.filter_map(|key| Some((key.clone(), map.get(key)?.clone()))).collect()
         }
         let names = |kind| records.iter().filter(move |id| id.requester == Requester::Object(kind)).map(|id| &id.name);
@@ -392,7 +378,7 @@ impl Model {
         let target = service.or_else(|| before.clone())?;
         let of_service = NamespacedName { namespace: slice.namespace.clone(), name: target };
         let changed = self.with_service(&of_service, |facts| {
-            facts.with_shard(cluster, |shard| shard.slices.replace(&slice.name, object))
+            facts.with_shard(cluster, |shard| replace(&mut shard.slices, &slice.name, object))
         });
         changed.then_some(Touched::Record(RecordId::object(RecordKind::Service, of_service)))
     }
@@ -433,7 +419,7 @@ impl Model {
 
 impl ServiceFacts {
     fn with_shard(&mut self, cluster: &ClusterName, change: impl FnOnce(&mut ServiceShard) -> bool) -> bool {
-        let shard = self.shards.get_or_insert_with(cluster.clone(), ServiceShard::default);
+        let shard = self.shards.entry(cluster.clone()).or_default();
         let changed = change(shard);
         if shard.service.is_none() && shard.slices.is_empty() && shard.endpoints.is_none() {
             self.shards.remove(cluster);
@@ -496,7 +482,7 @@ fn is_generic(kind: ResourceKind) -> bool {
 }
 
 /// Sets or removes the object under a key; true if that changes anything.
-fn replace<K: Ord + Clone, V: Clone + PartialEq>(map: &mut BTreeMap<K, V>, key: &K, object: Option<&V>) -> bool {
+fn replace<K: Ord + Clone, V: Clone + PartialEq>(map: &mut SortedMap<K, V>, key: &K, object: Option<&V>) -> bool {
     match object {
         Some(object) => map.insert(key.clone(), object.clone()).is_none_or(|before| before != *object),
         None => map.remove(key).is_some(),

@@ -11,10 +11,14 @@ use std::{
 };
 
 use mcdns_dns::Ttl;
-use mcdns_model::{ClusterName, LoadBalancerItem, RecordId, steering::Target};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId,
+    collections::{CollectBTree as _, SortedMap},
+    steering::Target,
+};
 
 /// The own targets of one view, by host name. They form no loop.
-pub(crate) type OwnTargets = BTreeMap<Arc<str>, Arc<OwnTarget>>;
+pub(crate) type OwnTargets = SortedMap<Arc<str>, Arc<OwnTarget>>;
 
 /// A name in one of the zones that some workload uses as a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,7 +26,7 @@ pub(crate) struct OwnTarget {
     /// The record that has the name, if one does.
     pub(crate) record: Option<RecordId>,
     /// For each cluster that has the workload of that record: its load balancer, and whether that is down.
-    pub(crate) clusters: BTreeMap<ClusterName, (Vec<LoadBalancerItem>, bool)>,
+    pub(crate) clusters: SortedMap<ClusterName, (Vec<LoadBalancerItem>, bool)>,
     /// The clusters where another workload has the name, but only in other views.
     pub(crate) hidden: BTreeSet<ClusterName>,
     /// The answer at the name, for all other clusters.
@@ -59,7 +63,12 @@ pub(crate) enum IfDown {
 impl OwnTarget {
     /// Returns the host names that this target resolves to in any cluster.
     pub(crate) fn host_names(&self) -> BTreeSet<Arc<str>> {
-        self.clusters.values().map(|(items, _)| items).chain([&self.global]).flat_map(|all| host_names(all)).collect()
+        self.clusters
+            .values()
+            .map(|(items, _)| items)
+            .chain([&self.global])
+            .flat_map(|all| host_names(all))
+            .collect_btree()
     }
 }
 

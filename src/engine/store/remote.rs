@@ -4,14 +4,11 @@
 //! addresses. If several namespaces ask for one DNS name, the *holder* is the one that keeps it. A *former holder* has
 //! just lost a name, and may take it back.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
+    collections::{SortedMap, SortedSet},
     holders::{FormerNameHolders, MixedHosts, NameHolders},
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
@@ -21,7 +18,7 @@ use mcdns_model::{
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Remote {
     /// The clusters for which another site's data is used.
-    pub clusters: BTreeMap<ClusterName, RemoteCluster>,
+    pub clusters: SortedMap<ClusterName, RemoteCluster>,
     /// This site's clusters for which its own data is not used. This site still reports them.
     pub displaced: BTreeSet<ClusterName>,
     /// This site's Nacos registries for which its data is stale, and is replaced by that of another server.
@@ -31,7 +28,7 @@ pub struct Remote {
     /// The clusters that a Karmada Remedy takes traffic away from, at any site that reads them.
     pub under_traffic_control: BTreeSet<ClusterName>,
     /// The objects at other sites that may have published names but are not known, such as the Services of one member.
-    pub unknown: BTreeSet<UnknownList>,
+    pub unknown: SortedSet<UnknownList>,
     /// The name servers of all sites.
     pub servers: SiteServers,
     /// The entries that have disappeared from reports, and whose removal is held.
@@ -73,7 +70,7 @@ pub struct SiteServers {
     /// The addresses of `ns1`, unless they are this site's.
     pub first: Option<Vec<IpAddr>>,
     /// The addresses of each `ns-SITE`.
-    pub joined: BTreeMap<SiteName, Vec<IpAddr>>,
+    pub joined: SortedMap<SiteName, Vec<IpAddr>>,
 }
 
 /// Entries that have vanished from a report, and stay in effect.

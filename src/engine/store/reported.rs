@@ -12,6 +12,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, ConditionStatus, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     report::{ListId, ListState, Networks, UnknownList},
     site::{Link, SiteRole},
 };
@@ -23,15 +24,15 @@ use super::{Model, Remote};
 pub(crate) struct Reported {
     pub(crate) clusters: BTreeMap<ClusterName, Arc<Object>>,
     /// The lists for which this site's report replaces the objects in the model.
-    pub(crate) lists: BTreeSet<ListId>,
+    pub(crate) lists: SortedSet<ListId>,
     /// The lists that are neither read nor reported.
-    pub(crate) unknown: BTreeSet<UnknownList>,
+    pub(crate) unknown: SortedSet<UnknownList>,
     /// The state of each list that this site reports.
     pub(crate) states: BTreeMap<ListId, ListState>,
     /// This site's role and limits among the linked sites; `None` if it is not linked.
     pub(crate) link: Option<Link>,
     /// The members whose Services a report has.
-    pub(crate) members: BTreeMap<ClusterName, Networks>,
+    pub(crate) members: SortedMap<ClusterName, Networks>,
     pub(crate) remote: Remote,
     /// The clusters for which this site's data is not used: those of other sites, and this site's displaced ones.
     pub(crate) elsewhere: BTreeSet<ClusterName>,
@@ -113,7 +114,7 @@ impl Model {
                 reported.and_then(|reported| completed(entry, reported)).unwrap_or_else(|| entry.clone()),
             ))
         };
-        own.chain(self.reported.clusters.keys()).filter_map(entry).collect()
+        own.chain(self.reported.clusters.keys()).filter_map(entry).collect_btree()
     }
 }
 

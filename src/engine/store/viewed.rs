@@ -3,11 +3,12 @@
 //! The *model* is the store of all objects. An *export* is what one object contributes to a record in one cluster,
 //! mainly its addresses and its count of ready endpoints.
 
-use std::{collections::BTreeMap, net::IpAddr, ops::Deref, sync::Arc};
+use std::{net::IpAddr, ops::Deref, sync::Arc};
 
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, Timestamp,
+    collections::SortedMap,
     steering::Target,
     view::{View, ViewNames},
 };
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{Discovered, Exported, IfDown, Lookup, Model, OwnTargets, Resolved, SharedHost, own_targets};
 
 /// The replaced load balancers that stay in use in one view.
-pub(crate) type KeptLoadBalancers = BTreeMap<RecordId, Vec<KeptLoadBalancer>>;
+pub(crate) type KeptLoadBalancers = SortedMap<RecordId, Vec<KeptLoadBalancer>>;
 
 /// A replaced load balancer that stays in use until its successor resolves. This is also its stored form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +37,7 @@ pub(crate) struct ViewedModel<'a> {
     /// `None` for the union, which has all objects and addresses.
     pub(crate) view: Option<&'a View>,
     /// The host names that several objects serve together in the view.
-    pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
+    pub(crate) shared_hosts: &'a SortedMap<Arc<str>, SharedHost>,
     pub(crate) own_targets: &'a OwnTargets,
     pub(crate) kept_load_balancers: &'a KeptLoadBalancers,
 }
@@ -45,7 +46,7 @@ impl<'a> ViewedModel<'a> {
     pub(crate) fn new(
         model: &'a Model,
         view: Option<&'a View>,
-        shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
+        shared_hosts: &'a SortedMap<Arc<str>, SharedHost>,
         own_targets: &'a OwnTargets,
         kept_load_balancers: &'a KeptLoadBalancers,
     ) -> Self {

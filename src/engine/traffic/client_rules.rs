@@ -8,6 +8,7 @@ use std::{iter::repeat, sync::Arc};
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
+    collections::CollectBTree as _,
     steering::Terms,
     traffic::{
         ClientRule, Decider, Decision, DrainEffect, FamilyDecision, HealthView, Pool, RuleAnswer, RuleAnswers, Weights,
@@ -90,7 +91,7 @@ impl Evaluator<'_> {
             ..Evaluation::default()
         };
         if leaving_percent < 100 {
-            narrowed.health.active_pools = narrowed.answering(&Coverage::Global).into_iter().cloned().collect();
+            narrowed.health.active_pools = narrowed.answering(&Coverage::Global).into_iter().cloned().collect_btree();
         }
         RuleEvaluation { narrowed, leaving_percent, has_all_pools: candidates.has_all_pools }
     }

@@ -5,7 +5,7 @@
 //! its health check. The *zone's content*, which transfers and publishers get, normally follows the leader's verdicts.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::IpAddr,
     sync::{Arc, LazyLock},
 };
@@ -13,6 +13,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
+    collections::{CollectBTree as _, SortedMap},
     traffic::{
         AddressVerdict, CheckPolicy, Decider, Decision, Drain, FamilyDecision, HealthView, Policy, Pool, Probe,
         Protocol,
@@ -114,7 +115,7 @@ impl<'a> Evaluator<'a> {
             published,
             published_health,
             by_rule,
-            clients: BTreeMap::new(),
+            clients: SortedMap::new(),
             client_policy: None,
         };
         evaluation.clients = self.evaluate_clients(&rules, &evaluation, &drains);
@@ -200,7 +201,7 @@ pub(super) fn own_decisions(
 
 fn live_addresses(decision: &Decision) -> BTreeSet<IpAddr> {
     let pools = decision.families.iter().flat_map(FamilyDecision::pools);
-    pools.filter(|(_, pool)| pool.is_live()).flat_map(|(_, pool)| &pool.addresses).copied().collect()
+    pools.filter(|(_, pool)| pool.is_live()).flat_map(|(_, pool)| &pool.addresses).copied().collect_btree()
 }
 
 /// Gives an HTTP, HTTPS or gRPC check without a host the first host of the record. An ingress controller routes by

@@ -3,16 +3,13 @@
 //! This server's own answers follow its own *verdicts*, which say whether each address passes its health check. The
 //! *zone's content* is the plain records that transfers and publishers get, and normally follows the leader's verdicts.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterName, NamespacedName, Timestamp,
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, StableSort as _},
     export::ClientPolicy,
     steering::{Choice, Terms},
     traffic::{
@@ -53,7 +50,7 @@ pub(crate) struct Evaluation {
     /// The pools of clusters, sorted by name, followed by the external targets.
     pub(crate) pools: Vec<Pool>,
     /// Filled in only if weights follow ready endpoints.
-    pub(crate) ready: BTreeMap<ClusterName, ReadyEndpoints>,
+    pub(crate) ready: SortedMap<ClusterName, ReadyEndpoints>,
     /// The Services whose endpoints are counted for an ingress record.
     pub(crate) backends: BTreeSet<NamespacedName>,
     /// Whether a view may have left out pools.
@@ -68,7 +65,7 @@ pub(crate) struct Evaluation {
     pub(crate) health: HealthView,
     /// The addresses that were failing when `retryInterval` was edited. Each still counts as failing until the given
     /// time, by which its new probe would have failed too.
-    pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    pub(crate) kept_failing: SortedMap<IpAddr, Timestamp>,
     /// This server's decisions with their percentages of the answers, the most drained first. There are several only
     /// while a drain moves traffic. Never empty.
     pub(crate) stages: Vec<(u8, Decision)>,
@@ -86,7 +83,7 @@ pub(crate) struct Evaluation {
     pub(crate) by_rule: Vec<RuleEvaluation>,
     /// What the clients in a cluster get at the global name, if another system has a routing policy for that cluster.
     /// Empty with a TrafficPolicy.
-    pub(crate) clients: BTreeMap<ClusterName, Self>,
+    pub(crate) clients: SortedMap<ClusterName, Self>,
     /// Set in the values of `clients`, which have no verdicts and no published decision.
     pub(crate) client_policy: Option<Arc<ClientPolicy>>,
     /// Whether empty levels fall back to the level above.
@@ -108,7 +105,12 @@ impl Evaluation {
 
     /// Returns the weight of a pool at a host name of an ingress record, or at any other name, given the ready
     /// endpoints.
-    pub(crate) fn weight(&self, pool: &Pool, host: Option<&str>, ready: &BTreeMap<ClusterName, ReadyEndpoints>) -> u32 {
+    pub(crate) fn weight(
+        &self,
+        pool: &Pool,
+        host: Option<&str>,
+        ready: &SortedMap<ClusterName, ReadyEndpoints>,
+    ) -> u32 {
         match &self.policy.weights {
             Some(weights @ Weights::ReadyEndpoints) if !pool.is_external => {
                 let ready = ready.get(&pool.name).and_then(|ready| ready.at(host));
@@ -181,7 +183,7 @@ impl Evaluation {
         let best =
             |family: Family| self.pools.iter().filter(|pool| family.may_be_in(pool)).min_by_key(|pool| rank(pool));
         let mut firsts = [(best(Family::V4)?, Family::V4), (best(Family::V6)?, Family::V6)];
-        firsts.sort_by_key(|(pool, _)| rank(pool));
+        firsts.stable_sort_by_key(|(pool, _)| rank(pool));
         let [(preferred, _), (standby, family)] = firsts;
         (rank(preferred) < rank(standby) && self.own().families.iter().all(FamilyDecision::has_answer)).then(|| {
             let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };

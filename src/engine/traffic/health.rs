@@ -12,6 +12,7 @@ use std::{
 
 use mcdns_model::{
     Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     traffic::{AddressVerdict, CheckPolicy, ClientRule, Decider, HealthView, Pool, Probe, after},
 };
 
@@ -22,7 +23,7 @@ use super::{Evaluator, evaluate::Rules};
 pub(super) struct OwnHealth {
     pub(super) view: HealthView,
     /// See [`Evaluator::kept_failing`].
-    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    pub(super) kept_failing: SortedMap<IpAddr, Timestamp>,
     /// The addresses that await their first probe, and have no earlier verdict.
     pub(super) unprobed: BTreeSet<IpAddr>,
     /// The addresses that fail only because they have flapped.
@@ -44,7 +45,7 @@ impl OwnHealth {
 pub(super) fn probes_of(check: Option<&Arc<CheckPolicy>>, pools: &[Pool]) -> BTreeSet<Probe> {
     let Some(check) = check else { return BTreeSet::new() };
     let addresses = pools.iter().filter(|pool| pool.is_probed()).flat_map(Pool::addresses);
-    addresses.map(|address| Probe { address, check: Arc::clone(check) }).collect()
+    addresses.map(|address| Probe { address, check: Arc::clone(check) }).collect_btree()
 }
 
 impl Evaluator<'_> {
@@ -130,11 +131,11 @@ impl Evaluator<'_> {
 
     /// An edit of `retryInterval` can move a failing address to another policy's probe, which has not failed yet.
     /// Returns such addresses, each with the time by which that probe would fail. They are held down until then.
-    fn kept_failing(&self, rules: &Rules<'_>) -> BTreeMap<IpAddr, Timestamp> {
+    fn kept_failing(&self, rules: &Rules<'_>) -> SortedMap<IpAddr, Timestamp> {
         let (Some(tracked), Some(check), Some(now)) =
             (self.layer.tracked.get(rules.key), &rules.check, self.facts.now())
         else {
-            return BTreeMap::new();
+            return SortedMap::new();
         };
         let mut kept = tracked.kept_failing.clone();
         if tracked.retry_interval != check.retry_interval {

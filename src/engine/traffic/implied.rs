@@ -4,11 +4,12 @@
 //! An *export* is what a workload offers in one cluster, or in one place outside the clusters: its addresses and its
 //! endpoint counts.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     check::{Diagnostic, Reason},
+    collections::{CollectBTree as _, SortedMap},
     export::{ClientPolicy, Export},
     traffic::{Backends, Decider, DrainEffect, Exclusion, ExternalTarget, Policy, Pool, Removal, Weights},
 };
@@ -53,7 +54,7 @@ impl<'a> Evaluator<'a> {
             let ready = endpoints.map_or(1, |count| u32::try_from(count.ready).unwrap_or(u32::MAX));
             pool.weight = weight.unwrap_or(ready.saturating_mul(ENDPOINT_WEIGHT));
         }
-        let weights = candidates.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect();
+        let weights = candidates.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect_btree();
         Arc::make_mut(&mut candidates.policy).weights = Some(Weights::Static(weights));
     }
 
@@ -96,9 +97,9 @@ impl<'a> Evaluator<'a> {
         rules: &Rules<'_>,
         general: &Evaluation,
         drains: &RecordDrains<'_>,
-    ) -> BTreeMap<ClusterName, Evaluation> {
+    ) -> SortedMap<ClusterName, Evaluation> {
         if rules.governing.is_some() {
-            return BTreeMap::new();
+            return SortedMap::new();
         }
         let policies = self.client_policies(rules.key);
         policies.map(|(cluster, policy)| (cluster.clone(), general.for_clients(policy, drains))).collect()

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_model::{EndpointFamily, ObjectKey, RecordId, RecordKind, ResourceKind, Timestamp};
+use mcdns_model::{EndpointFamily, ObjectKey, RecordId, RecordKind, ResourceKind, Timestamp, collections::SortedSet};
 
 use super::{Traffic, track::TrackedHealth};
 use crate::{facts::Facts, store::Touched};
@@ -28,7 +28,7 @@ impl Traffic {
     }
 
     /// Adds to `touched` the records that are affected by changed resources, touched Services or expired deadlines.
-    pub(crate) fn touch(&mut self, facts: &Facts, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
+    pub(crate) fn touch(&mut self, facts: &Facts, touched: &mut SortedSet<Touched>, is_set_back: bool) {
         let mut records = BTreeSet::new();
         let mut policies = BTreeSet::new();
         let mut may_start_drains = false;

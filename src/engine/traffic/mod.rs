@@ -37,14 +37,12 @@ mod remaining;
 mod shares;
 mod track;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    collections::{SortedMap, SortedSet},
     report::UnknownList,
     traffic::{HealthView, Probe, ProbeLimits, failback::Pin},
     view::View,
@@ -88,11 +86,11 @@ pub struct TrafficOptions {
 #[derive(Debug, Default)]
 pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
-    pub probes: BTreeMap<Probe, bool>,
+    pub probes: SortedMap<Probe, bool>,
     /// The lane of each probe that starts, or whose lane has changed because different namespaces use the probe now.
     ///
     /// A *lane* is the queue of a namespace; the lanes take turns, so that a busy namespace delays only itself.
-    pub probe_lanes: BTreeMap<Probe, mcdns_model::turns::Lane>,
+    pub probe_lanes: SortedMap<Probe, mcdns_model::turns::Lane>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// Drains whose [`crate::Inspector::report_drain`] may differ.
@@ -100,7 +98,7 @@ pub struct TrafficChanges {
     /// Workloads whose [`Traffic::failback_report`] has changed.
     pub failbacks: BTreeSet<RecordId>,
     /// The latest change of each record's active tiers, according to this server's verdicts.
-    pub events: BTreeMap<RecordId, TrafficEvent>,
+    pub events: SortedMap<RecordId, TrafficEvent>,
     /// Whether the networks or the location of a member, or the client rules of a policy, may differ.
     pub networks: bool,
     /// Whether [`Traffic::memory`] may differ.
@@ -115,8 +113,8 @@ pub struct TrafficMemory {
     views: Vec<(RecordId, HealthView)>,
     drains: DrainMemory,
     /// Like `views`, for each of `serve.views`.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    layers: BTreeMap<Arc<str>, Vec<(RecordId, HealthView)>>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    layers: SortedMap<Arc<str>, Vec<(RecordId, HealthView)>>,
     /// The last pin of each workload.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pins: Vec<(RecordId, Pin)>,
@@ -135,7 +133,7 @@ pub struct Traffic {
     drains: Drains,
     failbacks: Failbacks,
     /// All records by their name alone, which is how a drain may list them.
-    records_by_name: BTreeSet<(Arc<str>, RecordId)>,
+    records_by_name: SortedSet<(Arc<str>, RecordId)>,
     union: TrafficLayer,
     /// The name and the state of each of `serve.views`.
     views: Vec<(Arc<str>, TrafficLayer)>,
@@ -163,11 +161,11 @@ type LayeredRecord = (RecordId, LayerId);
 #[derive(Debug, Default)]
 struct TrafficLayer {
     /// The health of each record with a policy. Unlike the records' states, it survives a full recomputation.
-    tracked: BTreeMap<RecordId, TrackedHealth>,
+    tracked: SortedMap<RecordId, TrackedHealth>,
     /// The ingress records whose weights follow the endpoints of a Service.
-    backend_users: BTreeMap<NamespacedName, BTreeSet<RecordId>>,
+    backend_users: SortedMap<NamespacedName, BTreeSet<RecordId>>,
     /// When records must be computed again.
-    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    deadlines: SortedSet<(Timestamp, RecordId)>,
     /// Names whose per-query answers may differ from those in the snapshot.
     stale_names: BTreeSet<OwnerName>,
 }
@@ -245,7 +243,7 @@ impl Traffic {
     }
 
     /// Returns the last evaluation of each record that has a policy.
-    pub(crate) fn tracked(&self, layer: LayerId) -> &BTreeMap<RecordId, TrackedHealth> {
+    pub(crate) fn tracked(&self, layer: LayerId) -> &SortedMap<RecordId, TrackedHealth> {
         &self.layer(layer).tracked
     }
 

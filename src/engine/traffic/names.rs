@@ -14,6 +14,7 @@ use std::{
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::ClusterTarget,
     traffic::{AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Stage, SteeredName},
 };
@@ -141,14 +142,14 @@ impl Evaluation {
         decided: &PoolDecision,
         index: usize,
         coverage: &Coverage,
-        ready: &BTreeMap<ClusterName, ReadyEndpoints>,
+        ready: &SortedMap<ClusterName, ReadyEndpoints>,
     ) -> u32 {
         let weights = self.merged(decided, index, coverage).map(|pool| self.weight(pool, coverage.host(), ready));
         weights.fold(0, u32::saturating_add)
     }
 
     /// Returns the pools in any of this server's answers at a name.
-    pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
+    pub(crate) fn answering(&self, coverage: &Coverage) -> SortedSet<&ClusterName> {
         let remaining = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
         remaining.map(|one| &self.pools[one.index].name).collect()
     }
@@ -156,14 +157,14 @@ impl Evaluation {
     /// Returns the addresses in the zone's content at a name.
     pub(crate) fn published_addresses(&self, coverage: &Coverage) -> BTreeSet<IpAddr> {
         let pools = self.pools_at(&self.published, coverage).into_iter();
-        pools.flat_map(|one| &one.decided.addresses).copied().collect()
+        pools.flat_map(|one| &one.decided.addresses).copied().collect_btree()
     }
 
     /// Returns the targets in the zone's content at a name, sorted.
     pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
         let remaining =
             merge_addresses(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
-        let targets: BTreeSet<_> =
+        let targets: SortedSet<_> =
             remaining.iter().flat_map(|(index, kept)| self.pools[*index].targets_with(kept)).collect();
         targets.into_iter().collect()
     }
@@ -220,7 +221,7 @@ impl Evaluation {
         });
         let own = |evaluation: &Self| Arc::new(evaluation.steered(coverage, ttl, false).unwrap_or_default());
         let clients = self.clients.iter().map(|(cluster, evaluation)| (cluster.clone(), own(evaluation)));
-        let by_cluster = if *coverage == Coverage::Global { clients.collect() } else { BTreeMap::new() };
+        let by_cluster = if *coverage == Coverage::Global { clients.collect_btree() } else { BTreeMap::new() };
         stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages, by_cluster })
     }
 }
@@ -229,8 +230,8 @@ impl Evaluation {
 /// result.
 pub(crate) fn merge_addresses<'a, Key: Ord>(
     entries: impl IntoIterator<Item = (Key, &'a PoolDecision)>,
-) -> BTreeMap<Key, BTreeSet<IpAddr>> {
-    let mut merged = BTreeMap::<Key, BTreeSet<IpAddr>>::new();
+) -> SortedMap<Key, BTreeSet<IpAddr>> {
+    let mut merged = SortedMap::<Key, BTreeSet<IpAddr>>::new();
     for (key, decided) in entries {
         merged.entry(key).or_default().extend(&decided.addresses);
     }

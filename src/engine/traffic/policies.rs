@@ -4,18 +4,16 @@
 //! A policy is *held* if it is deleted, and only the deletion guard keeps it in effect. Another site's policy has no
 //! status in this host, so its status comes from the *report* that a site's leader writes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     NamespacedName, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    collections::{SortedMap, SortedSet},
     traffic::{Failback, HealthView, Policy, PolicyStatus, Pool},
 };
 
 use super::{Evaluator, Traffic};
-use crate::{facts::Facts, small::SmallSet};
+use crate::facts::Facts;
 
 /// The sort key of a policy: whether it is held, whether it lacks a creation time, that time, and its name. So existing
 /// policies come before held ones, and within each group the oldest comes first.
@@ -24,10 +22,10 @@ type PolicyRank = (bool, bool, Option<Timestamp>, NamespacedName);
 /// The policies, indexed by the records in [`Policy::records`], whether or not those records exist.
 #[derive(Debug, Default)]
 pub(super) struct Policies {
-    by_record: BTreeMap<RecordId, SmallSet<PolicyRank>>,
-    indexed: BTreeMap<NamespacedName, (PolicyRank, Arc<Policy>)>,
+    by_record: SortedMap<RecordId, SortedSet<PolicyRank>>,
+    indexed: SortedMap<NamespacedName, (PolicyRank, Arc<Policy>)>,
     /// See [`crate::Engine::set_reported_status`].
-    reported: BTreeMap<NamespacedName, PolicyStatus>,
+    reported: SortedMap<NamespacedName, PolicyStatus>,
     /// The deleted policies that the deletion guard keeps in effect.
     pub(super) held: BTreeSet<NamespacedName>,
 }
@@ -109,7 +107,7 @@ impl Traffic {
     pub(super) fn index_policies(&mut self, facts: &Facts, names: BTreeSet<NamespacedName>) -> Vec<RecordId> {
         let old = names.iter().filter_map(|name| Some(&self.policies.indexed.get(name)?.1));
         let concerned = old.chain(names.iter().filter_map(|name| facts.policy(name))).flat_map(|one| one.records());
-        let winners: BTreeMap<_, _> =
+        let winners: SortedMap<_, _> =
             concerned.map(|key| (key.clone(), self.governing_policy(&key).cloned())).collect();
         for name in names {
             self.index_policy(facts, &name);

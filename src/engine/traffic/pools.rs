@@ -4,15 +4,11 @@
 //! Each pool comes from an *export*, which is what the workload offers in one cluster: its addresses and its endpoint
 //! counts. A *placement* lists the clusters that the workload is meant to run in.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    num::NonZeroU32,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, net::IpAddr, num::NonZeroU32, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, ServiceRecordFact, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     discovery::SourceKind,
     export::{EndpointCount, Export},
     health::Participation,
@@ -50,7 +46,7 @@ pub(super) struct Candidates {
     /// The record's policy, with the weights that its exports imply.
     pub(super) policy: Arc<Policy>,
     /// Filled in only if weights follow ready endpoints.
-    pub(super) ready: BTreeMap<ClusterName, ReadyEndpoints>,
+    pub(super) ready: SortedMap<ClusterName, ReadyEndpoints>,
     /// The Services whose endpoints are counted for an ingress record.
     pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
@@ -284,7 +280,8 @@ impl<'a> Evaluator<'a> {
 
     pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &Policy) -> Pool {
         let name = &target.name;
-        let usable: BTreeSet<IpAddr> = target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect();
+        let usable: BTreeSet<IpAddr> =
+            target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect_btree();
         let in_view = usable.iter().filter(|address| self.model.has_address(**address));
         let targets: Vec<_> = in_view.map(|address| ClusterTarget::of_address(name, *address)).collect();
         let exclusion = if usable.is_empty() {
@@ -295,7 +292,7 @@ impl<'a> Evaluator<'a> {
             None
         };
         let region = target.region.as_deref().and_then(level_label);
-        let availability_zones = target.availability_zone.as_deref().and_then(level_label).into_iter().collect();
+        let availability_zones = target.availability_zone.as_deref().and_then(level_label).into_iter().collect_btree();
         Pool {
             is_external: true,
             tier: policy.failover.tier_of(name, region.as_deref(), None),

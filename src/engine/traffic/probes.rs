@@ -3,10 +3,11 @@
 //! Records with the same check of the same address share one probe, and are its *users*. Probes wait in *lanes*:
 //! queues, one for each namespace, that take turns.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, SortedSet},
     traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
     turns::{Lane, Users},
 };
@@ -17,14 +18,14 @@ use crate::store::Touched;
 /// The probes of all records.
 #[derive(Debug, Default)]
 pub(crate) struct Probes {
-    probes: BTreeMap<Probe, ProbeState>,
+    probes: SortedMap<Probe, ProbeState>,
     /// Probes that may have gained their first user or lost their last.
     changed: BTreeSet<Probe>,
 }
 
 #[derive(Debug, Default)]
 struct ProbeState {
-    users: BTreeSet<LayeredRecord>,
+    users: SortedSet<LayeredRecord>,
     namespaces: Users,
     result: Option<ProbeResult>,
     is_held_down: bool,
@@ -96,8 +97,8 @@ impl Traffic {
         &mut self,
         results: Vec<(Probe, ProbeResult)>,
         flags: &ProbeFlags,
-    ) -> (BTreeSet<Touched>, String) {
-        let mut records = BTreeSet::new();
+    ) -> (SortedSet<Touched>, String) {
+        let mut records = SortedSet::new();
         let mut reasons = Vec::new();
         for (key, result) in results {
             let Some(probe) = self.probes.probes.get_mut(&key) else { continue };

@@ -8,6 +8,7 @@ use std::{borrow::Borrow, collections::BTreeSet};
 
 use mcdns_model::{
     ClusterName, RecordId,
+    collections::CollectBTree as _,
     traffic::{Decision, Pool},
 };
 use serde::{Deserialize, Serialize};
@@ -55,7 +56,7 @@ pub(crate) fn remaining_addresses(
 ) -> BTreeSet<RemainingAddress> {
     let pools = || pools.iter().zip(&decision.pools);
     let removed = pools().filter(|(pool, decided)| is_selected(&pool.name) && !decided.is_in_levels());
-    let removed: BTreeSet<_> = removed.flat_map(|(pool, _)| pool.addresses()).collect();
+    let removed: BTreeSet<_> = removed.flat_map(|(pool, _)| pool.addresses()).collect_btree();
     let mut remaining = BTreeSet::new();
     for (pool, decided) in pools().filter(|(_, decided)| decided.is_in_levels()) {
         remaining.extend(pool.targets_with(&(&decided.addresses & &removed)).map(|kept| RemainingAddress {

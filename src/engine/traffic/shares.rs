@@ -3,10 +3,11 @@
 //! Shares are computed, not measured. If each answer has one pool, the shares follow the weights, and both address
 //! families count equally. Otherwise the shares follow the number of addresses, because clients pick among those.
 
-use std::collections::BTreeMap;
-
 use mcdns_answer::clients::{HashedLocation, Position};
-use mcdns_model::traffic::{Family, Pool};
+use mcdns_model::{
+    collections::SortedMap,
+    traffic::{Family, Pool},
+};
 
 use super::{
     evaluation::Evaluation,
@@ -55,7 +56,7 @@ impl Evaluation {
         let is_allowed = |pool: &Pool| self.client_policy.as_ref().is_none_or(|policy| policy.allows(&pool.name));
         let located = self.pools.iter().enumerate().filter(|(_, pool)| family.may_be_in(pool));
         let located = located.filter(|(_, pool)| coverage.includes(pool) && pool.is_present() && is_allowed(pool));
-        let mut tiers = BTreeMap::<usize, Vec<ShareCandidate<'_>>>::new();
+        let mut tiers = SortedMap::<usize, Vec<ShareCandidate<'_>>>::new();
         for (index, pool) in located {
             let tier = if matches!(coverage, Coverage::Level { .. }) { 0 } else { pool.tier };
             let weight = self.weight(pool, coverage.host(), &self.ready);

@@ -4,7 +4,7 @@
 //! that the check is ignored. A *steered* answer is one that the server chooses for each query, by a policy or a drain.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     sync::Arc,
     time::Duration,
@@ -14,6 +14,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     check::{Cause, Diagnostic, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::Choice,
     traffic::{AddressVerdict, CheckPolicy, Family, HealthView, NameAnswers, Probe, Protocol, ReadyEndpoints},
 };
@@ -22,7 +23,6 @@ use super::{
     Coverage, Evaluator, LayerId, RuleFault, Traffic, drains::RecordEffect, evaluation::Evaluation,
     failback::RecordFailback,
 };
-use crate::small::SmallMap;
 
 /// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself, for
 /// example from 50 % to 55 %.
@@ -31,7 +31,7 @@ const DAMPING_PERCENT: u128 = 10;
 /// The part of a record's state that traffic management adds.
 #[derive(Debug)]
 pub(crate) struct RecordTraffic {
-    pub(crate) steered: SmallMap<OwnerName, NameAnswers>,
+    pub(crate) steered: SortedMap<OwnerName, NameAnswers>,
     /// Sockets that must not be probed, with the reason.
     pub(crate) refused: Vec<(SocketAddr, &'static str)>,
     /// The regions that proximity may choose among.
@@ -52,7 +52,7 @@ pub(crate) struct TrackedHealth {
     pub(crate) health: HealthView,
     /// The `retryInterval` of the check when `health` was computed.
     pub(super) retry_interval: Option<Duration>,
-    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    pub(super) kept_failing: SortedMap<IpAddr, Timestamp>,
     /// Set if the policy delays failbacks.
     pub(super) failback: Option<Box<RecordFailback>>,
     pub(super) failed_open: bool,
@@ -65,7 +65,7 @@ pub(crate) struct TrackedHealth {
     /// Whether a server that restarted without this state would answer differently.
     pub(super) must_persist: bool,
     /// The counts of ready endpoints for publishers and the status. They ignore changes below [`DAMPING_PERCENT`].
-    pub(crate) damped: BTreeMap<ClusterName, ReadyEndpoints>,
+    pub(crate) damped: SortedMap<ClusterName, ReadyEndpoints>,
 }
 
 /// A change of the active tiers of a record.
@@ -146,7 +146,7 @@ impl TrackedHealth {
 impl Evaluation {
     /// Whether each pool's current share differs by less than [`DAMPING_PERCENT`] from its share with the ready
     /// endpoints in `other`.
-    fn is_close_to(&self, other: &BTreeMap<ClusterName, ReadyEndpoints>) -> bool {
+    fn is_close_to(&self, other: &SortedMap<ClusterName, ReadyEndpoints>) -> bool {
         let hosts = self.ready.values().flat_map(|ready| ready.by_host.keys()).map(|host| Some(&**host));
         let is_close = |host: Option<&str>| {
             let pools = self.pools.iter().filter(|pool| !pool.targets.is_empty() && !pool.backends.are_down());
@@ -158,7 +158,7 @@ impl Evaluation {
             };
             weights.iter().all(is_close)
         };
-        self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<BTreeSet<_>>().into_iter().all(is_close)
+        self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<SortedSet<_>>().into_iter().all(is_close)
     }
 
     fn must_persist(&self) -> bool {
@@ -171,7 +171,7 @@ impl Evaluation {
     /// The regions of the pools that have addresses, including standbys; none without proximity.
     fn proximity_regions(&self) -> BTreeSet<Box<str>> {
         let pools = self.pools.iter().filter(|pool| self.policy.proximity && !pool.targets.is_empty());
-        pools.filter_map(|pool| pool.location.region.clone()).collect()
+        pools.filter_map(|pool| pool.location.region.clone()).collect_btree()
     }
 }
 
@@ -252,7 +252,7 @@ impl Evaluator<'_> {
         &self,
         key: &RecordId,
         evaluation: &Evaluation,
-        steered: SmallMap<OwnerName, NameAnswers>,
+        steered: SortedMap<OwnerName, NameAnswers>,
         effects: Vec<(Arc<str>, RecordEffect)>,
     ) -> RecordTraffic {
         let mut probes = Vec::new();
@@ -265,7 +265,7 @@ impl Evaluator<'_> {
         }
         let damped =
             self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
-        let active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
+        let active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect_btree();
         let tracked = TrackedHealth {
             health: HealthView { active_pools, ..evaluation.health.clone() },
             retry_interval: evaluation.check.as_ref().and_then(|check| check.retry_interval),

@@ -1,16 +1,18 @@
 //! Records why names changed. The causes appear in logs. Publishers also count deleted names by cause, so that they
 //! notice a source that loses its names gradually.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{fmt, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope};
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, collections::SortedMap,
+};
 
 /// Causes of the changes of an update.
 #[derive(Debug, Clone, Default)]
 pub struct Causes {
     /// Names that changed with their record.
-    pub(crate) names: BTreeMap<OwnerName, Arc<Event>>,
+    pub(crate) names: SortedMap<OwnerName, Arc<Event>>,
     /// The cause of all other changes; empty if there is none.
     others: Arc<str>,
     updated_zone: Option<OwnerName>,

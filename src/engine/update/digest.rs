@@ -7,11 +7,9 @@
 //! The weak digest adds up FNV-1a hashes. A change near the end of an entry moves such a hash by one of very few
 //! amounts, so two changes can cancel out. The strong digest passes each hash through `SipHash` first.
 
-use std::collections::BTreeMap;
-
 use mcdns_answer::{AuthoritativeZone, Entry, Levels, Snapshot};
 use mcdns_dns::{OwnerName, Serial, Soa};
-use mcdns_model::zone_serial::ZoneDigest;
+use mcdns_model::{collections::SortedMap, zone_serial::ZoneDigest};
 use siphasher::sip128::SipHasher13;
 
 use super::{NameChange, Update};
@@ -19,7 +17,7 @@ use super::{NameChange, Update};
 /// Digests of all zones served, kept up to date by each [`Update`].
 #[derive(Debug, Clone, Default)]
 pub struct ZoneDigests {
-    entries: BTreeMap<OwnerName, ZoneDigest>,
+    entries: SortedMap<OwnerName, ZoneDigest>,
 }
 
 impl ZoneDigests {

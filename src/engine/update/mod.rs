@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, Patch, PatchError};
 use mcdns_dns::OwnerName;
-use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind};
+use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind, collections::SortedSet};
 
 pub(crate) use self::causes::{Event, cause};
 pub use self::{
@@ -74,7 +74,7 @@ impl Update {
 
     /// Describes the cause of the update, for example `Service shop/web in us-east-1 changed, and 3 more`.
     pub fn reason(&self) -> String {
-        let objects: Option<BTreeSet<&ObjectKey>> =
+        let objects: Option<SortedSet<&ObjectKey>> =
             self.all_changes().map(|change| self.causes.object(&change.owner)).collect();
         let objects = objects.filter(|objects| !objects.is_empty());
         // Omits objects that changed no name, unless some change cannot be attributed to an object.

@@ -21,6 +21,7 @@ use std::{
 use mcdns_dns::OwnerName;
 
 use super::{Finding, FindingCode};
+use crate::collections::{CollectBTree as _, SortedMap, StableSort as _};
 
 /// Name servers with their known addresses.
 pub type NameServers = BTreeMap<OwnerName, BTreeSet<IpAddr>>;
@@ -83,14 +84,14 @@ pub fn compare(
     servers: &[(String, ServerSays)],
     unaddressed: &[OwnerName],
 ) -> Vec<Finding> {
-    let mut parents_by_finding: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
+    let mut parents_by_finding: SortedMap<Finding, Vec<&str>> = SortedMap::new();
     for (name, says) in parents {
         for finding in check_parent(apex, says, zone) {
             parents_by_finding.entry(finding).or_default().push(name);
         }
     }
     let mut findings: Vec<Finding> = with_server_names("parent server", parents_by_finding).collect();
-    let mut servers_by_finding: BTreeMap<Finding, Vec<&str>> = BTreeMap::new();
+    let mut servers_by_finding: SortedMap<Finding, Vec<&str>> = SortedMap::new();
     for (name, says) in servers {
         for finding in check_server(apex, says, zone) {
             servers_by_finding.entry(finding).or_default().push(name);
@@ -102,12 +103,12 @@ pub fn compare(
         Finding::new(FindingCode::DelegationLame, format!("{name} has no address")).help(help)
     }));
     findings.extend(serials(apex, servers));
-    findings.sort();
+    findings.stable_sort();
     findings
 }
 
 /// Sets the object of each finding to the servers that have it, such as `parent servers a, b`.
-fn with_server_names<'a>(what: &'a str, servers: BTreeMap<Finding, Vec<&'a str>>) -> impl Iterator<Item = Finding> {
+fn with_server_names<'a>(what: &'a str, servers: SortedMap<Finding, Vec<&'a str>>) -> impl Iterator<Item = Finding> {
     servers.into_iter().map(move |(finding, names)| {
         let plural = if names.len() == 1 { "" } else { "s" };
         finding.about(format!("{what}{plural} {}", names.join(", ")))
@@ -133,7 +134,7 @@ fn check_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Fin
             return vec![Finding::new(FindingCode::DelegationParent, format!("cannot be asked: {reason}"))];
         }
     };
-    let mut findings = differing_names(apex, &name_servers.keys().cloned().collect(), zone, "the parent zone");
+    let mut findings = differing_names(apex, &name_servers.keys().cloned().collect_btree(), zone, "the parent zone");
     for (name, glue) in name_servers.iter().filter(|(name, _)| name.is_at_or_below(apex)) {
         let ours = zone.name_servers.get(name);
         if glue.is_empty() {
@@ -214,7 +215,7 @@ fn differing_names(apex: &OwnerName, theirs: &BTreeSet<OwnerName>, zone: &ZoneSa
 /// The part of [`compare`] that reports different serials.
 #[doc(hidden)]
 pub fn serials(apex: &OwnerName, servers: &[(String, ServerSays)]) -> Option<Finding> {
-    let mut by_serial: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+    let mut by_serial: SortedMap<u32, Vec<&str>> = SortedMap::new();
     for (name, says) in servers {
         if let Ok(SoaAnswer { authoritative: true, serial: Some(serial), .. }) = &says.udp {
             by_serial.entry(*serial).or_default().push(name);

@@ -6,14 +6,12 @@
 //! An *inventory* is a system that lists clusters, such as Karmada or Argo CD, and an *entry* is its object for one
 //! cluster. If several entries have the same cluster name, only one counts.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::{ClusterFact, Diagnostic, ExtensionKind, Object, ObjectKey, Observation, convert, released_object};
 use crate::{
     ClusterName, Inventory, Locality, MemberFacts, Timestamp,
+    collections::SortedMap,
     health::{Health, Monitor, Participation},
 };
 
@@ -22,8 +20,8 @@ use crate::{
 pub struct Inventories {
     inner: crate::Inventories,
     // Copies in the released form, because the methods return references to them.
-    entries: BTreeMap<ObjectKey, ClusterFact>,
-    chosen: BTreeMap<ClusterName, (ObjectKey, Arc<Object>)>,
+    entries: SortedMap<ObjectKey, ClusterFact>,
+    chosen: SortedMap<ClusterName, (ObjectKey, Arc<Object>)>,
     findings: Vec<Diagnostic>,
 }
 
@@ -32,8 +30,8 @@ impl Inventories {
     pub fn new(system_namespace: &str) -> Self {
         Self {
             inner: crate::Inventories::new(system_namespace),
-            entries: BTreeMap::new(),
-            chosen: BTreeMap::new(),
+            entries: SortedMap::new(),
+            chosen: SortedMap::new(),
             findings: Vec::new(),
         }
     }

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     EndpointEntry, EndpointFamily, Inventory, InventoryReport, NamespacedName, Resource, ResourceKind,
+    collections::CollectBTree as _,
     discovery::{GatewayDetails, GatewayObject, INVENTORY_LABEL, Ingress},
     traffic,
 };
@@ -119,7 +120,7 @@ impl From<&crate::ClusterFact> for ClusterFact {
         }
         labels.extend(fact.inventory.map(|inventory| (INVENTORY_LABEL.to_owned(), inventory.as_str().to_owned())));
         labels.extend(fact.secret.as_ref().map(|secret| (SECRET_LABEL.to_owned(), secret.to_string())));
-        let unreadable = fact.unreadable.iter().map(|(kind, why)| ((*kind).into(), why.clone())).collect();
+        let unreadable = fact.unreadable.iter().map(|(kind, why)| ((*kind).into(), why.clone())).collect_btree();
         Self { ready, offline, region, availability_zones, labels, cordoned, release, unreadable }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::iter;
 
-use crate::{ForeignRrset, Routing};
+use crate::{ForeignRrset, Routing, collections::CollectBTree as _};
 
 /// Identifies a marker. [`pack_endpoints`] keeps real entries from having this TTL.
 const MARKER_TTL: i64 = i64::MIN;
@@ -23,7 +23,7 @@ impl Routing {
 
     fn from_marker(marker: &ForeignRrset) -> Self {
         let properties = marker.targets.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone()));
-        Self { set_identifier: marker.owner.clone(), properties: properties.collect() }
+        Self { set_identifier: marker.owner.clone(), properties: properties.collect_btree() }
     }
 }
 

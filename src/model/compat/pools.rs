@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, fmt, net::IpAddr};
 
 use crate::{
     ClusterName,
+    collections::CollectBTree as _,
     steering::{Choice, ClusterTarget, Terms},
     traffic::{self, Location},
 };
@@ -75,7 +76,7 @@ pub enum Removal {
 impl Pool {
     /// Returns the addresses of all its targets.
     pub fn addresses(&self) -> BTreeSet<IpAddr> {
-        self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
+        self.targets.iter().flat_map(|target| &target.addresses).copied().collect_btree()
     }
 
     /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{normal_host, targets};
-use crate::LoadBalancerItem;
+use crate::{LoadBalancerItem, collections::CollectBTree as _};
 
 /// The annotation that sets the TTL of the names that an object gives.
 pub const TTL_ANNOTATION: &str = "mcdns.io/ttl";
@@ -69,7 +69,7 @@ impl Annotations {
 
 /// Returns the normalised hosts in the value of an annotation.
 pub fn host_list(value: &str) -> BTreeSet<String> {
-    items(value).map(normal_host).collect()
+    items(value).map(normal_host).collect_btree()
 }
 
 /// Returns the items of a comma-separated list.

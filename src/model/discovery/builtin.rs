@@ -14,7 +14,10 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::Annotations;
-use crate::{LoadBalancerItem, Timestamp};
+use crate::{
+    LoadBalancerItem, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+};
 
 /// The labels with which controllers name the Gateway of a Service: that of GEP-1762, and that of Envoy Gateway.
 pub const GATEWAY_LABELS: [&str; 2] =
@@ -142,7 +145,7 @@ pub struct Ingress {
     /// The fields of its released form.
     pub fact: Arc<IngressFact>,
     /// By the host of their rule. Rules without a host and the default backend have the empty host.
-    pub backends: BTreeMap<String, HostBackends>,
+    pub backends: SortedMap<String, HostBackends>,
     /// When its status became empty. The fact then has the last addresses.
     pub status_lost: Option<Timestamp>,
 }
@@ -184,7 +187,7 @@ impl Ingress {
             return challenge.clone();
         }
         HostBackends {
-            services: self.backends.values().flat_map(|one| &one.services).cloned().collect(),
+            services: self.backends.values().flat_map(|one| &one.services).cloned().collect_btree(),
             allows_unready: self.backends.values().any(|one| one.allows_unready),
             is_idle_canary: self.backends.values().any(|one| one.is_idle_canary),
             is_challenge: false,

@@ -8,7 +8,10 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{Annotations, builtin::is_default};
-use crate::{LoadBalancerItem, NamespacedName, Timestamp};
+use crate::{
+    LoadBalancerItem, NamespacedName, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+};
 
 /// The annotation that chooses among the routers that have admitted a Route of OpenShift.
 pub const ROUTER_ANNOTATION: &str = "mcdns.io/router";
@@ -124,7 +127,12 @@ impl VirtualService {
                 Some((_, own)) => (own.clone(), BTreeSet::new()),
                 None => (self.backends.clone(), self.delegates.clone()),
             };
-            IstioRule { gateways: gateway.into_iter().cloned().collect(), backends, delegates, ..IstioRule::default() }
+            IstioRule {
+                gateways: gateway.into_iter().cloned().collect_btree(),
+                backends,
+                delegates,
+                ..IstioRule::default()
+            }
         };
         self.gateways.iter().map(Some).chain(self.gateways.is_empty().then_some(None)).map(rule).collect()
     }
@@ -138,10 +146,10 @@ pub struct IstioGateway {
     pub selector: BTreeMap<String, String>,
     /// The hosts of its servers, as pairs of a namespace and a host. If the namespace is set, only routes in that
     /// namespace may use the host.
-    pub hosts: BTreeSet<(Option<String>, String)>,
+    pub hosts: SortedSet<(Option<String>, String)>,
     /// The ports of the servers that list each host.
     #[serde(skip_serializing_if = "is_default")]
-    pub ports: BTreeMap<String, BTreeSet<u32>>,
+    pub ports: SortedMap<String, SortedSet<u32>>,
 }
 
 /// A Service with a selector.
@@ -157,7 +165,7 @@ pub struct IstioService {
     pub is_internal: bool,
     /// Its ports and numeric target ports. Istio accepts either as the port of a server.
     #[serde(skip_serializing_if = "is_default")]
-    pub ports: BTreeSet<u32>,
+    pub ports: SortedSet<u32>,
 }
 
 /// A Route of OpenShift.
@@ -247,7 +255,7 @@ impl FromIterator<(Option<NamespacedName>, bool)> for RouteBackends {
     fn from_iter<I: IntoIterator<Item = (Option<NamespacedName>, bool)>>(backends: I) -> Self {
         let mut all = backends.into_iter().peekable();
         let has_any = all.peek().is_some();
-        let mut used: BTreeSet<_> = all.filter_map(|(backend, is_used)| is_used.then_some(backend)).collect();
+        let mut used: SortedSet<_> = all.filter_map(|(backend, is_used)| is_used.then_some(backend)).collect();
         let has_others = used.remove(&None);
         let is_counted = !used.is_empty() || has_any && !has_others;
         Self { services: is_counted.then(|| used.into_iter().flatten().collect()), has_others }

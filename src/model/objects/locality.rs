@@ -9,7 +9,7 @@ use mcdns_dns::is_ldh_label;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterFact, NodeFact};
-use crate::Origin;
+use crate::{Origin, collections::CollectBTree as _};
 
 /// Region and availability zones of one cluster, both as written and as they go into names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ impl Locality {
                     .filter(|node| node.region.as_ref().is_some_and(|other| other.eq_ignore_ascii_case(&region)))
                     .filter_map(|node| node.availability_zone.clone())
                     .filter(|availability_zone| !availability_zone.is_empty())
-                    .collect();
+                    .collect_btree();
                 (Some(region), availability_zones.into_iter().collect())
             }
             None => (
@@ -71,7 +71,7 @@ impl Locality {
         };
         let region = written_region.as_deref().and_then(level_label);
         let availability_zones = match region {
-            Some(_) => written_availability_zones.iter().filter_map(|written| level_label(written)).collect(),
+            Some(_) => written_availability_zones.iter().filter_map(|written| level_label(written)).collect_btree(),
             None => BTreeSet::new(),
         };
         Self { written_region, written_availability_zones, region, availability_zones }

@@ -20,7 +20,9 @@ pub use self::{
     restored::{RESTORE_LABEL, Restored},
     routing::{EndpointEntry, Routing},
 };
-use crate::{ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp};
+use crate::{
+    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, collections::SortedMap,
+};
 
 /// Domain (`multiclusterdns.kubefed.io/v1alpha1`), as written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +60,7 @@ pub struct ClusterFact {
     /// Annotation `mcdns.io/release`.
     pub release: Option<String>,
     /// The kinds that cannot be read although the cluster responds.
-    pub unreadable: BTreeMap<ResourceKind, Unreadable>,
+    pub unreadable: SortedMap<ResourceKind, Unreadable>,
     /// The inventory that lists it; `None` if it has a KubeFedCluster.
     pub inventory: Option<Inventory>,
     /// The Secret that lists it in Argo CD.

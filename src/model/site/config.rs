@@ -4,10 +4,7 @@
 //! version, so that all sites agree on which copy is the newest. A *statement* is a keyed value that a site writes to
 //! its report for the other sites.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, Serial};
 use serde::{Deserialize, Serialize};
@@ -18,6 +15,7 @@ pub use crate::resource::{Content, Departure, Sharing, Stamp, Winner};
 use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadRef,
+    collections::SortedMap,
     stored::StoredObject,
     traffic::{ClientRules, HealthView, RecordHealth},
     zone_serial::HexDigest,
@@ -68,7 +66,7 @@ pub struct Verdicts {
     /// The health of each record within each view. The report stores this outside the statements, so that older
     /// releases ignore it.
     #[serde(skip)]
-    pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
+    pub views: SortedMap<Arc<str>, Vec<RecordHealth>>,
 }
 
 /// What a server states about one object.
@@ -79,8 +77,8 @@ pub struct ObjectStatement {
     pub copy: Option<SiteCopy>,
     /// The tombstones of a Drain: for each site, the stamp of its last copy that was superseded. A tombstone stays
     /// until that site has a newer copy, even if the site is unlinked.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub defeats: BTreeMap<SiteName, Stamp>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub defeats: SortedMap<SiteName, Stamp>,
     /// A policy keeps `failback: Manual` at this site, although its only copies are at sites whose release lacks the
     /// field.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

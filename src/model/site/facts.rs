@@ -6,12 +6,12 @@
 //! a missing entry was deleted normally or *lost* in a mass deletion, which it must hold. Most statements here answer
 //! that question. A *copy* is a configuration object at one site.
 
-use std::{collections::BTreeSet, net::IpAddr, ops::RangeInclusive, sync::Arc};
+use std::{net::IpAddr, ops::RangeInclusive, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use super::SiteName;
-use crate::{ObjectKey, RecordId, ResourceKind, Timestamp};
+use crate::{ObjectKey, RecordId, ResourceKind, Timestamp, collections::SortedSet};
 
 /// The name server of a site.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ pub enum Statement {
     /// When a server first saw the agent's request.
     FirstSeen(Timestamp),
     /// The deleted copies for which other servers wait until the deletion guard has decided.
-    Settling(BTreeSet<CopyId>),
+    Settling(SortedSet<CopyId>),
     /// The entry stays in effect.
     Held {
         /// The checksum that releases the hold.
@@ -113,7 +113,7 @@ pub enum Statement {
         /// Its history.
         losses: Losses,
         /// The hashes of the keys of its entries, including the lost ones.
-        keys: Arc<BTreeSet<u32>>,
+        keys: Arc<SortedSet<u32>>,
     },
     /// The copies whose deletion has passed the guard of their own site, or whose hold has ended.
     Removals {
@@ -123,5 +123,5 @@ pub enum Statement {
         recent: Arc<Vec<CopyId>>,
     },
     /// The checksum and the objects of each hold.
-    Holds(Vec<(String, BTreeSet<CopyId>)>),
+    Holds(Vec<(String, SortedSet<CopyId>)>),
 }

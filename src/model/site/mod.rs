@@ -17,16 +17,16 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterName, RecordId, Timestamp, traffic::failback::FailbackReport};
+use crate::{ClusterName, RecordId, Timestamp, collections::SortedMap, traffic::failback::FailbackReport};
 
 /// The name of a site.
 pub type SiteName = Arc<str>;
 
 /// The links in one host, including that of its own site.
-pub type Links = BTreeMap<SiteName, Link>;
+pub type Links = SortedMap<SiteName, Link>;
 
 /// The statements in one shard. A report is stored in several such pieces.
-pub type Statements = BTreeMap<StatementKey, Arc<Statement>>;
+pub type Statements = SortedMap<StatementKey, Arc<Statement>>;
 
 /// What a site runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,7 +127,7 @@ pub struct SiteHeader {
     /// them to notice that its host lacks a link, as after a restore.
     pub newest_links: Vec<(SiteName, SiteRole, u64)>,
     /// The links in force at the author. Only the author reads them, to survive the deletion of a Site.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
     pub links: Links,
     /// The sites that were unlinked at any server, each with its last epoch.
     pub unlinked: BTreeMap<SiteName, u64>,
@@ -140,7 +140,7 @@ pub struct SiteHeader {
     /// The thresholds of its deletion guard: the number of objects, and their share in percent.
     pub deletion_guard: (u32, u32),
     /// The last edit of the cordon annotation of each of its clusters.
-    pub cordons: BTreeMap<ClusterName, operations::AnnotationState>,
+    pub cordons: SortedMap<ClusterName, operations::AnnotationState>,
     /// For each name that several namespaces ask for, the namespace that has it at the site.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
     pub holders: crate::holders::NameHolders,
@@ -172,7 +172,7 @@ pub struct SiteHeader {
 pub type ActiveTiers = [(usize, usize); 2];
 
 /// The records that use another tier than their first, by a hash of the view and the record.
-pub type ServedTiers = BTreeMap<String, ActiveTiers>;
+pub type ServedTiers = SortedMap<String, ActiveTiers>;
 
 /// Whether the heartbeats and reports of a site arrive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

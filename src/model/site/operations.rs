@@ -8,10 +8,7 @@
 //! Each site may have its own *copy* of a Drain, and the *stamp version* in an annotation identifies the spec of a
 //! copy. A *restore* is a restore from a backup.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use mcdns_dns::{OwnerName, Ttl};
@@ -21,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use super::SiteName;
 use crate::{
     ClusterName, Timestamp,
+    collections::{SortedMap, SortedSet},
     traffic::{Drain, DrainStatus},
 };
 
@@ -28,7 +26,7 @@ use crate::{
 const ORDER_PREFIX: &str = "orders.mcdns.io/";
 
 /// New orders, by the key of their annotation.
-pub type Orders = BTreeMap<String, Order>;
+pub type Orders = SortedMap<String, Order>;
 
 /// What a statement is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -141,9 +139,9 @@ pub struct Schedule {
     /// The site that made the last change.
     pub author: SiteName,
     /// The UID of the Drain at each site. A later drain of the same name has none of them.
-    pub copies: BTreeMap<SiteName, Arc<str>>,
+    pub copies: SortedMap<SiteName, Arc<str>>,
     /// The stamp versions that those copies have had. They identify a restored copy.
-    pub revisions: BTreeSet<i64>,
+    pub revisions: SortedSet<i64>,
     /// The spec that the status follows from.
     pub spec: Arc<Drain>,
     /// The status. Its generation rises with each change of the spec, in whichever copy the change was made.

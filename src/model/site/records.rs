@@ -5,14 +5,13 @@
 //! *imported* with version 0. Old deletions are dropped (*forgotten*) to limit the size. A *statement* is a keyed value
 //! that a site writes to its report for the other sites.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+
+use crate::collections::{SortedMap, SortedSet};
 
 /// The subject of a statement. The name is the apex of the zone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -58,9 +57,9 @@ pub struct KeyHistory {
     /// The key whose DS the parent should have.
     pub wanted: KeyId,
     /// The keys that still sign, but whose DS a rollover is replacing.
-    pub retiring: BTreeSet<KeyId>,
+    pub retiring: SortedSet<KeyId>,
     /// The keys that a rollover or a command has replaced.
-    pub retired: BTreeSet<KeyId>,
+    pub retired: SortedSet<KeyId>,
     /// A key is listed once for each time that a command has undone its retirement.
     pub adopted: Vec<KeyId>,
 }
@@ -88,11 +87,11 @@ pub struct Progress {
     /// The link under which the site has stored versions; 0 if it has none.
     pub link: Origin,
     /// The links for which the site has all imported records.
-    pub imported: BTreeSet<Origin>,
+    pub imported: SortedSet<Origin>,
     /// The highest version of a forgotten deletion.
     pub horizon: u64,
     /// The version up to which the site has all updates of each origin.
-    pub seen: BTreeMap<Origin, u64>,
+    pub seen: SortedMap<Origin, u64>,
 }
 
 /// The addition or deletion of a [`Content`].

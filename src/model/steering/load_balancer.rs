@@ -9,7 +9,7 @@ use std::{
 use mcdns_dns::Ttl;
 
 use super::{ClusterTarget, Loopback, Target, TargetProblem, target::normalise};
-use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, view::View};
+use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, collections::CollectBTree as _, view::View};
 
 /// What host names resolve to.
 type KnownHosts = BTreeMap<Arc<str>, HostAddressesFact>;
@@ -88,7 +88,7 @@ impl LoadBalancer {
         let mut targets = Vec::with_capacity(self.targets.len());
         for target in &self.targets {
             let all = target.addresses(known).iter().map(IpAddr::to_canonical);
-            let addresses: BTreeSet<_> = all.clone().filter(|address| self.addresses.contains(address)).collect();
+            let addresses: BTreeSet<_> = all.clone().filter(|address| self.addresses.contains(address)).collect_btree();
             if addresses.is_empty() {
                 continue;
             }

@@ -11,7 +11,9 @@ use mcdns_dns::OwnerName;
 use serde::Serialize;
 
 use super::LoadBalancer;
-use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, check::mistakes::ends_in_number};
+use crate::{
+    ClusterName, HostAddressesFact, LoadBalancerItem, check::mistakes::ends_in_number, collections::StableSort as _,
+};
 
 /// An address or a host name that clients can be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -78,7 +80,7 @@ impl Target {
     pub fn all_in(items: &[LoadBalancerItem]) -> Vec<Self> {
         let texts = items.iter().flat_map(LoadBalancerItem::texts).filter(|text| !text.is_empty());
         let mut targets: Vec<_> = texts.filter_map(|text| read(text, Loopback::Allowed).ok()).collect();
-        targets.sort();
+        targets.stable_sort();
         targets.dedup();
         targets
     }
@@ -127,11 +129,11 @@ pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> Loa
         }
         result.items.append(&mut spilled);
     }
-    result.items.sort();
+    result.items.stable_sort();
     result.items.dedup();
-    result.targets.sort();
+    result.targets.stable_sort();
     result.targets.dedup();
-    result.problems.sort();
+    result.problems.stable_sort();
     result.problems.dedup();
     result
 }

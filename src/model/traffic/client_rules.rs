@@ -4,14 +4,17 @@
 //! decision would not work: in that decision, a healthy pool outside the rule has already displaced the rule's failing
 //! pools.
 
-use std::{collections::BTreeSet, ops::Deref, sync::Arc};
+use std::{ops::Deref, sync::Arc};
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{SteeredName, Tier};
-use crate::geography::{Continent, Country};
+use crate::{
+    collections::SortedSet,
+    geography::{Continent, Country},
+};
 
 /// The rules of a policy, in their written order. No country, continent or network is in two of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,11 +43,11 @@ pub struct ClientRule {
 #[serde(default)]
 pub struct ClientMatch {
     /// Countries, according to the geolocation database.
-    pub countries: BTreeSet<Country>,
+    pub countries: SortedSet<Country>,
     /// The continents of such countries.
-    pub continents: BTreeSet<Continent>,
+    pub continents: SortedSet<Continent>,
     /// Networks, without host bits.
-    pub networks: BTreeSet<IpNet>,
+    pub networks: SortedSet<IpNet>,
 }
 
 /// What the clients of a rule get while none of its pools can serve.

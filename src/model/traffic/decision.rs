@@ -6,10 +6,7 @@
 //! address passes its check, the family *fails open*: it answers with failing addresses instead of none. A `view` here
 //! is what one server knows about health, not a split-horizon view.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
 use super::{
     AddressVerdict, BestCluster, Drain, Exclusion, FailoverPolicy, Family, HealthView, Policy, Pool,
@@ -18,6 +15,7 @@ use super::{
 };
 use crate::{
     ClusterName,
+    collections::{CollectBTree as _, SortedMap},
     health::Participation,
     steering::{Choice, Terms},
 };
@@ -347,8 +345,8 @@ impl FamilyDecision {
     }
 
     /// Returns the health of each tier that has a pool. While the family has failed open, every tier is undecided.
-    pub(super) fn tier_health(&self) -> BTreeMap<usize, TierHealth> {
-        let mut tiers = BTreeMap::new();
+    pub(super) fn tier_health(&self) -> SortedMap<usize, TierHealth> {
+        let mut tiers = SortedMap::new();
         for (_, pool) in self.pools() {
             let health = if self.failed_open { TierHealth::Undecided } else { pool.tier_health() };
             let known = tiers.entry(pool.tier).or_insert(health);
@@ -405,7 +403,7 @@ impl FamilyDecision {
     pub(super) fn fail_over(&mut self, failover: &FailoverPolicy, delays: &Delays) {
         // The numbers of healthy pools and of all pools, by tier. A pool that was drained to another pool is not
         // counted, because its destination represents it.
-        let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
+        let mut tiers: SortedMap<usize, (usize, usize)> = SortedMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
         {
             let (healthy, placed) = tiers.entry(pool.tier).or_default();
@@ -459,7 +457,8 @@ impl PoolDecision {
         let may_serve = |address| {
             view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
         };
-        let addresses = pool.addresses().into_iter().filter(|one| family.contains(*one) && may_serve(*one)).collect();
+        let addresses =
+            pool.addresses().into_iter().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
         Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), class })
     }
 

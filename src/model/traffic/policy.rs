@@ -26,7 +26,7 @@ use super::{
     CheckPolicy, ClientRules, HealthView, Selection,
     failback::{PinId, PinStatus},
 };
-use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind};
+use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind, collections::SortedMap};
 
 /// The spec of a TrafficPolicy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -167,7 +167,7 @@ pub struct PolicyStatus {
     /// One entry for each record that the policy governs.
     pub records: Vec<RecordHealth>,
     /// The entries within each of `serve.views`, by the name of the view.
-    pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
+    pub views: SortedMap<Arc<str>, Vec<RecordHealth>>,
     /// The pins of its workloads, sorted by workload.
     pub pins: Vec<PinStatus>,
 }

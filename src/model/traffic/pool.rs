@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Backends;
 use crate::{
     ClusterName, LoadBalancerItem,
+    collections::CollectBTree as _,
     health::Participation,
     steering::{Choice, ClusterTarget, LoadBalancer},
 };
@@ -156,7 +157,7 @@ impl Pool {
 
     /// Returns the addresses of all its targets.
     pub fn addresses(&self) -> BTreeSet<IpAddr> {
-        self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
+        self.targets.iter().flat_map(|target| &target.addresses).copied().collect_btree()
     }
 
     /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once. A

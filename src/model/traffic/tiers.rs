@@ -10,7 +10,7 @@ use super::{
     Decider, Family, HealthView, Pool,
     failback::{DelayInputs, Delays, SharedTiers},
 };
-use crate::Timestamp;
+use crate::{Timestamp, collections::CollectBTree as _};
 
 /// The state of a record's tiers for one address family. `failed` and `recovering` are the stored form of [`Delays`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,8 +26,8 @@ pub struct TierState {
 
 impl TierState {
     fn new(delays: &Delays, active: Option<(usize, usize)>) -> Self {
-        let failed = delays.iter().filter(|(_, end)| end.is_none()).map(|(tier, _)| *tier).collect();
-        let recovering = delays.iter().filter_map(|(tier, end)| Some((*tier, (*end)?))).collect();
+        let failed = delays.iter().filter(|(_, end)| end.is_none()).map(|(tier, _)| *tier).collect_btree();
+        let recovering = delays.iter().filter_map(|(tier, end)| Some((*tier, (*end)?))).collect_btree();
         Self { failed, recovering, active }
     }
 

@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{AddressVerdict, Family, TierState};
-use crate::{ClusterName, Timestamp};
+use crate::{ClusterName, Timestamp, collections::SortedMap};
 
 /// Everything beside the objects that a [`Decision`](super::Decision) depends on. Servers with equal views decide alike.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub struct HealthView {
     /// The pools in the answer of the global name, for display.
     pub active_pools: BTreeSet<ClusterName>,
     /// The tiers and active pools within each client rule, by name. These views have no verdicts.
-    pub rules: BTreeMap<Arc<str>, Self>,
+    pub rules: SortedMap<Arc<str>, Self>,
 }
 
 /// The stored form of a view: the fields that earlier releases know, and `ipv6` and `rules`.
@@ -39,8 +39,8 @@ struct StoredView {
     active_pools: BTreeSet<ClusterName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ipv6: Option<Box<TierState>>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    rules: BTreeMap<Arc<str>, HealthView>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    rules: SortedMap<Arc<str>, HealthView>,
 }
 
 impl HealthView {

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;
+use mcdns_model::collections::{CollectBTree as _, SortedSet};
 
 use crate::{
     Beside, Change, CurrentName, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, group::ADDRESS_TYPES,
@@ -142,7 +143,7 @@ impl<'a> NamePlanner<'a> {
 
     /// The wanted types that are not frozen.
     fn active_types(&self) -> BTreeSet<RecordType> {
-        self.wanted.sets().iter().map(|set| set.record_type).filter(|one| !self.frozen.contains(one)).collect()
+        self.wanted.sets().iter().map(|set| set.record_type).filter(|one| !self.frozen.contains(one)).collect_btree()
     }
 
     fn may_replace(&self, ownership: &Ownership) -> bool {
@@ -287,9 +288,9 @@ impl<'a> NamePlanner<'a> {
 impl Change {
     /// The [families](type_family) whose sets this change alters.
     pub fn changed_families(&self) -> BTreeSet<RecordType> {
-        let before: BTreeSet<_> = self.before().into_iter().flat_map(|before| before.group.sets()).collect();
-        let after: BTreeSet<_> = self.after().into_iter().flat_map(Group::sets).collect();
-        before.symmetric_difference(&after).map(|set| type_family(set.record_type)).collect()
+        let before: SortedSet<_> = self.before().into_iter().flat_map(|before| before.group.sets()).collect();
+        let after: SortedSet<_> = self.after().into_iter().flat_map(Group::sets).collect();
+        before.symmetric_difference(&after).map(|set| type_family(set.record_type)).collect_btree()
     }
 
     /// The part of this change that concerns one family, applied to `current`. `options` are those of its plan.
@@ -303,7 +304,7 @@ impl Change {
 }
 
 fn families(group: &Group) -> BTreeSet<RecordType> {
-    group.sets().iter().map(|set| type_family(set.record_type)).collect()
+    group.sets().iter().map(|set| type_family(set.record_type)).collect_btree()
 }
 
 fn is_cname(record_type: RecordType) -> bool {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType, parse_rdata_text};
+use mcdns_model::collections::SortedMap;
 use mcdns_plan::{
     Change, CurrentName, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, Policy,
     RecordSet, SkipReason, plan, plan_with_omissions, to_json, to_markdown, to_text,
@@ -41,7 +42,7 @@ fn set(text: &str) -> (OwnerName, RecordSet) {
 
 /// Parses sets separated by `;`, each optionally followed by its owner: `[ours]` or `[other]`.
 fn current(text: &str) -> CurrentZone {
-    let mut names: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>> = BTreeMap::new();
+    let mut names: SortedMap<OwnerName, Vec<(RecordSet, Ownership)>> = SortedMap::new();
     for line in text.split(';').map(str::trim).filter(|line| !line.is_empty()) {
         let (line, ownership) = match line.strip_suffix(']').and_then(|line| line.split_once(" [")) {
             Some((line, "ours")) => (line, Ownership::Ours),

@@ -1,7 +1,7 @@
 //! Polls the peers for their probe results. The response of a peer is called a *report*.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
@@ -11,7 +11,10 @@ use http::{Request, Response, StatusCode, Uri, header, uri::Authority};
 use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
 use hyper::body::{Bytes, Incoming};
 use mcdns_config::is_vantage_point;
-use mcdns_model::check::Reason;
+use mcdns_model::{
+    check::Reason,
+    collections::{CollectBTree as _, SortedMap},
+};
 use tokio::{
     net::lookup_host,
     sync::{mpsc, watch},
@@ -66,13 +69,13 @@ pub(super) async fn follow(peer: Uri, context: Context) {
     let (resolved, mut addresses) = watch::channel(None);
     let (sender, mut outcomes) = mpsc::channel(MAX_ADDRESSES);
     let mut tasks = JoinSet::new();
-    let mut replicas = BTreeMap::<SocketAddr, (AbortHandle, Option<Outcome>)>::new();
+    let mut replicas = SortedMap::<SocketAddr, (AbortHandle, Option<Outcome>)>::new();
     tasks.spawn(resolve(authority.clone(), resolved));
     loop {
         tokio::select! {
             Ok(()) = addresses.changed() => {
                 let addresses = addresses.borrow_and_update().clone().unwrap_or_default();
-                for (_, (task, _)) in replicas.extract_if(.., |address, _| !addresses.contains(address)) {
+                for (_, (task, _)) in replicas.remove_if(|address, _| !addresses.contains(address)) {
                     task.abort();
                 }
                 for address in addresses {
@@ -113,7 +116,7 @@ pub(super) async fn follow(peer: Uri, context: Context) {
 async fn resolve(peer: Authority, addresses: watch::Sender<Addresses>) {
     let target = (peer.host().trim_matches(['[', ']']), peer.port_u16().unwrap_or(443));
     loop {
-        let mut found: BTreeSet<_> = lookup_host(target).await.into_iter().flatten().collect();
+        let mut found: BTreeSet<_> = lookup_host(target).await.into_iter().flatten().collect_btree();
         while found.len() > MAX_ADDRESSES {
             found.pop_last();
         }

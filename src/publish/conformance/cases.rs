@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason};
 
 use super::{
@@ -334,7 +335,7 @@ async fn random_zones_converge(subject: &dyn Subject) -> CaseResult {
         writer.converge(&desired).await.map_err(|why| format!("seed {seed}: {why}"))?;
         let listing = writer.publisher().read(&apex).await.map_err(|error| error.to_string())?;
         let (owned, wanted): (BTreeSet<_>, BTreeSet<_>) =
-            (listing.ours().cloned().collect(), desired.0.into_keys().collect());
+            (listing.ours().cloned().collect_btree(), desired.0.into_keys().collect_btree());
         let differ: Vec<_> = owned.symmetric_difference(&wanted).collect();
         ensure(differ.is_empty(), || format!("seed {seed}: {differ:?}"))?;
     }

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, parse_rdata_text};
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    collections::{CollectBTree as _, StableSort as _},
+};
 use mcdns_plan::{ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text};
 use tokio::sync::watch;
 
@@ -60,7 +63,7 @@ impl Wishes {
             known.rrsets.retain(|other| other.record_type != rrset.record_type);
             known.rrsets.push(rrset);
         }
-        known.rrsets.sort_by_key(|rrset| rrset.record_type);
+        known.rrsets.stable_sort_by_key(|rrset| rrset.record_type);
     }
 }
 
@@ -123,7 +126,7 @@ impl<'a> Writer<'a> {
 
     /// Publishes changed names.
     pub(super) async fn change(&mut self, desired: &Wishes, names: &[&OwnerName]) -> Result<Plan, String> {
-        let scope = Scope::Names(names.iter().map(|name| (*name).clone()).collect());
+        let scope = Scope::Names(names.iter().map(|name| (*name).clone()).collect_btree());
         let step = self.step(desired, scope).await;
         if step.error.is_some() || !step.again.is_empty() {
             return Err(format!("{:?}, again {:?}", step.error, step.again));
@@ -187,6 +190,6 @@ fn lines(sets: &[RecordSet]) -> Vec<String> {
     let values =
         |set: &RecordSet| set.values().into_iter().map(|value| format!("{} {value}", set.record_type)).collect();
     let mut lines: Vec<String> = sets.iter().flat_map(|set| -> Vec<String> { values(set) }).collect();
-    lines.sort();
+    lines.stable_sort();
     lines
 }

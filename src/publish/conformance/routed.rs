@@ -2,10 +2,10 @@
 //!
 //! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::Routing;
+use mcdns_model::{Routing, collections::SortedMap};
 use mcdns_plan::{RoutedSet, WantedName};
 
 use super::{Wishes, wish};
@@ -15,7 +15,7 @@ use crate::{RoutedName, WantedSource};
 #[derive(Debug, Clone, Default)]
 pub struct RoutedRecords {
     plain: Wishes,
-    routed: BTreeMap<OwnerName, Vec<RoutedSet>>,
+    routed: SortedMap<OwnerName, Vec<RoutedSet>>,
 }
 
 impl RoutedRecords {

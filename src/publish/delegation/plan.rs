@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, iter};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::collections::StableSort as _;
 use mcdns_plan::{
     Change, Content, CurrentName, CurrentZone, Group, Infrastructure, Ownership, PlanOptions, RecordSet, SkipReason,
     WantedName, plan_delegated_name,
@@ -184,7 +185,7 @@ impl Planner<'_> {
     }
 
     fn translate(&self, owner: &OwnerName, mut rrsets: Vec<Rrset>) -> Result<Group, SkipReason> {
-        rrsets.sort_by_key(|rrset| rrset.record_type);
+        rrsets.stable_sort_by_key(|rrset| rrset.record_type);
         let wanted = WantedName {
             owner: owner.clone(),
             apex: self.apex.clone(),

@@ -7,14 +7,16 @@
 //! chosen, and the publisher is asked which effects of the field are then lost. The exception is a [`ClientRouter`],
 //! which gets the client rules beside the spec.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::RoutedRule;
-use mcdns_model::{NamespacedName, check::Severity, traffic::AddedField};
+use mcdns_model::{
+    NamespacedName,
+    check::Severity,
+    collections::{CollectBTree as _, SortedMap},
+    traffic::AddedField,
+};
 use mcdns_plan::{CurrentName, Group, Omission, Ownership};
 
 use crate::{ClientRouter, Publisher, RoutedName, RulesAtName, Translation, Unpublishable, WantedSource};
@@ -22,9 +24,9 @@ use crate::{ClientRouter, Publisher, RoutedName, RulesAtName, Translation, Unpub
 /// The added fields of the policies of some names, for one publisher.
 pub(super) struct AddedFields<'a> {
     publisher: &'a dyn Publisher,
-    by_policy: BTreeMap<NamespacedName, Vec<AddedField>>,
+    by_policy: SortedMap<NamespacedName, Vec<AddedField>>,
     /// Empty unless the publisher is a [`ClientRouter`].
-    client_rules: BTreeMap<OwnerName, Vec<RoutedRule>>,
+    client_rules: SortedMap<OwnerName, Vec<RoutedRule>>,
 }
 
 /// A name in a publisher's form.
@@ -39,11 +41,11 @@ pub(super) struct Translated {
 impl<'a> AddedFields<'a> {
     pub(super) fn fetch(publisher: &'a dyn Publisher, source: &dyn WantedSource, names: &[RoutedName]) -> Self {
         let policies: BTreeSet<_> =
-            names.iter().filter_map(|name| Some(name.policy.as_ref()?.source.clone())).collect();
-        let by_policy = if policies.is_empty() { BTreeMap::new() } else { source.added_fields(policies) };
-        let mut fields = Self { publisher, by_policy, client_rules: BTreeMap::new() };
+            names.iter().filter_map(|name| Some(name.policy.as_ref()?.source.clone())).collect_btree();
+        let by_policy = if policies.is_empty() { SortedMap::new() } else { source.added_fields(policies) };
+        let mut fields = Self { publisher, by_policy, client_rules: SortedMap::new() };
         let with_rules = names.iter().filter(|name| fields.router_of(name).is_some());
-        let with_rules: BTreeSet<_> = with_rules.map(|name| name.wanted.owner.clone()).collect();
+        let with_rules: BTreeSet<_> = with_rules.map(|name| name.wanted.owner.clone()).collect_btree();
         if !with_rules.is_empty() {
             fields.client_rules = source.client_rules(with_rules);
         }

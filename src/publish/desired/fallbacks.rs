@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{CurrentName, CurrentZone, Omission, Ownership, Skipped, WantedName, level, type_family};
 
 use super::DesiredRecords;
@@ -38,7 +39,7 @@ pub(super) fn flatten_blocked_fallbacks(
 /// Returns the levels that the last plan skipped and that belong to the same services as `names`. Flattened levels are
 /// reported as skipped, and must be planned again whenever the addresses that they copy change.
 pub(super) fn skipped_levels(zone: &ZoneConfig, skipped: &[Skipped], names: &BTreeSet<OwnerName>) -> Vec<OwnerName> {
-    let globals: BTreeSet<_> = names.iter().filter_map(|name| global_name(zone, name)).collect();
+    let globals: BTreeSet<_> = names.iter().filter_map(|name| global_name(zone, name)).collect_btree();
     let is_affected =
         |name: &&OwnerName| global_name(zone, name).is_some_and(|one| names.contains(&one) || globals.contains(&one));
     skipped.iter().map(|one| &one.owner).filter(is_affected).cloned().collect()

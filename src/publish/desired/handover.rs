@@ -6,6 +6,7 @@
 //! The provider does not run health checks for these names, because nothing would maintain them afterwards.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, parse_txt};
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Change, CurrentZone, Ownership, Plan, Skipped, WantedName};
 
 use super::DesiredRecords;
@@ -32,7 +33,7 @@ pub(crate) fn is_in_handover(zone: &ZoneConfig, cut: &OwnerName, current: &Curre
 /// changes. Call this before reading their names, or a change could be missed.
 pub(crate) fn subscribe_to_handovers(zone: &ZoneConfig, current: &CurrentZone) {
     let unpublished = zone.cuts.zones.iter().filter(|cut| !is_in_handover(zone, cut, current));
-    zone.cuts.unpublished.send_replace(unpublished.cloned().collect());
+    zone.cuts.unpublished.send_replace(unpublished.cloned().collect_btree());
 }
 
 /// Returns the changes and skipped names of the child zone, from a plan that was made for [`handover_names`].

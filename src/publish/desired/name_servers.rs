@@ -3,6 +3,7 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{CurrentName, CurrentZone, Group, Ownership, Plan, SkipReason, Skipped};
 
 use super::other_writers::foreign_sets;
@@ -25,7 +26,7 @@ pub(super) fn protect_name_servers(
     });
     let skipped = plan.skipped.extract_if(.., |one| servers.contains(&one.owner));
     let spared: BTreeSet<OwnerName> =
-        changed.map(|change| change.owner().clone()).chain(skipped.map(|one| one.owner)).collect();
+        changed.map(|change| change.owner().clone()).chain(skipped.map(|one| one.owner)).collect_btree();
     if spared.is_empty() {
         return plan;
     }

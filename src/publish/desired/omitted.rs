@@ -7,6 +7,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Change, CurrentName, Ownership, level, type_family};
 
 use super::Inputs;
@@ -29,7 +30,7 @@ pub(super) fn keep_omitted(inputs: Inputs<'_>, may_delete: bool, wanted: &mut Ve
         name.wanted.apex.clone_from(&inputs.zone.apex);
         wanted.push(name);
     }
-    deleted.into_iter().map(|name| name.wanted.owner).collect()
+    deleted.into_iter().map(|name| name.wanted.owner).collect_btree()
 }
 
 /// Names the `levels` setting as the reason for the deletions that it causes.

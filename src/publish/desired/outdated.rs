@@ -24,6 +24,7 @@ use std::{
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     ClusterName,
+    collections::{CollectBTree as _, SortedSet},
     steering::{ClusterTarget, Target},
 };
 use mcdns_plan::{Change, Content, CurrentZone, Desired, Group, Ownership, RecordSet, type_family};
@@ -91,16 +92,16 @@ impl<'a> Restrictions<'a> {
         let newer = match self.gap {
             Some(Gap::Configuration(version)) => {
                 let policies = names.iter().filter_map(|name| Some(name.policy.as_ref()?.source.clone()));
-                source.policies_newer_than(version, policies.collect())
+                source.policies_newer_than(version, policies.collect_btree())
             }
             _ => BTreeSet::new(),
         };
         let mut reduced = BTreeMap::new();
         // `known` has the targets that this site has seen at each name. If such a name is no longer desired, writing it
         // is safe, because only those targets are removed.
-        self.writable = known.keys().cloned().collect();
+        self.writable = known.keys().cloned().collect_btree();
         if self.may_have_other_writer {
-            let wanted: BTreeSet<_> = names.iter().map(|name| &name.wanted.owner).collect();
+            let wanted: BTreeSet<_> = names.iter().map(|name| &name.wanted.owner).collect_btree();
             let owners: Vec<_> = scope.map_or_else(|| current.names.keys().collect(), |scope| scope.iter().collect());
             let unwanted = owners.into_iter().filter(|owner| !wanted.contains(owner));
             for published in
@@ -181,7 +182,7 @@ impl<'a> Restrictions<'a> {
         self.remove_outdated_targets(
             &mut next,
             published.sets(),
-            &external.map(|target| target.name.clone()).collect(),
+            &external.map(|target| target.name.clone()).collect_btree(),
         );
         if !has_target(zone, published) || next.wanted.targets.iter().all(|one| is_published(one, published.sets())) {
             return None;
@@ -210,9 +211,9 @@ impl<'a> Restrictions<'a> {
         known: Option<&BTreeSet<Target>>,
         published: &Group,
     ) -> Group {
-        let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(target_rdata).collect();
+        let healthy: SortedSet<_> = healthy_targets(name).iter().filter_map(target_rdata).collect();
         let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
-        let known: BTreeSet<_> =
+        let known: SortedSet<_> =
             candidates.flat_map(possible_rdata).chain(known.into_iter().flatten().filter_map(target_rdata)).collect();
         zone.filter_targets(published, |target| {
             healthy.contains(target)
@@ -282,13 +283,13 @@ fn has_target(zone: &ZoneConfig, group: &Group) -> bool {
 }
 
 /// The addresses of targets as RDATA.
-fn addresses(targets: &[ClusterTarget]) -> BTreeSet<Vec<u8>> {
+fn addresses(targets: &[ClusterTarget]) -> SortedSet<Vec<u8>> {
     let encode = |address: &IpAddr| target_rdata(&Target::Address(*address));
     targets.iter().flat_map(|one| &one.addresses).filter_map(encode).collect()
 }
 
 /// The RDATA under which a load balancer may be published: its host name and its addresses.
-fn possible_rdata(target: &ClusterTarget) -> BTreeSet<Vec<u8>> {
+fn possible_rdata(target: &ClusterTarget) -> SortedSet<Vec<u8>> {
     let mut possible_rdata = addresses(std::slice::from_ref(target));
     possible_rdata.extend(target_rdata(&target.target));
     possible_rdata

@@ -9,7 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
-use mcdns_model::steering::Target;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    steering::Target,
+};
 use mcdns_plan::{Content, CurrentZone, Desired, Ownership, RecordSet, WantedName, type_family};
 
 use crate::{RoutedName, config::ZoneConfig};
@@ -27,7 +30,7 @@ pub(super) fn keep_unread_addresses(
     current: &CurrentZone,
 ) -> BTreeMap<OwnerName, Desired> {
     let partly_known = names.extract_if(.., |name| known.contains_key(&name.wanted.owner));
-    let mut partly_known: BTreeMap<_, _> = partly_known.map(|name| (name.wanted.owner.clone(), name)).collect();
+    let mut partly_known: SortedMap<_, _> = partly_known.map(|name| (name.wanted.owner.clone(), name)).collect();
     let mut routed = BTreeMap::new();
     for (owner, known) in known {
         let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
@@ -92,7 +95,7 @@ pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
             None => wanted.rrsets.push(other),
         }
     }
-    wanted.rrsets.sort_by_key(|rrset| rrset.record_type);
+    wanted.rrsets.stable_sort_by_key(|rrset| rrset.record_type);
     (wanted.reason, wanted.unsettled) = (format!("{}; {REASON}", wanted.reason), None);
 }
 
@@ -100,7 +103,7 @@ pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
 pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
     let all = name.wanted.targets.iter().chain(standbys);
-    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect()
+    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect_btree()
 }
 
 #[cfg(test)]

@@ -23,7 +23,11 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, site::SiteName};
+use mcdns_model::{
+    ClusterName,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    site::SiteName,
+};
 
 use super::{
     Arbiter, Gap, Knowledge, LeaseRecord, LeaseStatus, LinkedSite, OtherAgents, ReportVersion, SiteView, Swap,
@@ -93,13 +97,13 @@ pub(super) struct Election {
     counter: u64,
     error: Option<PublishError>,
     /// Names that this site has desired or changed. It may delete them even if its site reports are outdated.
-    pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
+    pub(super) own_names: SortedMap<OwnerName, Knowledge>,
     /// Some changes in `own_names` may come from a site report that was outdated when it arrived.
     pub(super) has_older_edit: bool,
     /// The agents that the lease does not list individually, and of which a previous holder may have published a newer
     /// report. The values are the sequence number from which a report is known to be new enough, and the time at which
     /// the lease was read.
-    unconfirmed: BTreeMap<SiteName, (u64, Duration)>,
+    unconfirmed: SortedMap<SiteName, (u64, Duration)>,
     now: Duration,
     last_read: Duration,
     next_call: Duration,
@@ -112,9 +116,9 @@ pub(super) struct Election {
     failed: Option<Duration>,
     outranks_since: Option<Duration>,
     probes_since: Option<Duration>,
-    in_contact_since: BTreeMap<SiteName, Duration>,
+    in_contact_since: SortedMap<SiteName, Duration>,
     /// The servers that were unlinked while this process ran, with epoch and time.
-    unlinked: BTreeMap<SiteName, (u64, Duration)>,
+    unlinked: SortedMap<SiteName, (u64, Duration)>,
 }
 
 impl Election {
@@ -263,7 +267,7 @@ impl Election {
         let unlisted = unlisted.map(|(name, site)| (name.clone(), site.version())).collect();
         self.unconfirmed = match record.other_agents.filter(|others| Some(*others) != OtherAgents::of(&unlisted)) {
             Some(others) => unlisted.into_keys().map(|name| (name, (others.sequence, self.now))).collect(),
-            None => BTreeMap::new(),
+            None => SortedMap::new(),
         };
         self.confirm_agents();
     }
@@ -379,7 +383,7 @@ impl Election {
 
     fn draft(&self, is_batch: bool) -> LeaseRecord {
         let leaving = self.unlinked.iter().filter(|(_, (_, at))| !self.has_passed(*at, UNLINK_DELAY));
-        let mut sites: BTreeMap<_, _> = leaving.map(|(name, (epoch, _))| (name.clone(), *epoch)).collect();
+        let mut sites: BTreeMap<_, _> = leaving.map(|(name, (epoch, _))| (name.clone(), *epoch)).collect_btree();
         sites.extend(self.view.servers().map(|(name, site)| (name.clone(), site.epoch)));
         let (known_epoch, lacks_link) = (self.view.known_epoch(), self.lacks_link());
         let is_unknown = |epoch: u64| lacks_link && epoch > known_epoch;
@@ -406,7 +410,7 @@ impl Election {
             failing: self.failed.is_some() || lacks_link || self.view.lacks_report,
             newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
             sites,
-            restored: reports.keys().filter(|name| self.is_restored(name)).cloned().collect(),
+            restored: reports.keys().filter(|name| self.is_restored(name)).cloned().collect_btree(),
             reports,
             configs,
             other_agents,
@@ -415,7 +419,7 @@ impl Election {
         }
     }
 
-    fn reports(&self) -> (BTreeMap<SiteName, ReportVersion>, Option<OtherAgents>) {
+    fn reports(&self) -> (SortedMap<SiteName, ReportVersion>, Option<OtherAgents>) {
         let version = |(name, site): (&SiteName, &LinkedSite)| {
             let (since, delay) = if *name == self.view.name {
                 (Some(&self.last_batch), REPORT_DELAY)
@@ -429,7 +433,7 @@ impl Election {
         };
         let mut agents: Vec<_> =
             self.view.agents().filter(|(name, _)| !self.unconfirmed.contains_key(*name)).map(version).collect();
-        agents.sort_by_key(|(_, version)| Reverse(version.1));
+        agents.stable_sort_by_key(|(_, version)| Reverse(version.1));
         let mut others = OtherAgents::of(&agents.drain(MAX_AGENTS.min(agents.len())..).collect());
         if let Some(unconfirmed) = self.unconfirmed.values().map(|(sequence, _)| *sequence).max() {
             others = Some(OtherAgents {
@@ -554,11 +558,11 @@ impl Election {
             arbiter: self.arbiter(),
             holder: holder.cloned(),
             is_held: self.term.is_some(),
-            behind: self.behind().map(|(name, _)| name.clone()).collect(),
+            behind: self.behind().map(|(name, _)| name.clone()).collect_btree(),
             gap: self.gap(),
             is_unstored: self.is_unstored(),
             repeated: if self.holds_lease() || self.is_unstored() {
-                self.repeated().cloned().collect()
+                self.repeated().cloned().collect_btree()
             } else {
                 BTreeSet::new()
             },

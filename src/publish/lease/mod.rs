@@ -23,7 +23,7 @@ mod leadership;
 mod record;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     hash::{BuildHasher as _, RandomState},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -31,7 +31,11 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, site::SiteName};
+use mcdns_model::{
+    ClusterName,
+    collections::{CollectBTree as _, SortedMap},
+    site::SiteName,
+};
 use tokio::{sync::watch, time::Instant};
 use tracing::{info, warn};
 
@@ -115,7 +119,7 @@ pub struct SiteView {
     /// Some health checks have no result yet.
     pub awaits_probes: bool,
     /// All linked sites, including the local site; empty without a link.
-    pub sites: BTreeMap<SiteName, LinkedSite>,
+    pub sites: SortedMap<SiteName, LinkedSite>,
 }
 
 /// One site of a [`SiteView`].
@@ -320,7 +324,7 @@ impl ZoneLease {
         let election = self.election();
         let status = election.status();
         let clusters =
-            election.behind().flat_map(|(_, site)| &site.clusters).chain(&status.repeated).cloned().collect();
+            election.behind().flat_map(|(_, site)| &site.clusters).chain(&status.repeated).cloned().collect_btree();
         (status, clusters)
     }
 

@@ -13,7 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::{BASE64, HEXLOWER};
 use mcdns_dns::{OwnerName, RecordType, Ttl};
-use mcdns_model::site::SiteName;
+use mcdns_model::{
+    collections::{SortedMap, SortedSet},
+    site::SiteName,
+};
 use mcdns_plan::{Content, ManagerId, RecordSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -54,10 +57,10 @@ pub struct LeaseRecord {
     /// The highest epoch that `sites` ever had. A site with a higher one was linked later, and may hold the lease too.
     pub newest_epoch: u64,
     /// The newest reports that may have been published.
-    pub reports: BTreeMap<SiteName, ReportVersion>,
+    pub reports: SortedMap<SiteName, ReportVersion>,
     /// The configuration digest of each server, as of `reports`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub configs: BTreeMap<SiteName, ConfigDigest>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub configs: SortedMap<SiteName, ConfigDigest>,
     /// The sites that were restored from a backup older than their last published report. A site stays listed until it
     /// has read all its clusters again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -89,7 +92,7 @@ pub struct OtherAgents {
 
 impl OtherAgents {
     /// Summarises these report versions; `None` if there are none.
-    pub(super) fn of(reports: &BTreeMap<SiteName, ReportVersion>) -> Option<Self> {
+    pub(super) fn of(reports: &SortedMap<SiteName, ReportVersion>) -> Option<Self> {
         let sequence = reports.values().map(|version| version.1).max()?;
         let digest = Sha256::digest(serde_json::to_vec(reports).unwrap_or_default());
         Some(Self { sequence, digest: digest.first_chunk().copied().map(u32::from_be_bytes) })
@@ -182,7 +185,7 @@ pub fn to_txt_parts(value: &[u8]) -> RecordSet {
 /// parse as a lease.
 pub fn from_txt_parts(set: &RecordSet) -> Vec<u8> {
     let Content::Data(records) = &set.content else { return Vec::new() };
-    let parts: BTreeSet<&[u8]> = records.iter().filter_map(|record| record.get(1..)).collect();
+    let parts: SortedSet<&[u8]> = records.iter().filter_map(|record| record.get(1..)).collect();
     let decode = |part: &[u8]| BASE64.decode(part.get("00:".len()..)?).ok();
     parts.into_iter().flat_map(|part| decode(part).unwrap_or_else(|| part.to_vec())).collect()
 }

@@ -14,7 +14,10 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
-use mcdns_model::Routing;
+use mcdns_model::{
+    Routing,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+};
 use mcdns_plan::{Content, CurrentName, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet};
 use sha2::{Digest, Sha256};
 
@@ -162,9 +165,9 @@ impl TxtRegistry {
 
     /// The zone with the ownership of each name, from all its record sets.
     pub fn read(&self, apex: &OwnerName, sets: impl IntoIterator<Item = (OwnerName, RecordSet)>) -> CurrentZone {
-        let mut marks: BTreeMap<MarkKey, ParsedMark> = BTreeMap::new();
+        let mut marks: SortedMap<MarkKey, ParsedMark> = SortedMap::new();
         let mut records: BTreeMap<OwnerName, Vec<RecordSet>> = BTreeMap::new();
-        let mut maybe_encrypted: BTreeMap<MarkKey, ParsedMark> = BTreeMap::new();
+        let mut maybe_encrypted: SortedMap<MarkKey, ParsedMark> = SortedMap::new();
         for (owner, set) in sets {
             let key = (owner.clone(), set.identifier.clone());
             match self.parse_mark(&owner, &set) {
@@ -183,7 +186,7 @@ impl TxtRegistry {
             }
         }
         // A text that cannot be decrypted counts as an ownership record only if it belongs to an existing record.
-        let unreadable: BTreeSet<MarkKey> = records
+        let unreadable: SortedSet<MarkKey> = records
             .iter()
             .flat_map(|(owner, sets)| sets.iter().map(move |set| (owner, set)))
             .flat_map(|(owner, set)| self.candidates(apex, owner, set, false))
@@ -233,7 +236,7 @@ impl TxtRegistry {
                 [false, true].map(|old| self.candidates(apex, before.group.owner(), &beside.set, old))
             })
         });
-        let waiting: BTreeSet<MarkKey> = waiting.flatten().collect();
+        let waiting: SortedSet<MarkKey> = waiting.flatten().collect();
         let is_waiting = |mark: &mut Mark| waiting.contains(&(mark.owner.clone(), mark.set.identifier.clone()));
         step.keep.extend(stored.extract_if(.., is_waiting));
         step.remove = stored;
@@ -262,7 +265,7 @@ impl TxtRegistry {
             mark_name(&self.writing, apex, owner, record_type).or_else(|| hashed_mark_name(apex, owner, record_type))
         };
         let above_cut = |record_type| Some(mark_name_above_cut(self.delegated(), owner, record_type)?.1);
-        ownable_types().filter_map(of_type).chain(ownable_types().filter_map(above_cut)).collect()
+        ownable_types().filter_map(of_type).chain(ownable_types().filter_map(above_cut)).collect_btree()
     }
 
     /// The ownership records of a group as they would be written now.
@@ -297,7 +300,8 @@ impl TxtRegistry {
         // If a provider holds several sets for a name, the ownership record has the same routing properties as its set.
         mark.identifier.clone_from(&set.identifier);
         if set.identifier.is_some() {
-            mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
+            mark.properties =
+                set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect_btree();
         }
         // Properties under `mcdns/` describe resources of the owned set, so the ownership record does not copy them.
         mark.properties.retain(|name, _| !name.starts_with("mcdns/"));
@@ -375,13 +379,13 @@ impl TxtRegistry {
         &self,
         apex: &OwnerName,
         records: BTreeMap<OwnerName, Vec<RecordSet>>,
-        marks: &BTreeMap<MarkKey, ParsedMark>,
+        marks: &SortedMap<MarkKey, ParsedMark>,
     ) -> CurrentZone {
         // An ownership record that matches in the new format does not count in the old one, so the new format is tried
         // for all sets first.
-        let mut used: BTreeMap<MarkKey, usize> = BTreeMap::new();
-        let mut owned: BTreeMap<(OwnerName, usize), Vec<(MarkKey, bool)>> = BTreeMap::new();
-        let cuts = Vec::from_iter(marks.values().filter_map(ParsedMark::cut).collect::<BTreeSet<_>>());
+        let mut used: SortedMap<MarkKey, usize> = SortedMap::new();
+        let mut owned: SortedMap<(OwnerName, usize), Vec<(MarkKey, bool)>> = SortedMap::new();
+        let cuts = Vec::from_iter(marks.values().filter_map(ParsedMark::cut).collect_btree::<BTreeSet<_>>());
         for old in [false, true] {
             for (owner, sets) in &records {
                 for (index, set) in sets.iter().enumerate() {
@@ -434,7 +438,7 @@ impl TxtRegistry {
             }
             let mut current_name =
                 CurrentName { former, ..CurrentName::of_sets(owner.clone(), sets.into_iter().zip(ownerships)) };
-            let mut found: BTreeMap<&MarkKey, &ParsedMark> = BTreeMap::new();
+            let mut found: SortedMap<&MarkKey, &ParsedMark> = SortedMap::new();
             for &index in &own {
                 // Another owner's record in the old format may exist too, and must not be removed.
                 let here = keys[index].iter().filter_map(|(key, _)| Some((key, marks.get(key)?)));
@@ -463,7 +467,7 @@ impl TxtRegistry {
         record_type: RecordType,
         key: &MarkKey,
         records: &BTreeMap<OwnerName, Vec<RecordSet>>,
-        marks: &BTreeMap<MarkKey, ParsedMark>,
+        marks: &SortedMap<MarkKey, ParsedMark>,
     ) -> bool {
         let kind = record_type.to_string().to_lowercase();
         let Ok(prefixed) = OwnerName::parse(&format!("{kind}-{owner}")) else { return false };
@@ -475,7 +479,7 @@ impl TxtRegistry {
         })
     }
 
-    fn ownership(&self, keys: &[(MarkKey, bool)], marks: &BTreeMap<MarkKey, ParsedMark>) -> Ownership {
+    fn ownership(&self, keys: &[(MarkKey, bool)], marks: &SortedMap<MarkKey, ParsedMark>) -> Ownership {
         let Some(found) = keys.first().and_then(|(key, _)| marks.get(key)) else { return Ownership::Unowned };
         match &found.labels {
             Some(_) if self.is_owned(found) => Ownership::Ours,

@@ -10,7 +10,10 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::turns::{Lane, Turns};
+use mcdns_model::{
+    collections::SortedSet,
+    turns::{Lane, Turns},
+};
 use mcdns_plan::{Change, Urgency};
 use tokio::time::Instant;
 
@@ -27,7 +30,7 @@ pub(crate) struct Queue {
     total_cost: u64,
     /// The number of changes that are not routine, in any state.
     urgent: usize,
-    postponed: BTreeSet<(Instant, OwnerName)>,
+    postponed: SortedSet<(Instant, OwnerName)>,
     /// The blocked names, keyed by the name that they wait for.
     blocked: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
     last_position: u64,

@@ -8,7 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_plan::{Change, CurrentZone, Plan, Policy, SkipReason, Skipped, urgencies};
 
 use super::{
@@ -165,7 +168,7 @@ impl PublishedZone {
         now: Timestamp,
     ) -> Result<Option<(Verdict, Scope)>, PublishError> {
         // Held changes count together with new ones; otherwise a mass deletion could pass in parts.
-        let already_held: BTreeSet<OwnerName> = self.last_plan().held_names().cloned().collect();
+        let already_held: BTreeSet<OwnerName> = self.last_plan().held_names().cloned().collect_btree();
         let mut names = scope.names().map(|names| names | &already_held);
         while let Some(current) = self.cache.current() {
             let inputs = Inputs { held: &[], ..self.inputs(source, names.as_ref(), current) };
@@ -199,7 +202,7 @@ impl PublishedZone {
         now: Timestamp,
     ) -> Result<(), PublishError> {
         let names: BTreeSet<_> =
-            plan.held_names().filter(|name| desired.omitted_levels.contains(*name)).cloned().collect();
+            plan.held_names().filter(|name| desired.omitted_levels.contains(*name)).cloned().collect_btree();
         let Some(current) = self.cache.current().filter(|_| !names.is_empty()) else { return Ok(()) };
         let inputs = Inputs { held: &plan.held, ..self.inputs(source, Some(&names), current) };
         let (mut updates, kept) = self.draft_from(inputs).await?;
@@ -275,7 +278,7 @@ impl PublishedZone {
         self.cache.replace(read);
         self.trim();
         self.cache.index_referrers(&plan.changes);
-        let scope = Scope::Names(plan.changes.iter().map(|change| change.owner().clone()).collect());
+        let scope = Scope::Names(plan.changes.iter().map(|change| change.owner().clone()).collect_btree());
         self.enqueue(source, plan, &scope);
         self.guard.accept_approved(approval, &scope);
         // The first batch may be delayed, so its changes must be checked again before they are sent.
@@ -348,7 +351,7 @@ impl PublishedZone {
             None => source.routed_names(&zone.apex, names),
         });
         draft.exclude(&colocated_zones(zone).await?);
-        let mut servers = BTreeMap::new();
+        let mut servers = SortedMap::new();
         for owner in draft.delegation_names() {
             servers.extend(delegation_servers(zone, &owner).await?.map(|servers| (owner, servers)));
         }

@@ -9,13 +9,17 @@
 //! while its full change has to wait. The *quarantine* delays changes that the provider has refused.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Timestamp, turns::Lane};
+use mcdns_model::{
+    Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+    turns::Lane,
+};
 use mcdns_plan::{Change, Ownership, Urgency, urgencies};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -100,7 +104,7 @@ impl PublishedZone {
                 // writer has added such a name, so list the zone first.
                 step.add(self.plan(source, Scope::Zone, now).await);
                 if step.error.is_some() {
-                    let names = batch.iter().map(|change| change.owner().clone()).collect();
+                    let names = batch.iter().map(|change| change.owner().clone()).collect_btree();
                     self.scheduler.mark_stale(&names);
                     step.again.extend(names);
                 }
@@ -200,7 +204,7 @@ impl PublishedZone {
         now: Timestamp,
         done: &mut Vec<OwnerName>,
     ) -> Step {
-        let changes: BTreeMap<OwnerName, &Change> =
+        let changes: SortedMap<OwnerName, &Change> =
             batch.iter().map(|change| (change.owner().clone(), &**change)).collect();
         for change in &batch {
             self.cache.begin_write(change);
@@ -291,13 +295,15 @@ impl PublishedZone {
         if names.is_empty() {
             return false;
         }
-        let Ok((plan, _)) = self.draft(source, Some(&names.into_keys().collect()), current).await else { return false };
+        let Ok((plan, _)) = self.draft(source, Some(&names.into_keys().collect_btree()), current).await else {
+            return false;
+        };
         urgencies(&self.config.apex, &plan.changes).into_iter().any(|urgency| urgency != Urgency::Routine)
     }
 
     /// Retries refused changes that affect several record types, one type at a time, so that a refused type does not
     /// block the others. The names stay quarantined until nothing is left to change.
-    async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
+    async fn apply_by_type(&mut self, changes: &SortedMap<OwnerName, &Change>, applied: &mut Applied) {
         let refused = applied.refused.keys().filter_map(|owner| changes.get(owner));
         let mut remaining: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
         // The addresses at a zone cut must stay if its NS records are refused.

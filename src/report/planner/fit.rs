@@ -7,15 +7,11 @@
 //! clusters, and *statements*, such as configuration objects. An entry has one *export* for each record and cluster
 //! that its object contributes addresses to.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc, time::Duration};
 
 use mcdns_model::{
     ObjectKey,
+    collections::{SortedMap, SortedSet},
     report::Entry,
     site::{SiteRole, StatementKey, config},
 };
@@ -37,11 +33,11 @@ pub fn export_count(entry: &Entry) -> usize {
 #[derive(Debug, Default)]
 pub(super) struct Withheld {
     /// Entries that are too large for a shard. They are tried again when they or the format change.
-    oversized: BTreeMap<ObjectKey, Arc<Entry>>,
+    oversized: SortedMap<ObjectKey, Arc<Entry>>,
     /// Configuration objects that are too large for a shard.
     statements: BTreeSet<ObjectKey>,
     /// Entries beyond an agent's limit. They are tried again for each version.
-    trimmed: BTreeMap<ObjectKey, Arc<Entry>>,
+    trimmed: SortedMap<ObjectKey, Arc<Entry>>,
 }
 
 impl Withheld {
@@ -61,7 +57,7 @@ impl Withheld {
     /// Returns the withheld objects to list in the index. For trimmed entries, it lists only the first of each
     /// namespace.
     pub(super) fn list(&self) -> Vec<ObjectKey> {
-        let mut namespaces = BTreeSet::new();
+        let mut namespaces = SortedSet::new();
         let trimmed = self.trimmed.keys().filter(|key| namespaces.insert(&key.namespace));
         self.oversized.keys().chain(&self.statements).chain(trimmed).take(MAX_LISTED).cloned().collect()
     }
@@ -163,7 +159,7 @@ impl Planner {
         if self.export_count <= MAX_AGENT_EXPORTS || self.role != SiteRole::Agent || self.header.is_none() {
             return;
         }
-        let mut namespaces: BTreeMap<Arc<str>, Namespace> = BTreeMap::new();
+        let mut namespaces: SortedMap<Arc<str>, Namespace> = SortedMap::new();
         for (key, entry) in self.shards.iter().flat_map(|shard| shard.desired.entries.iter()) {
             if matches!(**entry, Entry::Exporter(_) | Entry::Backend(_)) {
                 namespaces.entry(key.namespace.clone()).or_default().add(key, entry, stored.entry(key));

@@ -3,12 +3,13 @@
 //! Each calls the replacement that its comment names, and differs only in taking or returning the earlier types. mcdns
 //! itself uses the replacements.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_config::Settings;
 use mcdns_model::{
     Timestamp,
     check::Finding,
+    collections::SortedMap,
     compat::{Diagnostic, Object, ObjectKey, convert, object_successor},
 };
 use mcdns_serve::SnapshotStore;
@@ -48,7 +49,7 @@ impl State {
         self.released_findings().iter().filter(|(source, _)| **source != SourceId::ENGINE).flat_map(|(_, all)| all)
     }
 
-    fn released_findings(&self) -> &BTreeMap<SourceId, Vec<Diagnostic>> {
+    fn released_findings(&self) -> &SortedMap<SourceId, Vec<Diagnostic>> {
         let all = || self.sources.by_id.iter().map(|(source, status)| (*source, convert(&status.findings))).collect();
         self.sources.released_findings.get_or_init(all)
     }

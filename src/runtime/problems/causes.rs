@@ -3,17 +3,18 @@
 //! One outage causes many findings: for example, a silent site makes its clusters unreachable, and their workloads fail
 //! over. With these links, the list of problems can show the consequences below their cause.
 
-use std::collections::BTreeMap;
-
-use mcdns_model::check::{Cause, FindingCode, OutageRank, Reason, Severity};
+use mcdns_model::{
+    check::{Cause, FindingCode, OutageRank, Reason, Severity},
+    collections::SortedMap,
+};
 
 use super::{Problem, Topic};
 
 /// Sets each problem's `parent` to its root cause, and raises that cause to the severity of its worst consequence.
 /// `readers` maps each remote cluster to the site that reads it.
-pub(super) fn link(problems: &mut [Problem], readers: &BTreeMap<Cause, Cause>) {
+pub(super) fn link(problems: &mut [Problem], readers: &SortedMap<Cause, Cause>) {
     let counted = || problems.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
-    let (mut outages, mut unreadable, mut workloads) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let (mut outages, mut unreadable, mut workloads) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
     for (index, problem) in counted() {
         if let Some((cause, rank)) = problem.cause.as_ref().zip(problem.reason.outage_rank()) {
             let first = outages.entry(cause).or_insert((rank, index));

@@ -3,13 +3,14 @@
 //! Each line of the checklist is a *check*, with the verdict ok, warning or error. A problem that another problem
 //! explains is a *consequence*, and is listed below that root cause.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::cmp::Reverse;
 
 use mcdns_model::{
     check::{
         Cause, FindingCode, Reason, Severity,
         checklist::{self, Check, Verdict},
     },
+    collections::SortedMap,
     turns::in_turns,
 };
 
@@ -136,7 +137,7 @@ impl ProblemList {
         let shown = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
         // Namespaces take turns, so that many failing workloads of one namespace hide none of another.
         let mut roots = Vec::new();
-        let mut consequences = BTreeMap::<_, Vec<_>>::new();
+        let mut consequences = SortedMap::<_, Vec<_>>::new();
         for (index, problem) in in_turns(shown, |(_, one)| one.namespace().unwrap_or_default().into()) {
             match problem.parent.filter(|parent| audience.includes(&self.problems[*parent])) {
                 Some(parent) => consequences.entry(parent).or_default().push(problem),
@@ -167,7 +168,7 @@ impl ProblemList {
     /// Merges the outages of clusters that have the same region, reason and severity, and that began together.
     fn merge_regions<'a>(&'a self, roots: Vec<Root<'a>>) -> Vec<Root<'a>> {
         let mut merged: Vec<Root<'a>> = Vec::new();
-        let mut outages = BTreeMap::<_, Vec<usize>>::new();
+        let mut outages = SortedMap::<_, Vec<usize>>::new();
         for root in roots {
             let problem = root.problem;
             let cluster = problem.failed_cluster();
@@ -193,7 +194,7 @@ impl ProblemList {
 
     /// The verdict of each check.
     pub fn check_verdicts(&self, audience: &Audience) -> Vec<(String, Verdict)> {
-        let mut verdicts: BTreeMap<_, _> = self.summaries.keys().map(|topic| (topic, Verdict::Ok)).collect();
+        let mut verdicts: SortedMap<_, _> = self.summaries.keys().map(|topic| (topic, Verdict::Ok)).collect();
         for problem in self.iter().filter(|one| one.severity != Severity::Info && audience.includes(one)) {
             for topic in problem.counts_for() {
                 let verdict = verdicts.entry(topic).or_default();
@@ -218,7 +219,7 @@ impl ProblemList {
         let is_shown = |topic: &&Topic| {
             !matches!(audience, Audience::Namespaces(_)) || matches!(topic, Topic::Names | Topic::Publisher(_))
         };
-        let mut checks: BTreeMap<_, _> =
+        let mut checks: SortedMap<_, _> =
             self.summaries.keys().filter(is_shown).map(|topic| (topic, new(topic))).collect();
         for root in self.roots(audience, extent) {
             let problem = root.problem;
@@ -228,7 +229,7 @@ impl ProblemList {
             line.since = problem.since;
             checks.entry(&problem.check).or_insert_with(|| new(&problem.check)).push_up_to(line, limit);
         }
-        let mut elsewhere = BTreeMap::<_, (usize, Verdict)>::new();
+        let mut elsewhere = SortedMap::<_, (usize, Verdict)>::new();
         for problem in self.iter().filter(|one| audience.includes(one)) {
             let parent = problem.parent.map(|index| &self.problems[index]);
             let listed = &parent.filter(|one| audience.includes(one)).unwrap_or(problem).check;

@@ -1,14 +1,12 @@
 //! Builds the problem list from the findings of all components, and from the state of the server.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_config::AcceptedWarning;
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
     check::{Cause, Diagnostic, FindingCode, Reason, Severity},
+    collections::{SortedMap, SortedSet},
     health::{Health, Participation},
 };
 
@@ -94,9 +92,9 @@ impl ProblemList {
     /// cluster is cordoned.
     fn rate_clusters(&mut self, state: &State) {
         let facts = state.engine().facts();
-        let clusters: BTreeMap<_, _> = facts.cluster_states().collect();
+        let clusters: SortedMap<_, _> = facts.cluster_states().collect();
         let own_key = |name: &str| ObjectKey::host(ResourceKind::Cluster, &facts.options().system_namespace, name);
-        let by_key: BTreeMap<_, _> = clusters
+        let by_key: SortedMap<_, _> = clusters
             .iter()
             .map(|(name, one)| (one.fact().entry_key(name).unwrap_or_else(|| own_key(name)), *name))
             .collect();
@@ -133,7 +131,7 @@ impl ProblemList {
                 && one.parent.is_none()
                 && one.namespace().is_some()
         });
-        let mut seen: BTreeSet<_> = failing.filter_map(|one| one.subject.as_ref()?.name()).collect();
+        let mut seen: SortedSet<_> = failing.filter_map(|one| one.subject.as_ref()?.name()).collect();
         let failing = seen.len();
         if failing < MIN_FAILING || seen.first()?.0 == seen.last()?.0 {
             return None;
@@ -157,12 +155,12 @@ pub(super) fn append(text: &mut String, clause: &str) {
     text.push_str(clause);
 }
 
-fn regions(state: &State) -> BTreeMap<ClusterName, Arc<str>> {
+fn regions(state: &State) -> SortedMap<ClusterName, Arc<str>> {
     let clusters = state.engine().facts().cluster_states();
     clusters.filter_map(|(name, one)| Some((name.clone(), one.locality.region.as_deref()?.into()))).collect()
 }
 
-fn summaries(state: &State) -> BTreeMap<Topic, String> {
+fn summaries(state: &State) -> SortedMap<Topic, String> {
     let (snapshot, clusters) = (state.catalog.store().load(), || state.engine().facts().cluster_states());
     let ready = clusters().filter(|(_, cluster)| cluster.health == Health::Ready).count();
     let links = match state.sites().roster.peers().len() {

@@ -1,8 +1,11 @@
 //! Derives problems from the status (`ZoneReport`) that each publisher keeps for each of its zones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, FindingCode, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_plan::{Ownership, SkipReason};
 use mcdns_publish::{Publishing, ZoneHandle, ZoneReport, limits::zone_without_domain, usage::ZoneUsage};
 
@@ -136,8 +139,8 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
 /// has refused that name, which has a finding of its own.
 fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
     let Some(view) = publishing.views().engine(state.engine(), &report.publisher) else { return Vec::new() };
-    let refused: BTreeSet<_> = report.quarantined.iter().map(|one| &one.owner).collect();
-    let mut records = BTreeMap::new();
+    let refused: BTreeSet<_> = report.quarantined.iter().map(|one| &one.owner).collect_btree();
+    let mut records = SortedMap::new();
     for name in usage.names_over_quota().iter().filter(|name| !refused.contains(name)) {
         if let Some(record) = view.owner_of(name) {
             records.entry(record).or_insert(name);
@@ -158,7 +161,7 @@ fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) ->
     let view = publishing.views().engine(engine, publisher);
     let refused = report.quarantined.iter().map(|one| (&one.owner, SkipReason::Quarantined(one.words.clone())));
     let skipped = report.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Quarantined(_)));
-    let (mut findings, mut groups) = (Vec::new(), BTreeMap::new());
+    let (mut findings, mut groups) = (Vec::new(), SortedMap::new());
     for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {
         let record = view.as_ref().and_then(|view| view.owner_of(name));
         let severity = match why {

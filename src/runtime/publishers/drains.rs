@@ -4,7 +4,7 @@
 //! the providers serve the records of the current phase. With linked sites, a *publishing lease* selects the one site
 //! that writes each zone to a provider. Progress and the holder of that lease are therefore reported per zone.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use futures::{
     FutureExt as _, StreamExt as _,
@@ -14,6 +14,7 @@ use futures::{
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::DrainCheckpoint;
 use mcdns_model::{
+    collections::SortedMap,
     site::operations::{Delivery, Publication},
     traffic::Confirmation,
 };
@@ -47,7 +48,7 @@ impl Confirmations {
         if state.sites().roster.is_linked() {
             self.report_holders(publishing, runtime);
         }
-        let mut checkpoints: BTreeMap<_, _> =
+        let mut checkpoints: SortedMap<_, _> =
             engine.traffic().drain_checkpoints().map(|one| (one.name.clone(), one)).collect();
         let outdated = self.tasks.extract_if(.., |(known, _)| checkpoints.get(&known.name) != Some(&*known));
         outdated.for_each(|(_, task)| task.abort());

@@ -7,6 +7,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope,
     check::{Diagnostic, Reason, shorten},
+    collections::CollectBTree as _,
     site::{Contact, Link},
 };
 use mcdns_plan::ManagerId;
@@ -57,10 +58,10 @@ pub(super) fn without_probes(state: &State) -> SiteView {
         let report = roster.peers().get(name).map_or(roster.own_report(), |peer| peer.report.as_ref());
         site.skipped = report.map(|report| report.skipped.clone()).unwrap_or_default();
         site.repeated = if name == roster.name() {
-            state.report_dates().keys().filter_map(|list| member(&list.scope)).collect()
+            state.report_dates().keys().filter_map(|list| member(&list.scope)).collect_btree()
         } else {
             let scopes = report.iter().flat_map(|report| &report.scopes);
-            scopes.filter(|(_, one)| !one.repeated.is_empty()).filter_map(|(scope, _)| member(scope)).collect()
+            scopes.filter(|(_, one)| !one.repeated.is_empty()).filter_map(|(scope, _)| member(scope)).collect_btree()
         };
     }
     for (name, cluster) in state.engine().facts().cluster_states() {

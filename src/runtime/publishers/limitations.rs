@@ -1,10 +1,13 @@
 //! Reports which parts of each TrafficPolicy cannot be expressed in an output: a publisher, zone transfers or
 //! DNSEndpoints.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use mcdns_engine::Engine;
-use mcdns_model::NamespacedName;
+use mcdns_model::{
+    NamespacedName,
+    collections::{CollectBTree as _, SortedSet},
+};
 use mcdns_publish::{Limitation, RatedLimitation};
 use mcdns_serve::{AccessRule, PolicyStore, ZonePolicy};
 
@@ -18,7 +21,7 @@ const SOURCE: SourceId = SourceId("policy outputs");
 /// The subscriber that reports limitations as findings, and refreshes the affected statuses.
 pub(crate) struct LimitationReporter {
     runtime: RuntimeHandle,
-    reported: BTreeSet<RatedLimitation>,
+    reported: SortedSet<RatedLimitation>,
 }
 
 /// Returns one sentence for each part of a policy that a publisher, zone transfers or DNSEndpoints cannot express.
@@ -36,8 +39,8 @@ fn limitations(
     engine: &Engine,
     has_dns_endpoints: bool,
     policy: &NamespacedName,
-) -> BTreeSet<RatedLimitation> {
-    let Some(governing) = engine.facts().policy(policy) else { return BTreeSet::new() };
+) -> SortedSet<RatedLimitation> {
+    let Some(governing) = engine.facts().policy(policy) else { return SortedSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for view in engine.served() {
         for (apex, more) in view.records_governed_by(policy).iter().flat_map(|record| view.names_by_zone(record)) {
@@ -71,7 +74,7 @@ fn has_secondaries(zone: &ZonePolicy) -> bool {
 
 impl LimitationReporter {
     pub(crate) fn new(runtime: RuntimeHandle) -> Self {
-        Self { runtime, reported: BTreeSet::new() }
+        Self { runtime, reported: SortedSet::new() }
     }
 }
 
@@ -91,13 +94,13 @@ impl Subscriber for LimitationReporter {
             .policy_names()
             .take_while(|_| has_outputs)
             .flat_map(|policy| limitations(&self.runtime, engine, false, policy));
-        let all: BTreeSet<RatedLimitation> = all.collect();
+        let all: SortedSet<RatedLimitation> = all.collect();
         if all == self.reported {
             return;
         }
         let changed = all.symmetric_difference(&self.reported).map(|rated| &rated.limitation.policy);
         let records = changed.filter_map(|name| Some(engine.facts().policy(name)?.records())).flatten();
-        self.runtime.submit(Input::Refresh(records.collect()));
+        self.runtime.submit(Input::Refresh(records.collect_btree()));
         self.runtime.report_status(SOURCE, SourceStatus::with_findings(all.iter().map(RatedLimitation::diagnostic)));
         self.reported = all;
     }

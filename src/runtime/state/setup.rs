@@ -9,7 +9,8 @@ use mcdns_catalog::{Catalog, read_note};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DEFAULT_TTL, DeletionGuard, DynamicRecords, Engine, FailbackRole, Options, TrafficOptions};
 use mcdns_model::{
-    InventoryReport, Observation, ResourceKind, Timestamp, discovery::DiscoveryOptions, site::SiteOptions, view::View,
+    InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, discovery::DiscoveryOptions,
+    site::SiteOptions, view::View,
 };
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::Sites;
@@ -89,7 +90,7 @@ impl State {
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
         let defers = syncs && is_new;
         let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
-        let clusters: BTreeMap<_, _> =
+        let clusters: SortedMap<_, _> =
             recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
         let (computes, options) = (options.is_some(), options.unwrap_or_default());
         let signed = events.iter().flat_map(|event| &event.changes).filter_map(|change| match change {
@@ -120,7 +121,7 @@ impl State {
             unknown_list: None,
             rejected_token: None,
             shared_holds: None,
-            source_holds: BTreeMap::new(),
+            source_holds: SortedMap::new(),
             addresses: if syncs { AddressWait::Syncing } else { AddressWait::Over },
             expects_objects,
             paused: false,

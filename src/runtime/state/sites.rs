@@ -4,11 +4,12 @@
 //! one step of the engine. The *roster* is the list of linked sites. A *statement* is a keyed entry that a server
 //! shares in its report, such as a configuration object or a drain.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     Timestamp,
+    collections::SortedMap,
     report::{ListId, SiteReport},
     site::SiteRole,
 };
@@ -40,7 +41,7 @@ impl State {
     /// For each kind of object in each cluster that has not been read since startup, the report sequence number from
     /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_list_versions`].
     #[doc(hidden)]
-    pub fn report_dates(&self) -> BTreeMap<ListId, u64> {
+    pub fn report_dates(&self) -> SortedMap<ListId, u64> {
         self.reports.dates()
     }
 

@@ -9,19 +9,20 @@
 //! it is the one that this server has. The refused edits are not stored, because the objects are read and checked again
 //! after a restart.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
     check::{Diagnostic, Retained},
+    collections::SortedMap,
     traffic::Policy,
 };
 
 /// The refused edits of this site's policies.
 #[derive(Debug, Default)]
 pub struct PolicyEdits {
-    refused: BTreeMap<ObjectKey, (Edit, Diagnostic)>,
+    refused: SortedMap<ObjectKey, (Edit, Diagnostic)>,
     /// Edits that are no longer refused, and that the engine has not received yet.
     accepted: Vec<Observation>,
     /// The engine has the clusters of the host and of all linked sites.

@@ -25,16 +25,13 @@ mod status;
 mod tests;
 mod tombstones;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::{
         CopyMode, SiteName,
         config::{Content, Key, ObjectStatement, Stamp, Statement},
@@ -58,16 +55,16 @@ use crate::{EngineChanges, Roster};
 #[derive(Debug, Default)]
 pub struct SharedConfig {
     context: SiteContext,
-    objects: BTreeMap<ObjectKey, SharedObject>,
+    objects: SortedMap<ObjectKey, SharedObject>,
     /// The objects whose winner must be selected again.
-    dirty: BTreeMap<ObjectKey, LocalChange>,
-    changed: BTreeSet<Key>,
-    conflicts: BTreeMap<ObjectKey, Vec<Conflict>>,
-    fallbacks: BTreeMap<ObjectKey, Fallback>,
+    dirty: SortedMap<ObjectKey, LocalChange>,
+    changed: SortedSet<Key>,
+    conflicts: SortedMap<ObjectKey, Vec<Conflict>>,
+    fallbacks: SortedMap<ObjectKey, Fallback>,
     /// No finding in `fallbacks` ends before this time.
     next_expiry: Option<Timestamp>,
     /// The stamp annotations that the leader must write.
-    due: BTreeMap<ObjectKey, Stamp>,
+    due: SortedMap<ObjectKey, Stamp>,
     /// The checksums of released holds, for this site's report.
     releases: BTreeSet<String>,
     /// Released holds from reports that the engine has not received yet.
@@ -108,7 +105,7 @@ impl LinkState {
             precedence.prefer_own.insert(roster.name().clone());
         }
         let servers = roster.servers().map(|(name, _)| name);
-        let unread = servers.filter(|name| !precedence.read.contains(*name)).cloned().collect();
+        let unread = servers.filter(|name| !precedence.read.contains(*name)).cloned().collect_btree();
         Self {
             name: roster.name().clone(),
             is_server: roster.is_server(),
@@ -152,7 +149,7 @@ impl SharedConfig {
     /// Ends old findings about fallbacks, in which a different copy took effect because the winner was deleted.
     pub(crate) fn expire_fallbacks(&mut self, now: Timestamp) {
         if self.next_expiry.is_some_and(|expiry| expiry <= now) {
-            let expired = self.fallbacks.extract_if(.., |_, fallback| fallback.until <= now);
+            let expired = self.fallbacks.remove_if(|_, fallback| fallback.until <= now);
             self.changed.extend(expired.map(|(key, _)| Key::Object(key)));
             self.next_expiry = self.fallbacks.values().map(|fallback| fallback.until).min();
         }
@@ -215,7 +212,7 @@ impl SharedConfig {
     }
 
     /// Returns the keys whose statement, conflicts or pending stamp have changed since the last call.
-    pub fn take_changed(&mut self) -> BTreeSet<Key> {
+    pub fn take_changed(&mut self) -> SortedSet<Key> {
         take(&mut self.changed)
     }
 
@@ -344,7 +341,7 @@ impl SharedConfig {
             }
         }
         let restored = observations.iter().filter_map(Observation::restored);
-        let restored: BTreeSet<_> = restored.map(|observation| observation.key.clone()).collect();
+        let restored: BTreeSet<_> = restored.map(|observation| observation.key.clone()).collect_btree();
         let mut observed = BTreeSet::new();
         observations.retain_mut(|observation| {
             let Some(key) = shared_key(&observation.key, namespace) else { return true };
@@ -411,7 +408,7 @@ fn matches_key(statement: &ObjectStatement, key: &ObjectKey) -> bool {
 }
 
 /// Sets or removes a value, and returns whether the map has changed.
-fn set<K: Ord + Clone, V: PartialEq>(map: &mut BTreeMap<K, V>, key: &K, value: Option<V>) -> bool {
+fn set<K: Ord + Clone, V: PartialEq>(map: &mut SortedMap<K, V>, key: &K, value: Option<V>) -> bool {
     let is_changed = map.remove(key) != value;
     map.extend(value.map(|value| (key.clone(), value)));
     is_changed

@@ -8,15 +8,13 @@
 //! the object: its copy, and its tombstones. A *tombstone* records that a copy of a Drain has lost, so that it does not
 //! take effect when the winner is deleted.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::Engine;
 use mcdns_model::{
     DomainRules, Object, ObjectKey, Resource, ResourceKind, Timestamp,
+    collections::SortedMap,
     site::{
         SiteName,
         config::{Content, ObjectStatement, Sharing, SiteCopy, Stamp},
@@ -40,7 +38,7 @@ pub(super) struct SharedObject {
     /// The rules of a local Domain, such as `namespaceRules`, which the engine keeps as a separate object.
     pub(super) rules: Option<Arc<DomainRules>>,
     /// The statement in each server's report, including this site's.
-    pub(super) reported: BTreeMap<SiteName, Arc<ObjectStatement>>,
+    pub(super) reported: SortedMap<SiteName, Arc<ObjectStatement>>,
     /// The statement for this site's next report.
     pub(super) statement: Arc<ObjectStatement>,
     /// A stamp annotation to ignore. Its hash matches only because a later edit went back to the same spec.

@@ -7,14 +7,11 @@
 //!
 //! `mcdns unlink` uses the same rule to find the copies and tombstones that only the leaving site has.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ObjectKey, ResourceKind,
+    collections::SortedMap,
     report::SiteReport,
     site::{
         self, SiteHeader, SiteName, StatementKey,
@@ -28,10 +25,10 @@ use super::{
 };
 
 /// The copies of one object.
-pub(super) type Copies = BTreeMap<SiteName, SiteCopy>;
+pub(super) type Copies = SortedMap<SiteName, SiteCopy>;
 
 /// What each server reports about one object: its copy and its tombstones.
-pub(super) type Statements = BTreeMap<SiteName, Arc<ObjectStatement>>;
+pub(super) type Statements = SortedMap<SiteName, Arc<ObjectStatement>>;
 
 /// The properties of the servers that affect which copy applies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -114,20 +111,20 @@ pub(super) fn newest<'a>(copies: &'a Copies, awaited: &BTreeSet<SiteName>) -> Op
 }
 
 /// Returns the winning copies that only the `leaving` site has, given the reports of all servers.
-pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<SiteCopy> {
+pub fn sole_copies(leaving: &str, reports: &SortedMap<SiteName, Arc<SiteReport>>) -> Vec<SiteCopy> {
     let precedence = Precedence::of(reports.iter().filter_map(|(site, report)| Some((site, report.site.as_ref()?))));
     by_object(reports).iter().filter_map(|(key, statements)| precedence.sole_copy(leaving, key, statements)).collect()
 }
 
 /// Returns the Drains with a tombstone that only the `leaving` site has, given the reports of all servers.
-pub fn sole_tombstones(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<ObjectKey> {
+pub fn sole_tombstones(leaving: &str, reports: &SortedMap<SiteName, Arc<SiteReport>>) -> Vec<ObjectKey> {
     let mut objects = by_object(reports);
     objects.retain(|key, statements| tombstones::any_only_at(leaving, key, statements));
     objects.into_keys().cloned().collect()
 }
 
-fn by_object(reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> BTreeMap<&ObjectKey, Statements> {
-    let mut objects: BTreeMap<_, Statements> = BTreeMap::new();
+fn by_object(reports: &SortedMap<SiteName, Arc<SiteReport>>) -> SortedMap<&ObjectKey, Statements> {
+    let mut objects: SortedMap<_, Statements> = SortedMap::new();
     for (site, report) in reports {
         for (key, statement) in report.statements.iter().flat_map(|shard| shard.iter()) {
             if let StatementKey::Config(Key::Object(key)) = key

@@ -4,15 +4,12 @@
 //! object, it writes them to the site's report instead. Every replica, including the leader, applies a value only after
 //! its watch has returned that report. Each value is one *statement*, a keyed item of the report.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
+    collections::{SortedMap, SortedSet},
     site::config::{Key, Statement, Verdicts},
     traffic::{PolicyStatus, RecordHealth},
     zone_serial::PublishedSerial,
@@ -22,19 +19,19 @@ use mcdns_model::{
 #[derive(Debug, Default)]
 pub struct ReportedStatus {
     /// The values in this site's report.
-    reported: BTreeMap<Key, Statement>,
+    reported: SortedMap<Key, Statement>,
     /// The values for the next report, or `None` if this replica does not write it.
-    desired: Option<BTreeMap<Key, Statement>>,
-    changed: BTreeSet<Key>,
+    desired: Option<SortedMap<Key, Statement>>,
+    changed: SortedSet<Key>,
     /// Changes that the engine has not received yet.
-    new_verdicts: BTreeMap<NamespacedName, Option<PolicyStatus>>,
+    new_verdicts: SortedMap<NamespacedName, Option<PolicyStatus>>,
     /// Changes that the catalog, which assigns serials to the served zones, has not received yet.
-    new_serials: BTreeMap<Arc<str>, Option<PublishedSerial>>,
+    new_serials: SortedMap<Arc<str>, Option<PublishedSerial>>,
 }
 
 impl ReportedStatus {
     /// Returns the serials that have changed in the report since the last call, by Domain name.
-    pub fn take_serials(&mut self) -> BTreeMap<Arc<str>, Option<PublishedSerial>> {
+    pub fn take_serials(&mut self) -> SortedMap<Arc<str>, Option<PublishedSerial>> {
         take(&mut self.new_serials)
     }
 
@@ -120,16 +117,16 @@ impl ReportedStatus {
     }
 
     /// Returns the policy statuses that have changed in the report since the last call.
-    pub(crate) fn take_policy_statuses(&mut self) -> BTreeMap<NamespacedName, Option<PolicyStatus>> {
+    pub(crate) fn take_policy_statuses(&mut self) -> SortedMap<NamespacedName, Option<PolicyStatus>> {
         take(&mut self.new_verdicts)
     }
 
-    pub(crate) fn take_changed(&mut self) -> BTreeSet<Key> {
+    pub(crate) fn take_changed(&mut self) -> SortedSet<Key> {
         take(&mut self.changed)
     }
 
     /// The statements for the next report.
-    pub(crate) fn current(&self) -> &BTreeMap<Key, Statement> {
+    pub(crate) fn current(&self) -> &SortedMap<Key, Statement> {
         self.desired.as_ref().unwrap_or(&self.reported)
     }
 
@@ -161,7 +158,7 @@ mod tests {
         let (key, record) = (Key::Verdicts(name.clone()), RecordId::object(RecordKind::Service, name.clone()));
         let mut health = RecordHealth { record: record.clone(), view: HealthView::default() };
         health.view.tiers.recovering.insert(0, Timestamp(7));
-        let views = BTreeMap::from([("internal".into(), vec![health]), ("public".into(), Vec::new())]);
+        let views = SortedMap::from([("internal".into(), vec![health]), ("public".into(), Vec::new())]);
         let records = vec![(record, HealthView::default())];
         let statement = Statement::Verdicts(Verdicts { records: records.clone(), views: views.clone() }.into());
         assert_eq!(json!(statement), json!({"verdicts": records}));

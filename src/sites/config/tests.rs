@@ -5,6 +5,8 @@ mod drains;
 mod edits;
 mod selection;
 
+use std::collections::BTreeMap;
+
 use mcdns_engine::Options;
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored, check::Reason,
@@ -17,15 +19,15 @@ use super::*;
 const NAMES: [&str; 3] = ["ohio", "tokyo", "paris"];
 const ALL: [usize; 3] = [0, 1, 2];
 
-type Report = BTreeMap<Key, Statement>;
+type Report = SortedMap<Key, Statement>;
 
 struct Server {
     /// The object that the test edits.
     key: ObjectKey,
     links: LinkState,
-    host: BTreeMap<ObjectKey, Arc<Object>>,
+    host: SortedMap<ObjectKey, Arc<Object>>,
     /// The reports in its host.
-    reports: BTreeMap<SiteName, Report>,
+    reports: SortedMap<SiteName, Report>,
     saved: BTreeMap<ObjectKey, Observation>,
     config: SharedConfig,
     engine: Engine,
@@ -64,8 +66,8 @@ impl Server {
                 unread: Some([].into()),
                 precedence: Precedence::default(),
             },
-            host: BTreeMap::new(),
-            reports: BTreeMap::new(),
+            host: SortedMap::new(),
+            reports: SortedMap::new(),
             saved: BTreeMap::new(),
             config: SharedConfig::default(),
             engine: engine(),
@@ -574,7 +576,7 @@ fn all_servers_agree_and_become_idle_after_any_history() {
     for round in 1..=120 {
         let is_drain = round > 60;
         let mut servers = if is_drain { drains::sharing_a_drain() } else { linked() };
-        let mut backups = ALL.map(|_| BTreeMap::new());
+        let mut backups = ALL.map(|_| SortedMap::new());
         // Without deletions and restores, some copy always applies.
         let actions = if round % 2 == 0 { 10 } else { 13 };
         servers[0].apply(1);

@@ -4,13 +4,11 @@
 //! the hash of its spec. A copy that loses gets a *tombstone* in every server's report, until someone edits it. Older
 //! releases write tombstones for all kinds; those of other kinds are ignored.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ObjectKey, ResourceKind,
+    collections::{SortedMap, StableSort as _},
     site::{
         SiteName,
         config::{Departure, ObjectStatement, SiteCopy, Stamp, Winner},
@@ -20,7 +18,7 @@ use mcdns_model::{
 use super::precedence::{Copies, Statements, reported_copies};
 
 /// The newest superseded version at each site.
-pub(super) type Tombstones = BTreeMap<SiteName, Stamp>;
+pub(super) type Tombstones = SortedMap<SiteName, Stamp>;
 
 fn stamp_order(stamp: &Stamp) -> (i64, &Arc<str>) {
     (stamp.version, &stamp.hash)
@@ -36,7 +34,7 @@ pub(super) fn read_stamp(key: &ObjectKey, stamp: &Stamp) -> Stamp {
 /// would keep rewriting their reports.
 pub(super) fn merge<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
     let mut all: Vec<_> = statements.flat_map(|statement| &statement.defeats).collect();
-    all.sort_by_key(|&(_, stamp)| (stamp_order(stamp), &stamp.lost_to));
+    all.stable_sort_by_key(|&(_, stamp)| (stamp_order(stamp), &stamp.lost_to));
     all.into_iter().map(|(site, stamp)| (site.clone(), stamp.clone())).collect()
 }
 

@@ -6,22 +6,20 @@
 //! Each server reports the earliest time that it knows. That time can only decrease, so the reports converge. Replicas
 //! prefer reported times to their own observations, so they agree with each other and with a new Pod.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ObjectKey, RecordId, Timestamp,
+    collections::{SortedMap, SortedSet},
     report::Entry,
     site::{SiteName, facts::Key},
 };
 
 #[derive(Debug, Default)]
 pub(super) struct ClaimAges {
-    by_agent: BTreeMap<SiteName, BTreeMap<RecordId, Claim>>,
+    by_agent: SortedMap<SiteName, SortedMap<RecordId, Claim>>,
     /// The claims that may have changed since the last [`ClaimAges::take_changes`].
-    changed: BTreeSet<(SiteName, RecordId)>,
+    changed: SortedSet<(SiteName, RecordId)>,
 }
 
 #[derive(Debug)]
@@ -53,7 +51,7 @@ impl ClaimAges {
     ) {
         let before = if self.by_agent.contains_key(site) { before } else { None };
         let [before, after] =
-            [before, after].map(|entry| entry.into_iter().flat_map(|entry| records(entry)).collect::<BTreeSet<_>>());
+            [before, after].map(|entry| entry.into_iter().flat_map(|entry| records(entry)).collect::<SortedSet<_>>());
         for record in before.difference(&after) {
             self.claim_mut(site, record, None).entries.retain(|other| other != key);
         }
@@ -64,13 +62,13 @@ impl ClaimAges {
 
     /// Marks all claims of a site as changed.
     pub(super) fn mark_all_changed(&mut self, site: &SiteName) {
-        let records = self.by_agent.get(site).into_iter().flat_map(BTreeMap::keys);
+        let records = self.by_agent.get(site).into_iter().flat_map(SortedMap::keys);
         self.changed.extend(records.map(|record| (site.clone(), record.clone())));
     }
 
     /// Drops the claims that have ended, and collects what may have changed: in `entries` the keys of the agents'
     /// objects, and in `statements` the keys of the times in this site's report.
-    pub(super) fn take_changes(&mut self, entries: &mut BTreeSet<ObjectKey>, statements: &mut BTreeSet<Key>) {
+    pub(super) fn take_changes(&mut self, entries: &mut BTreeSet<ObjectKey>, statements: &mut SortedSet<Key>) {
         for (agent, record) in std::mem::take(&mut self.changed) {
             let Some(claims) = self.by_agent.get_mut(&agent) else { continue };
             match claims.get(&record).filter(|claim| !claim.entries.is_empty() || !claim.reported.is_empty()) {

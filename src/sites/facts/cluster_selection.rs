@@ -10,6 +10,7 @@ use mcdns_engine::{OwnReading, Remote, RemoteCluster};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Object, ObjectKey, Resource, Timestamp,
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, StableSort as _},
     report::ListState,
     site::{Contact, SiteName},
 };
@@ -75,9 +76,9 @@ pub(super) fn is_reporting(peer: &Peer) -> bool {
 pub(super) fn select_clusters(
     roster: &Roster,
     own: &BTreeMap<ClusterName, OwnReading>,
-    sites: &BTreeMap<SiteName, SiteEntries>,
+    sites: &SortedMap<SiteName, SiteEntries>,
 ) -> (Remote, Vec<Diagnostic>) {
-    let mut by_name: BTreeMap<&ClusterName, Vec<Reading<'_>>> = BTreeMap::new();
+    let mut by_name: SortedMap<&ClusterName, Vec<Reading<'_>>> = SortedMap::new();
     let others =
         sites.iter().filter_map(|(site, entries)| Some(peer_readings(site, roster.peers().get(site)?, entries)));
     let own_readings =
@@ -90,10 +91,10 @@ pub(super) fn select_clusters(
     let mut groups: Vec<Vec<Reading<'_>>> = by_name.into_values().collect();
     for group in &mut groups {
         findings.extend(resolve_name_collision(group));
-        group.sort_by_key(|reading| (reading.rank(), reading.site));
+        group.stable_sort_by_key(|reading| (reading.rank(), reading.site));
     }
-    groups.sort_by_key(|group| (group[0].rank(), group[0].site));
-    let mut identified: BTreeMap<&Arc<str>, &Reading<'_>> = BTreeMap::new();
+    groups.stable_sort_by_key(|group| (group[0].rank(), group[0].site));
+    let mut identified: SortedMap<&Arc<str>, &Reading<'_>> = SortedMap::new();
     remote.displaced.extend(own.keys().cloned());
     for group in &groups {
         let best = &group[0];

@@ -12,15 +12,12 @@
 //!
 //! All servers repeat the final deletions in their reports, because a rebuilt site would forget them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     ObjectKey,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::{
         Contact, SiteName, Statement, StatementKey, config,
         facts::{self, CopyId, Key},
@@ -35,18 +32,18 @@ use crate::{EngineChanges, PeerDeletions, Roster};
 const MAX_LISTED: usize = 10_000;
 
 /// The checksum and the copies of each hold.
-type Holds = Vec<(String, BTreeSet<CopyId>)>;
+type Holds = Vec<(String, SortedSet<CopyId>)>;
 
 #[derive(Debug, Default)]
 pub(crate) struct ConfigDeletions {
     /// The copies of each object in effect, ordered by their last change. Deleted copies stay until the object is
     /// removed.
-    copies: BTreeMap<ObjectKey, Vec<KnownCopy>>,
+    copies: SortedMap<ObjectKey, Vec<KnownCopy>>,
     /// The objects of which a copy was deleted since the last [`ConfigDeletions::resolve`].
     with_deleted_copy: BTreeSet<ObjectKey>,
     /// The copies that this site's report lists as held, as a map from the hash of the object's key to the hash of the
     /// copy's UID. A new Pod has no other source for these UIDs.
-    recovered: BTreeMap<u32, u32>,
+    recovered: SortedMap<u32, u32>,
     /// Increases with each change of the final deletions.
     revision: u64,
     /// The newest final deletions, oldest first.
@@ -59,14 +56,14 @@ pub(crate) struct ConfigDeletions {
     /// again.
     holds_revision: Option<u64>,
     /// The deletions of this site's copies about which its guard has not decided yet.
-    settling: BTreeSet<CopyId>,
+    settling: SortedSet<CopyId>,
     /// The undecided deletions of each other server that has any.
-    peers_settling: BTreeMap<SiteName, BTreeSet<CopyId>>,
+    peers_settling: SortedMap<SiteName, SortedSet<CopyId>>,
     /// The final deletions and the holds of each other server.
-    peers: BTreeMap<SiteName, (BTreeSet<CopyId>, Holds)>,
+    peers: SortedMap<SiteName, (SortedSet<CopyId>, Holds)>,
     /// The checksums of other servers' holds that a release at this server also ends.
     releases: BTreeSet<String>,
-    pub(super) changed: BTreeSet<Key>,
+    pub(super) changed: SortedSet<Key>,
     pub(super) is_due: bool,
 }
 
@@ -144,7 +141,7 @@ impl ConfigDeletions {
             take(&mut self.unconfirmed).into_iter().partition(|id| self.is_final_at_peer(*id));
         self.unconfirmed = unconfirmed;
         self.add_final(confirmed);
-        let mut keys: BTreeSet<ObjectKey> = engine.guard().pending_deletions().cloned().collect();
+        let mut keys: BTreeSet<ObjectKey> = engine.guard().pending_deletions().cloned().collect_btree();
         for key in take(&mut self.with_deleted_copy) {
             if engine.guard().existing_object(&key).is_some() {
                 keys.insert(key);
@@ -153,11 +150,11 @@ impl ConfigDeletions {
             }
         }
         let confirmed =
-            keys.extract_if(.., |key| self.copy_id(key).is_some_and(|id| self.is_final_at_peer(id))).collect();
+            keys.extract_if(.., |key| self.copy_id(key).is_some_and(|id| self.is_final_at_peer(id))).collect_btree();
         let running = roster.servers().filter(|(_, peer)| peer.contact == Contact::Heard);
-        let settling: BTreeSet<_> = running.filter_map(|(site, _)| self.peers_settling.get(site)).flatten().collect();
+        let settling: SortedSet<_> = running.filter_map(|(site, _)| self.peers_settling.get(site)).flatten().collect();
         let waiting = keys.iter().filter(|key| self.copy_ids(key).any(|id| settling.contains(&id)));
-        let undecided = waiting.cloned().collect();
+        let undecided = waiting.cloned().collect_btree();
         let holds: Vec<_> = self.peer_holds().filter(|(checksum, _)| !changes.is_released(engine, checksum)).collect();
         keys.retain(|key| self.copy_ids(key).any(|id| holds.iter().any(|(_, held)| held.contains(&id))));
         changes.deletions = Some(PeerDeletions { confirmed, held: keys, undecided });
@@ -167,7 +164,7 @@ impl ConfigDeletions {
     pub(super) fn review(&mut self, engine: &Engine, update: &Update) {
         let namespace = &engine.facts().options().system_namespace;
         let mut removed = Vec::new();
-        let mut existing = BTreeSet::new();
+        let mut existing = SortedSet::new();
         for observation in update.accepted.iter().filter(|observation| observation.key.is_shared(namespace)) {
             if engine.guard().existing_object(&observation.key).is_some() {
                 existing.insert(hash(&observation.key));
@@ -176,7 +173,7 @@ impl ConfigDeletions {
             {
                 self.recovered.remove(&id.0);
                 let copies = self.copies.remove(&observation.key).unwrap_or_default();
-                let ids: BTreeSet<_> = copies.iter().map(|copy| (id.0, copy.uid_hash)).chain([id]).collect();
+                let ids: SortedSet<_> = copies.iter().map(|copy| (id.0, copy.uid_hash)).chain([id]).collect();
                 let is_final = copies.iter().any(|copy| copy.is_own)
                     || self.holds.iter().any(|(_, held)| !held.is_disjoint(&ids))
                     || self.is_final_at_peer(id);
@@ -238,7 +235,7 @@ impl ConfigDeletions {
     fn review_holds(&mut self, engine: &Engine) {
         let holds = engine.guard().objects_by_hold().into_iter().filter_map(|(checksum, keys)| {
             let keys = keys.into_iter().filter(|key| key.is_shared(&engine.facts().options().system_namespace));
-            let held: BTreeSet<_> = keys.filter_map(|key| self.copy_id(key)).take(MAX_LISTED).collect();
+            let held: SortedSet<_> = keys.filter_map(|key| self.copy_id(key)).take(MAX_LISTED).collect();
             (!held.is_empty()).then(|| (checksum.to_owned(), held))
         });
         let holds: Holds = holds.collect();
@@ -275,7 +272,7 @@ impl ConfigDeletions {
         self.peers.values().any(|(removed, _)| removed.contains(&id))
     }
 
-    fn peer_holds(&self) -> impl Iterator<Item = &(String, BTreeSet<CopyId>)> {
+    fn peer_holds(&self) -> impl Iterator<Item = &(String, SortedSet<CopyId>)> {
         self.peers.values().flat_map(|(_, holds)| holds)
     }
 
@@ -288,7 +285,7 @@ impl ConfigDeletions {
     }
 
     /// Drops the deletions of objects that exist again. Otherwise a later loss of these objects would not be held.
-    fn forget_deletions(&mut self, existing: &BTreeSet<u32>) {
+    fn forget_deletions(&mut self, existing: &SortedSet<u32>) {
         self.recovered.retain(|key, _| !existing.contains(key));
         self.unconfirmed.retain(|(key, _)| !existing.contains(key));
         if self.final_deletions.iter().any(|(key, _)| existing.contains(key)) {

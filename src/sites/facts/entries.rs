@@ -10,14 +10,12 @@
 //! A server that has missed versions may hold other entries than its peers. The checksum that identifies a hold
 //! therefore depends on the version that lost the entries, so that one `mcdns release` works at all servers.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_engine::RemoteHold;
 use mcdns_model::{
     ClusterName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     hold::{RETURN_SECONDS, Threshold, report_checksums, return_deadline},
     report::{Entry, ListId, ListState, Shard, SiteReport},
     site::{Link, SiteName, SiteRole, facts::Statement},
@@ -40,18 +38,18 @@ pub(super) struct SiteEntries {
     /// The entries of the report, the held entries, and the last known entries of unread lists.
     in_effect: Shard,
     /// The lists that may have published names, and that were unread in every version received so far.
-    unknown: BTreeSet<ListId>,
+    unknown: SortedSet<ListId>,
     hold: Hold,
     /// Entries that this site's report lists as held by the leader, and that have not been compared with the other
     /// site's report yet.
-    held_by_leader: BTreeMap<ObjectKey, Statement>,
+    held_by_leader: SortedMap<ObjectKey, Statement>,
     /// For each entry in effect that the site no longer writes, the last version that had it.
-    last_seen_in: BTreeMap<ObjectKey, u64>,
+    last_seen_in: SortedMap<ObjectKey, u64>,
     /// Held entries that this site's leader no longer holds, with the time at which this replica removes each.
-    pending_removals: BTreeMap<ObjectKey, Timestamp>,
+    pending_removals: SortedMap<ObjectKey, Timestamp>,
     /// A summary of the last version before the site was rebuilt or restored, split into numbered parts. That site has
     /// forgotten the version, but it shows which entries had been deleted before.
-    pub(super) forgotten: BTreeMap<u32, Statement>,
+    pub(super) forgotten: SortedMap<u32, Statement>,
     /// Some server's summary of such a version has changed since the hold was last checked.
     pub(super) has_new_evidence: bool,
 }
@@ -69,7 +67,7 @@ struct Hold {
 #[derive(Default)]
 pub(super) struct EntryChanges {
     /// The changed entries, each with its previous value.
-    pub(super) entries: BTreeMap<ObjectKey, Option<Arc<Entry>>>,
+    pub(super) entries: SortedMap<ObjectKey, Option<Arc<Entry>>>,
     /// The entries whose [`Statement::Held`] may have changed.
     pub(super) held: Vec<ObjectKey>,
     /// Whether the summary of a forgotten version has changed.
@@ -172,7 +170,7 @@ impl SiteEntries {
     ) -> EntryChanges {
         let mut changes = EntryChanges::default();
         let before = self.hold.clone();
-        for (key, _) in self.pending_removals.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>() {
+        for (key, _) in self.pending_removals.remove_if(|_, at| *at <= now) {
             self.drop_held(key, &mut changes);
         }
         let peer = if roster.is_server() { roster.peers().get(site) } else { None };
@@ -260,8 +258,9 @@ impl SiteEntries {
         // A site that has only just joined has no published names.
         let may_have_names = previous.is_none() && !(self.is_new && has_joined);
         let unread = report.lists().filter(|(_, state)| *state == ListState::Unread).map(|(list, _)| list);
-        let unread: BTreeSet<ListId> = unread.collect();
-        self.unknown = if may_have_names { unread.clone() } else { &unread & &self.unknown };
+        let unread: SortedSet<ListId> = unread.collect();
+        self.unknown =
+            if may_have_names { unread.clone() } else { unread.intersection(&self.unknown).cloned().collect() };
 
         let previous = previous.unwrap_or_default();
         if !previous.losses.history.is_empty() && !report.losses.descends_from(previous.sequence) {
@@ -269,7 +268,7 @@ impl SiteEntries {
             changes.forgotten = true;
         }
         let mut keys: BTreeSet<ObjectKey> =
-            changed_keys(report, &previous).chain(changed_keys(&previous, report)).cloned().collect();
+            changed_keys(report, &previous).chain(changed_keys(&previous, report)).cloned().collect_btree();
         let was_unread = previous.lists().any(|(list, state)| state == ListState::Unread && !unread.contains(&list));
         if was_unread || *link != self.link {
             keys.extend(self.in_effect.keys().chain(report.shards.iter().flat_map(|shard| shard.keys())).cloned());

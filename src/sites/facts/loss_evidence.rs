@@ -7,13 +7,11 @@
 //! observes this reports the keys in the last forgotten version. An entry that was already missing from that version
 //! was deleted.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
     ObjectKey,
+    collections::{SortedMap, SortedSet},
     report::SiteReport,
     site::{
         self, SiteName, StatementKey,
@@ -80,12 +78,12 @@ impl<'a> LossEvidence<'a> {
 }
 
 /// Summarises a version that its site has forgotten: its history, and the hashes of its keys.
-pub(super) fn summarize_forgotten(report: &SiteReport) -> BTreeMap<u32, Statement> {
+pub(super) fn summarize_forgotten(report: &SiteReport) -> SortedMap<u32, Statement> {
     let lost = report.statements.iter().flat_map(|shard| shard.keys()).filter_map(|key| match key {
         StatementKey::Fact(Key::Lost(key)) => Some(key),
         _ => None,
     });
-    let all: BTreeSet<u32> = report.shards.iter().flat_map(|shard| shard.keys()).chain(lost).map(hash).collect();
+    let all: SortedSet<u32> = report.shards.iter().flat_map(|shard| shard.keys()).chain(lost).map(hash).collect();
     let part = |part| {
         let keys = Arc::new(all.iter().copied().filter(|hash| hash % PARTS == part).collect());
         (part, Statement::Forgotten { losses: report.losses.clone(), keys })

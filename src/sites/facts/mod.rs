@@ -37,6 +37,7 @@ use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason},
+    collections::{SortedMap, SortedSet},
     hold::{for_namespace, only_namespace},
     report::{Entry, ListId, ListState, UnknownList},
     site::{
@@ -53,7 +54,7 @@ use crate::{EngineChanges, RemoteChanges, Roster, digests::stable_hash};
 /// The clusters and entries that this server has from the reports of other sites.
 #[derive(Debug, Default)]
 pub struct Facts {
-    sites: BTreeMap<SiteName, SiteEntries>,
+    sites: SortedMap<SiteName, SiteEntries>,
     claims: ClaimAges,
     pub(crate) config_deletions: ConfigDeletions,
     /// The checksums of the holds that were released or have ended at any server.
@@ -62,14 +63,14 @@ pub struct Facts {
     /// authors, for the next [`Facts::resolve`].
     incoming: Vec<(SiteName, Key, Option<Statement>)>,
     /// The selected site for each cluster whose data comes from another site.
-    selected_sites: BTreeMap<ClusterName, SiteName>,
+    selected_sites: SortedMap<ClusterName, SiteName>,
     host_lists: HostLists,
     /// This site's clusters at the last [`Facts::resolve`], to detect a change.
     own_readings: BTreeMap<ClusterName, OwnReading>,
     /// This site's name server addresses at the last [`Facts::resolve`].
     own_addresses: Vec<IpAddr>,
     findings: Vec<Diagnostic>,
-    changed: BTreeSet<Key>,
+    changed: SortedSet<Key>,
     /// Whether the site is linked as a server.
     is_server: bool,
     is_dirty: bool,
@@ -79,12 +80,12 @@ pub struct Facts {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct HostLists {
     /// Each kind, with each site whose list of it is current.
-    sites: BTreeSet<(ResourceKind, SiteName)>,
+    sites: SortedSet<(ResourceKind, SiteName)>,
     /// The clusters of the servers among those sites. The addresses that another site's stale list gives for these
     /// clusters are ignored.
-    clusters: BTreeSet<(ResourceKind, ClusterName)>,
+    clusters: SortedSet<(ResourceKind, ClusterName)>,
     /// The stale Nacos groups of each site that are ignored because a server has current data for them.
-    displaced: BTreeMap<SiteName, Vec<Registry>>,
+    displaced: SortedMap<SiteName, Vec<Registry>>,
 }
 
 impl Facts {
@@ -114,7 +115,7 @@ impl Facts {
         self.own_readings = engine.facts().own_readings();
         self.own_addresses.clone_from(&engine.facts().options().advertise);
         let (mut remote, findings) = cluster_selection::select_clusters(roster, &self.own_readings, &self.sites);
-        let selected_sites: BTreeMap<_, _> =
+        let selected_sites: SortedMap<_, _> =
             remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.site.clone())).collect();
         for (cluster, site) in self.selected_sites.iter().chain(&selected_sites) {
             let has_changed_site = self.selected_sites.get(cluster) != selected_sites.get(cluster);
@@ -172,7 +173,7 @@ impl Facts {
     }
 
     /// Returns the keys of this site's statements that may have changed since the last call.
-    pub fn take_changed(&mut self) -> BTreeSet<Key> {
+    pub fn take_changed(&mut self) -> SortedSet<Key> {
         self.changed.append(&mut self.config_deletions.changed);
         std::mem::take(&mut self.changed)
     }

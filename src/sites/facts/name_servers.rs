@@ -3,10 +3,11 @@
 //! Every server site is a name server of all zones. The first site keeps `ns1`, so that linking changes no existing
 //! record. Each other site gets `ns-SITE`.
 
-use std::collections::BTreeMap;
-
 use mcdns_engine::{Engine, SiteServers};
-use mcdns_model::site::{SiteName, facts::NameServers};
+use mcdns_model::{
+    collections::SortedMap,
+    site::{SiteName, facts::NameServers},
+};
 
 use crate::Roster;
 
@@ -26,7 +27,7 @@ pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
         roster.own_header().map_or_else(|| own_name_servers(roster, engine), |header| header.name_servers.clone());
     let keeps_setting = !own.has_joined && !engine.facts().options().advertise.is_empty();
     let peers = roster.servers().filter_map(|(site, peer)| Some((site, &peer.header()?.name_servers)));
-    let mut all: BTreeMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();
+    let mut all: SortedMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();
     all.retain(|_, servers| !servers.addresses.is_empty());
     // The delegation may name `ns1` even after the first site is unlinked, so another site then takes that name too.
     let first = all.iter().min_by_key(|(site, servers)| (servers.has_joined, roster.coordinator() != Some(**site)));

@@ -4,20 +4,19 @@
 //! may mean a different server at each site. A *registry* here is one Nacos group that a site reads. Two registries are
 //! the same only if their settings have the same `id`.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     site::{SiteName, facts::Registry},
 };
 
 use crate::Roster;
 
 /// Returns each site's stale registries for which some server has current data.
-pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool) -> BTreeMap<SiteName, Vec<Registry>> {
+pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool) -> SortedMap<SiteName, Vec<Registry>> {
     let current: Vec<_> =
         server_registries(roster).filter(|(site, _)| is_current(site)).map(|(_, registry)| registry).collect();
-    let mut displaced: BTreeMap<SiteName, Vec<Registry>> = BTreeMap::new();
+    let mut displaced: SortedMap<SiteName, Vec<Registry>> = SortedMap::new();
     for (site, registry) in all_registries(roster) {
         if !is_current(site) && registry.id.is_some() && current.contains(&registry) {
             displaced.entry(site.clone()).or_default().push(registry.clone());
@@ -28,9 +27,9 @@ pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool)
 
 /// Returns a warning for each registry without an `id` if another site reads a group of the same name.
 pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
-    let mut groups: BTreeMap<_, BTreeMap<&SiteName, bool>> = BTreeMap::new();
+    let mut groups: SortedMap<_, SortedMap<&SiteName, bool>> = SortedMap::new();
     groups.extend(
-        server_registries(roster).map(|(_, registry)| ((&registry.namespace, &registry.prefix), BTreeMap::new())),
+        server_registries(roster).map(|(_, registry)| ((&registry.namespace, &registry.prefix), SortedMap::new())),
     );
     for (site, registry) in all_registries(roster) {
         if let Some(sites) = groups.get_mut(&(&registry.namespace, &registry.prefix)) {

@@ -24,6 +24,7 @@ use std::{
 use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     report::SiteReport,
     site::{
         SiteName, SiteRole,
@@ -35,9 +36,9 @@ use super::{Operations, Task, replace};
 use crate::{Roster, facts::Facts};
 
 /// The last edit of the cordon annotation of each cluster at one site.
-pub type CordonEdits = BTreeMap<ClusterName, AnnotationState>;
+pub type CordonEdits = SortedMap<ClusterName, AnnotationState>;
 /// The observed state of inventory entries, by their key in the API server. `None` means deleted.
-pub type Sightings = BTreeMap<ObjectKey, Option<(Sighting, Evidence)>>;
+pub type Sightings = SortedMap<ObjectKey, Option<(Sighting, Evidence)>>;
 
 /// How a source learned the state of an annotation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +54,7 @@ pub enum Evidence {
 /// The cordon annotations of all sites.
 #[derive(Debug, Default)]
 pub(super) struct CordonAnnotations {
-    sightings: BTreeMap<ObjectKey, (Sighting, Evidence)>,
+    sightings: SortedMap<ObjectKey, (Sighting, Evidence)>,
     /// The entries that were read since the last comparison.
     newly_read: BTreeSet<ObjectKey>,
     /// The edits in the report that a restore brought back. Each stays until its inventory entry is read again.
@@ -61,9 +62,9 @@ pub(super) struct CordonAnnotations {
     /// The edits for the header of this site's report.
     own: CordonEdits,
     /// The newest edit in any report.
-    pub(super) newest: BTreeMap<(SiteName, ClusterName), AnnotationState>,
+    pub(super) newest: SortedMap<(SiteName, ClusterName), AnnotationState>,
     /// The edits that a restore has reverted.
-    reverted: BTreeMap<(SiteName, ClusterName), AnnotationState>,
+    reverted: SortedMap<(SiteName, ClusterName), AnnotationState>,
     /// Whether each cluster with a reverted edit should be cordoned.
     pub(super) overrides: BTreeMap<ClusterName, bool>,
     is_dirty: bool,
@@ -103,7 +104,7 @@ impl CordonAnnotations {
         // Versions exceed the report's sequence number, so they keep rising after a restore even with a wrong clock.
         let sequence = report.and_then(|report| i64::try_from(report.sequence).ok()).unwrap_or_default();
         let listed = report.into_iter().flat_map(|report| report.clusters().map(|(name, _)| name));
-        let names: BTreeSet<_> = entries.keys().chain(listed).collect();
+        let names: SortedSet<_> = entries.keys().chain(listed).collect();
         let mut edits = CordonEdits::new();
         for name in names.into_iter().filter(|name| link.role == SiteRole::Server || link.clusters.contains(*name)) {
             let reported = report.and_then(|report| edit_in(report, name));
@@ -171,7 +172,7 @@ impl Operations {
         });
         let entries = known
             .chain(observed.filter_map(|observation| Some((observation.key.name.clone(), observation.object.clone()?))))
-            .collect();
+            .collect_btree();
         let edits = self.annotations.own_edits(roster, &entries, namespace, self.leads, now);
         let changed = replace(&mut self.annotations.own, edits);
         if self.leads {
@@ -251,7 +252,7 @@ impl Operations {
     pub(super) fn accept_restored(&mut self, cluster: &ClusterName, cordoned: bool) -> bool {
         let CordonAnnotations { newest, reverted, is_dirty, .. } = &mut self.annotations;
         let before = reverted.len();
-        for (key, edit) in reverted.extract_if(.., |(_, name), edit| name == cluster && edit.cordoned != cordoned) {
+        for (key, edit) in reverted.remove_if(|(_, name), edit| name == cluster && edit.cordoned != cordoned) {
             self.changed.insert(Key::Annotation(key.0.clone(), key.1.clone()));
             newest.insert(key, AnnotationState { amendments: edit.amendments.saturating_add(1), cordoned, ..edit });
             *is_dirty = true;
@@ -261,7 +262,7 @@ impl Operations {
     }
 
     /// Returns the writes that correct restored annotations on this host's KubeFedClusters.
-    pub(super) fn annotation_tasks(&self, engine: &Engine) -> BTreeMap<ClusterName, Task> {
+    pub(super) fn annotation_tasks(&self, engine: &Engine) -> SortedMap<ClusterName, Task> {
         let own = self.annotations.reverted.iter().filter(|((site, name), edit)| {
             *site == self.context.own && engine.facts().own_cordon_annotation(name) == Some(!edit.cordoned)
         });

@@ -5,11 +5,12 @@
 //! it until the site is unlinked. If a site finds a local Drain that a tombstone covers, it issues an *order*, which
 //! makes all servers ignore that Drain until the leader has deleted it.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     ObjectKey, Observation, ResourceKind, Timestamp,
+    collections::SortedMap,
     site::{
         SiteName,
         operations::{Deletion, Key, Order, Statement, Subject},
@@ -25,12 +26,12 @@ const TOMBSTONE_DELAY_SECONDS: i64 = 10;
 /// This host's Drains, and the tombstones of all servers.
 #[derive(Debug, Default)]
 pub(super) struct DrainDeletions {
-    local: BTreeMap<Arc<str>, LocalDrain>,
+    local: SortedMap<Arc<str>, LocalDrain>,
     /// The last copy of each Drain in this host, until it has a tombstone.
-    last: BTreeMap<Arc<str>, LastCopy>,
+    last: SortedMap<Arc<str>, LastCopy>,
     /// This site's report has been searched for Drains that were deleted before this process started.
     has_checked_report: bool,
-    pub(super) tombstones: BTreeMap<(SiteName, Arc<str>), Deletion>,
+    pub(super) tombstones: SortedMap<(SiteName, Arc<str>), Deletion>,
 }
 
 #[derive(Debug)]

@@ -22,14 +22,12 @@ mod drain_deletions;
 mod orders;
 mod schedules;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_engine::{DrainCheckpoint, Engine};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
+    collections::{SortedMap, SortedSet},
     site::{
         Contact, SiteName,
         operations::{Delivery, Key, Order, Orders, Progress, Publication, Statement, Subject},
@@ -73,23 +71,23 @@ pub enum Task {
 #[derive(Debug, Default)]
 pub struct Operations {
     /// The statements in each server's report, including this site's report.
-    received: BTreeMap<SiteName, BTreeMap<Key, Statement>>,
+    received: SortedMap<SiteName, SortedMap<Key, Statement>>,
     /// The orders in the annotations of this site's Site object.
     annotated_orders: Orders,
     publications: Option<Vec<Publication>>,
-    deliveries: BTreeMap<Arc<str>, (DrainCheckpoint, Vec<Delivery>)>,
+    deliveries: SortedMap<Arc<str>, (DrainCheckpoint, Vec<Delivery>)>,
     context: SiteContext,
     /// The newest order on each subject from any server.
-    orders: BTreeMap<Subject, Order>,
+    orders: SortedMap<Subject, Order>,
     /// The cordon and uncordon orders that the cordon annotations already match as far as this site knows, and that
     /// wait for the other servers to confirm that.
-    fulfilled: BTreeMap<Subject, Order>,
+    fulfilled: SortedMap<Subject, Order>,
     annotations: CordonAnnotations,
     deletions: DrainDeletions,
     /// The schedule of each drain and this site's progress with it, for the report.
-    progress: BTreeMap<Arc<str>, Arc<Progress>>,
+    progress: SortedMap<Arc<str>, Arc<Progress>>,
     tasks: Vec<Task>,
-    changed: BTreeSet<Key>,
+    changed: SortedSet<Key>,
     is_dirty: bool,
     /// The initial sync of the host is complete.
     is_synced: bool,
@@ -105,16 +103,16 @@ pub struct Operations {
 struct SiteContext {
     own: SiteName,
     /// All servers, including this one.
-    servers: BTreeMap<SiteName, Contact>,
+    servers: SortedMap<SiteName, Contact>,
     /// The servers whose newest report was refused.
     refused: BTreeSet<SiteName>,
     /// The site that advances drains: the coordinator or, while that does not report, the first reporting server by
     /// name.
     scheduling_site: Option<SiteName>,
     /// The UID of each Drain at each site.
-    copies: BTreeMap<Arc<str>, BTreeMap<SiteName, Arc<str>>>,
+    copies: SortedMap<Arc<str>, SortedMap<SiteName, Arc<str>>>,
     /// The version of each copy of a Drain, by UID. Versions are comparable across sites, and survive a restore.
-    revisions: BTreeMap<Arc<str>, i64>,
+    revisions: SortedMap<Arc<str>, i64>,
     /// The Drains whose copy at this site is superseded.
     superseded: BTreeSet<Arc<str>>,
 }
@@ -247,7 +245,7 @@ impl Operations {
     }
 
     /// Returns the keys of this site's statements that have changed since the last call.
-    pub fn take_changed(&mut self) -> BTreeSet<Key> {
+    pub fn take_changed(&mut self) -> SortedSet<Key> {
         std::mem::take(&mut self.changed)
     }
 
@@ -286,7 +284,7 @@ impl Operations {
 }
 
 /// Replaces a map, and returns the keys whose values differ.
-fn replace<K: Ord + Clone, V: PartialEq>(old: &mut BTreeMap<K, V>, new: BTreeMap<K, V>) -> BTreeSet<K> {
+fn replace<K: Ord + Clone, V: PartialEq>(old: &mut SortedMap<K, V>, new: SortedMap<K, V>) -> SortedSet<K> {
     let changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).cloned().collect();
     *old = new;
     changed

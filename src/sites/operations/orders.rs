@@ -9,15 +9,12 @@
 //! UID, but keeps its version in an annotation. The order thus applies to a restored Drain, but not to a new one with
 //! the same name.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::{
         Contact, SiteName,
         operations::{Key, Order, Statement, Subject},
@@ -72,7 +69,7 @@ impl Operations {
     }
 
     /// Returns the UID of each site's copy of a Drain, except those that an order has removed.
-    pub(super) fn live_copies(&self, drain: &str) -> BTreeMap<SiteName, Arc<str>> {
+    pub(super) fn live_copies(&self, drain: &str) -> SortedMap<SiteName, Arc<str>> {
         let mut copies = self.context.copies.get(drain).cloned().unwrap_or_default();
         copies.retain(|_, uid| !self.has_removal(uid));
         copies
@@ -80,15 +77,15 @@ impl Operations {
 
     /// Keeps the newest order on each subject, and drops the oldest removal orders whose Drains are gone.
     pub(super) fn merge_orders(&mut self) {
-        let reported = self.received.values().flat_map(BTreeMap::values).filter_map(|statement| match statement {
+        let reported = self.received.values().flat_map(SortedMap::values).filter_map(|statement| match statement {
             Statement::Order(order, _) => Some(order),
             _ => None,
         });
-        let all: BTreeSet<&Order> =
+        let all: SortedSet<&Order> =
             reported.chain(self.annotated_orders.values()).chain(self.orders.values()).collect();
-        let uids = self.context.copies.values().flat_map(BTreeMap::values);
-        let uids: BTreeSet<_> = uids.collect();
-        let mut merged: BTreeMap<_, _> = all.into_iter().map(|order| (order.subject.clone(), order.clone())).collect();
+        let uids = self.context.copies.values().flat_map(SortedMap::values);
+        let uids: SortedSet<_> = uids.collect();
+        let mut merged: SortedMap<_, _> = all.into_iter().map(|order| (order.subject.clone(), order.clone())).collect();
         // A restored copy has a new UID. Add an order for that UID, so that it stays removed if its version changes.
         for (name, copies) in &self.context.copies {
             for uid in copies.values() {
@@ -107,7 +104,7 @@ impl Operations {
                 !self.context.copies.get(name).is_some_and(|all| all.values().any(is_removed))
             }
         });
-        let unused: BTreeSet<_> = unused.map(|order| (Reverse(order.version), order.subject.clone())).collect();
+        let unused: SortedSet<_> = unused.map(|order| (Reverse(order.version), order.subject.clone())).collect();
         for (_, subject) in unused.iter().skip(KEPT_REMOVAL_ORDERS) {
             merged.remove(subject);
         }
@@ -119,14 +116,14 @@ impl Operations {
     pub(super) fn ordered_cordons(&self) -> BTreeMap<ClusterName, bool> {
         let ordered =
             self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())));
-        self.annotations.overrides.clone().into_iter().chain(ordered).collect()
+        self.annotations.overrides.clone().into_iter().chain(ordered).collect_btree()
     }
 
     /// At the leader, compares the pending orders with the annotations. Marks an order as applied once the annotations
     /// match it at all servers, and plans the writes to this host.
     pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool) {
-        let mut fulfilled = BTreeMap::new();
-        let mut tasks = if leads { self.annotation_tasks(engine) } else { BTreeMap::new() };
+        let mut fulfilled = SortedMap::new();
+        let mut tasks = if leads { self.annotation_tasks(engine) } else { SortedMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
         let pending: Vec<_> = if leads { pending.collect() } else { Vec::new() };
         for (cluster, order) in pending {

@@ -17,6 +17,7 @@ use std::{
 use mcdns_engine::{AppliedDrain, Engine, SharedDrain};
 use mcdns_model::{
     Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::{
         Contact,
         operations::{Delivery, Key, Progress, Schedule, Statement},
@@ -32,11 +33,11 @@ const MAX_REVISIONS: usize = 20;
 impl Operations {
     /// Returns the state of each drain for the engine.
     pub(super) fn shared_drains(&self) -> BTreeMap<Arc<str>, SharedDrain> {
-        let reported = self.received.values().flat_map(BTreeMap::keys).filter_map(|key| match key {
+        let reported = self.received.values().flat_map(SortedMap::keys).filter_map(|key| match key {
             Key::Drain(name) => Some(name),
             _ => None,
         });
-        let names: BTreeSet<_> = reported.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
+        let names: SortedSet<_> = reported.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
         let silent = self.context.servers.iter().filter(|(_, contact)| matches!(contact, Contact::Silent(_)));
         let shared = |name: &Arc<str>| {
             let schedule = self.schedule(name);
@@ -49,12 +50,12 @@ impl Operations {
                 silent: silent.clone().map(|(site, _)| site.clone()).collect(),
             }
         };
-        names.into_iter().map(|name| (name.clone(), shared(name))).collect()
+        names.into_iter().map(|name| (name.clone(), shared(name))).collect_btree()
     }
 
     /// Updates this site's progress with each drain. The leader also issues the schedules that are due.
     pub(super) fn review_drains(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
-        let mut progress = BTreeMap::new();
+        let mut progress = SortedMap::new();
         let mut known = std::mem::take(&mut self.deliveries);
         for drain in engine.traffic().shared_drains() {
             let delivered = known.remove(drain.name).filter(|(at, _)| Some(at) == drain.checkpoint.as_ref());
@@ -74,9 +75,9 @@ impl Operations {
     }
 
     /// The newest versions that the copies of a Drain at any site have had.
-    pub(super) fn revisions(&self, name: &Arc<str>) -> BTreeSet<i64> {
+    pub(super) fn revisions(&self, name: &Arc<str>) -> SortedSet<i64> {
         let earlier = self.schedule(name).into_iter().flat_map(|schedule| &schedule.revisions);
-        let mut all: BTreeSet<_> = self.live_copies(name).values().map(|uid| self.context.revisions[uid]).collect();
+        let mut all: SortedSet<_> = self.live_copies(name).values().map(|uid| self.context.revisions[uid]).collect();
         for revision in earlier.rev() {
             if all.len() < MAX_REVISIONS {
                 all.insert(*revision);
@@ -160,7 +161,7 @@ impl Operations {
     /// other replicas follow.
     fn confirmation(&self, name: &Arc<str>, schedule: &Schedule) -> Result<Confirmation, Vec<String>> {
         let servers = self.context.servers.iter().filter(|(_, contact)| !matches!(contact, Contact::Silent(_)));
-        let mut confirmed = BTreeMap::new();
+        let mut confirmed = SortedMap::new();
         let mut awaited = BTreeSet::new();
         let mut fixed_ttl = 0;
         for (site, contact) in servers {

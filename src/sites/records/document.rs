@@ -6,10 +6,13 @@
 //! Linked sites need the versions to merge their dynamic updates. An *entry* is what has one version: one TXT record,
 //! or a whole RRset of another type. Its *origin* is a number that identifies the process that assigned the version.
 
-use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
+use std::{fmt, str::FromStr, sync::Arc};
 
 use mcdns_engine::DynamicRecords;
-use mcdns_model::site::records::{Entry, EntryId, Origin, Progress};
+use mcdns_model::{
+    collections::SortedMap,
+    site::records::{Entry, EntryId, Origin, Progress},
+};
 
 /// The stored form of a [`Ledger`](super::Ledger).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,7 +35,7 @@ pub struct Document {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versions {
     /// Each entry without its content, and whether it is present (true) or deleted.
-    pub(super) entries: BTreeMap<EntryId, (Entry, bool)>,
+    pub(super) entries: SortedMap<EntryId, (Entry, bool)>,
     pub(super) progress: Progress,
 }
 
@@ -74,7 +77,7 @@ impl fmt::Display for Versions {
         for link in imported {
             writeln!(f, "<{link:x}")?;
         }
-        let mut origins: BTreeMap<_, _> = seen.keys().map(|origin| (origin, Vec::new())).collect();
+        let mut origins: SortedMap<_, _> = seen.keys().map(|origin| (origin, Vec::new())).collect();
         for (id, (entry, is_present)) in &self.entries {
             origins.entry(&entry.origin).or_default().push((if *is_present { '+' } else { '-' }, id, entry));
         }

@@ -15,16 +15,13 @@
 //! Each process has its own *origin*, a random number under which the version vector counts its changes, so a restored
 //! site never claims updates that it has lost.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, encoded_length};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::{
     Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::records::{Content, Entry, EntryId, Origin, Progress},
 };
 
@@ -43,7 +40,7 @@ const UNLINKED_IMPORT: Origin = Origin::MAX;
 /// The newest known addition or deletion of each entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ledger {
-    pub(super) entries: BTreeMap<EntryId, Entry>,
+    pub(super) entries: SortedMap<EntryId, Entry>,
     pub(super) progress: Progress,
 }
 
@@ -87,7 +84,7 @@ impl Ledger {
             Some(link) => !link.id,
             None => UNLINKED_IMPORT,
         };
-        let mut entries: BTreeMap<_, _> = versions.iter().map(|(id, (entry, _))| (*id, entry.clone())).collect();
+        let mut entries: SortedMap<_, _> = versions.iter().map(|(id, (entry, _))| (*id, entry.clone())).collect();
         for (id, content) in split_into_entries(&document.records) {
             let entry = match versions.get(&id) {
                 Some((entry, true)) => entry.clone(),
@@ -144,9 +141,10 @@ impl Ledger {
         last_write: &mut LastWrite,
         random: Origin,
     ) {
-        let after: BTreeMap<_, _> = split_into_entries(records).collect();
-        let before: BTreeSet<EntryId> = self.present().map(|(_, id, _)| id).collect();
-        let mut changed = &before ^ &after.keys().copied().collect::<BTreeSet<_>>();
+        let after: SortedMap<_, _> = split_into_entries(records).collect();
+        let before: SortedSet<EntryId> = self.present().map(|(_, id, _)| id).collect();
+        let ids_after = after.keys().copied().collect();
+        let mut changed: SortedSet<_> = before.symmetric_difference(&ids_after).copied().collect();
         changed.extend(named);
         changed.extend(self.entries.iter().filter(|(_, entry)| entry.origin == MANUAL_EDIT).map(|(id, _)| *id));
         if changed.is_empty() {
@@ -158,7 +156,7 @@ impl Ledger {
             random
         };
         // Even with a wrong clock, the version must exceed all known versions at these names, and this process's last.
-        let names: BTreeSet<_> = changed.iter().filter_map(|id| Some(&after.get(id)?.name)).collect();
+        let names: BTreeSet<_> = changed.iter().filter_map(|id| Some(&after.get(id)?.name)).collect_btree();
         let related = self.entries.iter().filter(|(id, entry)| {
             changed.contains(*id) || entry.content.as_ref().is_some_and(|content| names.contains(&content.name))
         });
@@ -188,7 +186,7 @@ impl Ledger {
 
     /// The records that are present. A TXT RRset has the TTL of its newest record.
     pub fn records(&self) -> DynamicRecords {
-        let mut sets = BTreeMap::new();
+        let mut sets = SortedMap::new();
         for (.., Content { name, rrset }) in self.newest_first() {
             let (_, data) = sets.entry((name, rrset.record_type)).or_insert((rrset.ttl, Vec::new()));
             data.extend_from_slice(rrset.data());
@@ -257,7 +255,7 @@ impl Ledger {
     /// Deletes the entries that conflict with newer ones: a second RRset of a type, a CNAME beside other data, and TXT
     /// records beyond the size limit.
     fn delete_conflicting(&mut self) {
-        let mut sizes: BTreeMap<&OwnerName, BTreeMap<RecordType, usize>> = BTreeMap::new();
+        let mut sizes: SortedMap<&OwnerName, SortedMap<RecordType, usize>> = SortedMap::new();
         let mut conflicting = Vec::new();
         for (_, id, Content { name, rrset }) in self.newest_first() {
             let sizes = sizes.entry(name).or_default();

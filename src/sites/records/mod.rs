@@ -13,15 +13,13 @@ mod ledger;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, display_rdata, encoded_length, parse_rdata_text};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::{
     check::{Diagnostic, Reason},
+    collections::{SortedMap, SortedSet},
     endpoint::why_not_updatable,
     site::{
         SiteName,
@@ -52,20 +50,20 @@ pub enum Event {
 /// The dynamic records of all servers, and which servers have DNSSEC keys.
 #[derive(Debug, Default)]
 pub struct SharedRecords {
-    zones: BTreeMap<OwnerName, Zone>,
-    key_states: BTreeMap<OwnerName, KeyState>,
-    key_histories: BTreeMap<OwnerName, Arc<KeyHistory>>,
-    keys_compared: BTreeMap<OwnerName, bool>,
-    peer_key_histories: BTreeMap<(SiteName, OwnerName), Arc<KeyHistory>>,
+    zones: SortedMap<OwnerName, Zone>,
+    key_states: SortedMap<OwnerName, KeyState>,
+    key_histories: SortedMap<OwnerName, Arc<KeyHistory>>,
+    keys_compared: SortedMap<OwnerName, bool>,
+    peer_key_histories: SortedMap<(SiteName, OwnerName), Arc<KeyHistory>>,
     /// For each zone, the ledgers of the other servers that accept updates to it.
-    peer_ledgers: BTreeMap<OwnerName, BTreeMap<SiteName, Arc<Ledger>>>,
-    peer_key_states: BTreeMap<(SiteName, OwnerName), KeyState>,
+    peer_ledgers: SortedMap<OwnerName, SortedMap<SiteName, Arc<Ledger>>>,
+    peer_key_states: SortedMap<(SiteName, OwnerName), KeyState>,
     /// The invalid records of other servers, which are ignored and get a finding.
-    invalid: BTreeMap<(SiteName, Key), Arc<Content>>,
+    invalid: SortedMap<(SiteName, Key), Arc<Content>>,
     link: Option<OwnLink>,
     /// The zones that must be merged again.
     outdated: BTreeSet<OwnerName>,
-    changed: BTreeSet<Key>,
+    changed: SortedSet<Key>,
 }
 
 /// A zone that accepts updates at this site.
@@ -221,7 +219,7 @@ impl SharedRecords {
     }
 
     /// Returns the keys of this site's statements that have changed since the last call.
-    pub fn take_changed(&mut self) -> BTreeSet<Key> {
+    pub fn take_changed(&mut self) -> SortedSet<Key> {
         std::mem::take(&mut self.changed)
     }
 
@@ -283,7 +281,7 @@ fn is_valid(content: &Content, apex: &OwnerName, id: EntryId) -> bool {
         && rrset.data().iter().all(|data| is_readable(data))
 }
 
-fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+fn set<K: Ord, V>(map: &mut SortedMap<K, V>, key: K, value: Option<V>) {
     match value {
         Some(value) => map.insert(key, value),
         None => map.remove(&key),

@@ -1,5 +1,7 @@
 //! Sites that accept updates, exchange reports, and are restored.
 
+use std::collections::BTreeMap;
+
 use mcdns_dns::Rrset;
 use mcdns_model::{Timestamp, site::records::Entry};
 use proptest::{collection::vec, prelude::*, sample::Index};
@@ -45,9 +47,9 @@ struct Site {
     document: Document,
     backups: Vec<Document>,
     served: Arc<DynamicRecords>,
-    report: BTreeMap<Key, Statement>,
+    report: SortedMap<Key, Statement>,
     /// The keys of all statements that it has ever made.
-    reported_keys: BTreeSet<Key>,
+    reported_keys: SortedSet<Key>,
 }
 
 impl Site {

@@ -6,9 +6,12 @@
 //! The *author* is the site that wrote the report, and an *entry* is what it says about one object. The author's *link*
 //! is its Site object, whose *epoch* increases when the site is linked anew.
 
-use std::{cmp::Reverse, collections::BTreeMap, mem::take, sync::Arc};
+use std::{cmp::Reverse, mem::take, sync::Arc};
 
-use mcdns_model::site::{Link, Links, SiteName, SiteRole};
+use mcdns_model::{
+    collections::{SortedMap, StableSort as _},
+    site::{Link, Links, SiteName, SiteRole},
+};
 use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version, shard_limit};
 
 use crate::{SiteEvent, facts::admit};
@@ -19,7 +22,7 @@ pub(super) struct ReportCopies {
     author: SiteName,
     link: Link,
     /// The sequence number and contents of the copy at each server.
-    by_server: BTreeMap<SiteName, (u64, Result<Encoded, String>)>,
+    by_server: SortedMap<SiteName, (u64, Result<Encoded, String>)>,
     accepted: AcceptedCopy,
     refusal: Option<String>,
     /// A copy or the link has changed since the last selection.
@@ -51,7 +54,7 @@ impl ReportCopies {
         Self {
             author: author.clone(),
             link: link.clone(),
-            by_server: BTreeMap::new(),
+            by_server: SortedMap::new(),
             accepted,
             refusal: None,
             is_changed: true,
@@ -99,7 +102,7 @@ impl ReportCopies {
             return;
         }
         let mut copies: Vec<_> = self.by_server.iter().collect();
-        copies.sort_by_key(|(_, (sequence, _))| Reverse(*sequence));
+        copies.stable_sort_by_key(|(_, (sequence, _))| Reverse(*sequence));
         let mut version = None;
         let mut failure = None;
         let mut has_valid_copy = false;

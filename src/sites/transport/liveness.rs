@@ -8,10 +8,11 @@
 //! age comes from the API server's timestamp. However, it never counts as older than the arrival of the previous
 //! renewal. A wrong clock therefore cannot make a running site look silent.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use mcdns_model::{
     Timestamp,
+    collections::SortedMap,
     site::{Contact, SiteName},
 };
 
@@ -34,9 +35,9 @@ pub(super) struct Clocks {
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
     /// The last renewal and the last confirmation of the report at each server.
-    timestamps: BTreeMap<SiteName, [LeaseTimestamp; 2]>,
+    timestamps: SortedMap<SiteName, [LeaseTimestamp; 2]>,
     /// The confirmation at each server whose report this replica has not accepted yet: its sequence number and time.
-    pending_confirmations: BTreeMap<SiteName, (u64, i64)>,
+    pending_confirmations: SortedMap<SiteName, (u64, i64)>,
     /// The time of the newest renewal at any server.
     renewed: Option<i64>,
     /// The time of the newest confirmation of an accepted report.
@@ -92,7 +93,7 @@ impl Liveness {
 
     /// Returns the site's state if it has changed. `accepted` is the sequence number of the report in use.
     pub(super) fn update(&mut self, accepted: Option<u64>, now: Clocks) -> Option<Contact> {
-        let confirmed = self.pending_confirmations.extract_if(.., |_, (sequence, _)| Some(*sequence) <= accepted);
+        let confirmed = self.pending_confirmations.remove_if(|_, (sequence, _)| Some(*sequence) <= accepted);
         self.reported = self.reported.max(confirmed.map(|(_, (_, at))| at).max());
         let first = *self.first_update.get_or_insert(now.monotonic);
         let overdue = |at: Option<i64>| now.monotonic.saturating_sub(at.unwrap_or(first)) - millis(SILENCE);

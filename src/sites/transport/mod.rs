@@ -14,10 +14,11 @@ mod own_report;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use mcdns_model::{
     Timestamp,
+    collections::SortedMap,
     report::SiteReport,
     site::{Contact, Links, SiteName},
 };
@@ -62,17 +63,17 @@ pub struct Collector {
     /// The last [`SiteEvent::Running`].
     is_running: bool,
     /// The copies from the state directory, until the links are known.
-    saved: BTreeMap<SiteName, Objects>,
-    authors: BTreeMap<SiteName, (ReportCopies, Liveness)>,
+    saved: SortedMap<SiteName, Objects>,
+    authors: SortedMap<SiteName, (ReportCopies, Liveness)>,
     /// The last heartbeat by server and author, including those of this site.
-    heartbeats: BTreeMap<(SiteName, SiteName), Heartbeat>,
+    heartbeats: SortedMap<(SiteName, SiteName), Heartbeat>,
     /// When any heartbeat last changed.
     changed_at: Option<Duration>,
 }
 
 impl Collector {
     /// Starts with the reports of other sites from the state directory.
-    pub fn new(saved: BTreeMap<SiteName, Objects>) -> Self {
+    pub fn new(saved: SortedMap<SiteName, Objects>) -> Self {
         Self { saved, ..Self::default() }
     }
 

@@ -14,6 +14,7 @@ pub(crate) use mcdns_model::compat::Kind;
 use mcdns_model::{
     ResourceKind,
     check::{self, Finding},
+    collections::StableSort as _,
     compat::{Object, ObjectKey, Observation, convert, object_successor},
 };
 
@@ -46,7 +47,7 @@ fn to_internal_objects(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>
 /// Converts observations to the previous release's type, and sorts them again because its keys have a different order.
 fn sorted(observations: &[mcdns_model::Observation]) -> Vec<Observation> {
     let mut released: Vec<Observation> = convert(observations);
-    released.sort_by(|one, other| one.key.cmp(&other.key));
+    released.stable_sort_by(|one, other| one.key.cmp(&other.key));
     released
 }
 

@@ -8,6 +8,7 @@ use std::{
 use mcdns_api::traffic::DrainSpec;
 use mcdns_model::{
     check::Finding,
+    collections::StableSort as _,
     compat::{Diagnostic, Object, ObjectKey, Observation, convert, released_object},
     traffic::Drain,
 };
@@ -50,7 +51,7 @@ pub fn read_with_diagnostics(
         return Ok(Default::default());
     };
     let mut objects: Vec<_> = objects.iter().map(released_object).collect();
-    objects.sort_by(|one, other| one.0.cmp(&other.0));
+    objects.stable_sort_by(|one, other| one.0.cmp(&other.0));
     Ok((
         Content { objects, findings: Vec::new(), wrong: convert(&invalid), has_nameless, ignored },
         convert(&diagnostics),

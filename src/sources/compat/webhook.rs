@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName,
+    collections::CollectBTree as _,
     compat::{pack_endpoints, unpack_endpoints},
 };
 use tokio::net::TcpListener;
@@ -37,7 +38,7 @@ impl RecordStore for Arc<dyn Keeper> {
     fn write(&self, changed: StoredNames) -> BoxFuture<'_, Result<(), KeepError>> {
         let pack =
             |entries: Vec<EndpointEntry>| pack_endpoints(entries.into_iter().map(|one| (one.rrset, one.routing)));
-        self.keep(changed.into_iter().map(|(owner, entries)| (owner, pack(entries))).collect())
+        self.keep(changed.into_iter().map(|(owner, entries)| (owner, pack(entries))).collect_btree())
     }
 }
 

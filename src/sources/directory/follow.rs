@@ -6,7 +6,7 @@
 //! second, and reads a file once it has been unmodified for a second.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     ffi::OsStr,
     fs, io,
     os::unix::fs::MetadataExt,
@@ -16,7 +16,10 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
+};
 use tokio::sync::mpsc::Sender;
 
 use super::{
@@ -77,15 +80,15 @@ struct WatchLoop {
     directory: Directory,
     pending: Pending,
     /// Paths whose scan is deferred until the given time.
-    deferred: BTreeMap<String, Instant>,
+    deferred: SortedMap<String, Instant>,
     /// `None` if there are no notifications.
     watches: Option<Watches>,
     /// The canonical path of each watched subdirectory by its relative path, and the reverse index.
-    dirs: BTreeMap<String, PathBuf>,
-    by_real: BTreeMap<PathBuf, BTreeSet<String>>,
+    dirs: SortedMap<String, PathBuf>,
+    by_real: SortedMap<PathBuf, BTreeSet<String>>,
     /// For each symlink, the directory entries that its resolution passes through, and the reverse index.
-    links: BTreeMap<String, Vec<Step>>,
-    by_step: BTreeMap<Step, BTreeSet<String>>,
+    links: SortedMap<String, Vec<Step>>,
+    by_step: SortedMap<Step, BTreeSet<String>>,
     next_rescan: Instant,
 }
 
@@ -95,12 +98,12 @@ impl WatchLoop {
         let mut watch_loop = Self {
             directory,
             pending,
-            deferred: BTreeMap::new(),
+            deferred: SortedMap::new(),
             watches: None,
-            dirs: BTreeMap::new(),
-            by_real: BTreeMap::new(),
-            links: BTreeMap::new(),
-            by_step: BTreeMap::new(),
+            dirs: SortedMap::new(),
+            by_real: SortedMap::new(),
+            links: SortedMap::new(),
+            by_step: SortedMap::new(),
             next_rescan: Instant::now(),
         };
         if Watches::SUPPORTED && watch_loop.directory.options.notifications {
@@ -266,7 +269,7 @@ impl WatchLoop {
         }
         let (expired, later) = std::mem::take(&mut self.deferred).into_iter().partition(|(_, at)| *at <= now);
         self.deferred = later;
-        let expired: BTreeMap<String, Instant> = expired;
+        let expired: SortedMap<String, Instant> = expired;
         for path in expired.into_keys() {
             if !self.pending.is_being_written(&path) {
                 self.scan_path(&path, false, now);

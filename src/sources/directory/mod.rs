@@ -46,7 +46,6 @@ pub(crate) use walk::{reason, steps};
 pub(crate) use watches::{FileEvent, WatchMessage, Watches};
 
 use std::{
-    collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
     sync::{
@@ -59,6 +58,7 @@ use std::{
 use mcdns_model::{
     Interner, Inventories, LabelSelector, Object, ObjectKey, Observation, Origin, Resource, Scope,
     check::{Diagnostic, Reason, Severity},
+    collections::{SortedMap, StableSort as _},
     discovery::{DiscoveryOptions, InventoryOptions},
 };
 use thiserror::Error;
@@ -140,7 +140,7 @@ pub struct Directory {
     display_path: String,
     /// The name that findings show for a file instead of its path. `mcdns try` puts symlinks to the user's files into a
     /// temporary directory, and shows the original names.
-    shown_names: BTreeMap<String, Arc<str>>,
+    shown_names: SortedMap<String, Arc<str>>,
     options: Options,
     discovery: Vec<DiscoveryResource>,
     annotation_prefix: Option<Arc<str>>,
@@ -178,7 +178,7 @@ impl Directory {
         Self {
             root,
             display_path,
-            shown_names: BTreeMap::new(),
+            shown_names: SortedMap::new(),
             options,
             discovery: Vec::new(),
             annotation_prefix: None,
@@ -206,14 +206,14 @@ impl Directory {
     }
 
     /// Sets the name to show for each of these paths, in findings and as the origin of objects.
-    pub(crate) fn with_shown_names(self, shown_names: BTreeMap<String, Arc<str>>) -> Self {
+    pub(crate) fn with_shown_names(self, shown_names: SortedMap<String, Arc<str>>) -> Self {
         Self { shown_names, ..self }
     }
 
     /// Adds the objects stored before a restart; call it before the first [`Directory::load`]. Objects of unreadable or
     /// invalid files are then kept, and those that no longer exist are reported as deleted.
     pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        let mut files: BTreeMap<String, FileObjects> = BTreeMap::new();
+        let mut files: SortedMap<String, FileObjects> = SortedMap::new();
         for (key, object) in objects {
             let file = object.origin.as_ref().map_or("", |origin| &origin.file);
             // Objects from outside the directory get a placeholder path, so the first scan deletes them.
@@ -223,7 +223,7 @@ impl Directory {
             files.entry(path.to_owned()).or_default().objects.push((key, object));
         }
         for (path, mut content) in files {
-            content.objects.sort_by(|one, other| one.0.cmp(&other.0));
+            content.objects.stable_sort_by(|one, other| one.0.cmp(&other.0));
             content.objects.dedup_by(|one, other| one.0 == other.0);
             self.table.replace(&path, None, content, Vec::new());
         }
@@ -269,7 +269,7 @@ impl Directory {
         let mut observations = changes.unwrap_or_default();
         observations.retain(|observation| observation.object.is_none());
         observations.extend(self.table.all());
-        observations.sort_by(|one, other| one.key.cmp(&other.key));
+        observations.stable_sort_by(|one, other| one.key.cmp(&other.key));
         let observations = self.inventories.merge(observations);
         Some(self.batch(observations))
     }
@@ -377,7 +377,7 @@ impl Directory {
             let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
             self.table.set_stale(inaccessible, finding.help("make it readable; until then the last known state stays"));
         }
-        let mut skip_findings = BTreeMap::new();
+        let mut skip_findings = SortedMap::new();
         for (skipped, reason) in &found.skipped {
             let finding = Diagnostic::new(Reason::FileSkipped, format!("{reason}, and is left out"));
             let finding = finding.with_severity(Severity::Warning);
@@ -422,7 +422,7 @@ impl Directory {
             let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
             workers.into_iter().flat_map(|worker| worker.join().unwrap_or_default()).collect()
         });
-        results.sort_by_key(|(index, _)| *index);
+        results.stable_sort_by_key(|(index, _)| *index);
         for (index, read) in results {
             if let Some((path, _)) = files.get(index) {
                 self.apply_read(path, read);

@@ -15,9 +15,11 @@
 //! directory is missing before it deletes any object.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::{Duration, Instant},
 };
+
+use mcdns_model::collections::SortedMap;
 
 /// If files keep disappearing, a deletion takes effect after this many quiet periods anyway.
 const MAX_QUIET_PERIODS: u32 = 5;
@@ -40,14 +42,14 @@ pub(crate) struct Pending {
     due: BTreeSet<String>,
     writing: BTreeSet<String>,
     /// When each missing path first disappeared.
-    gone: BTreeMap<String, Instant>,
+    gone: SortedMap<String, Instant>,
     last_gone: Option<Instant>,
 }
 
 impl Pending {
     /// Nothing pending. `quiet` is how long a path must stay missing.
     pub(crate) fn new(quiet: Duration) -> Self {
-        Self { quiet, due: BTreeSet::new(), writing: BTreeSet::new(), gone: BTreeMap::new(), last_gone: None }
+        Self { quiet, due: BTreeSet::new(), writing: BTreeSet::new(), gone: SortedMap::new(), last_gone: None }
     }
 
     /// Records the new state of a path.

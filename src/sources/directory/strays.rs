@@ -5,6 +5,7 @@ use std::{fs, io::Read, path::Path};
 
 use mcdns_model::{
     check::{Diagnostic, Reason},
+    collections::StableSort as _,
     text::transcode,
 };
 
@@ -65,7 +66,7 @@ fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     }
     if let Ok(dir) = fs::read_dir(path) {
         let mut paths: Vec<_> = dir.flatten().take(*entries).map(|entry| entry.path()).collect();
-        paths.sort();
+        paths.stable_sort();
         return paths.iter().any(|path| *entries > 0 && holds_objects(path, entries));
     }
     let mut octets = Vec::new();

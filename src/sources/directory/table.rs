@@ -14,6 +14,7 @@ use hashbrown::HashTable;
 use mcdns_model::{
     Object, ObjectKey, Observation,
     check::{Diagnostic, FindingCode, Retained, Severity},
+    collections::{SortedMap, StableSort as _},
 };
 
 use super::walk::{Fingerprint, is_at_or_below};
@@ -32,22 +33,22 @@ pub(super) struct File {
 /// Objects by file, and what has changed since [`Table::take_changes`].
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    files: BTreeMap<Arc<str>, File>,
+    files: SortedMap<Arc<str>, File>,
     /// For each object that is in exactly one file: the hash of its key, and the path of that file. To save memory the
     /// key is not stored here, so a lookup searches each file listed under the hash.
     unique: HashTable<(u64, Arc<str>)>,
     hasher: RandomState,
     /// The files of each object that is in more than one.
-    repeated: BTreeMap<ObjectKey, BTreeSet<Arc<str>>>,
+    repeated: SortedMap<ObjectKey, BTreeSet<Arc<str>>>,
     /// Findings about objects, by file.
-    findings: BTreeMap<Arc<str>, Vec<Diagnostic>>,
+    findings: SortedMap<Arc<str>, Vec<Diagnostic>>,
     /// Files and directories that could not be read or parsed, whose last objects stay.
-    stale: BTreeMap<String, Diagnostic>,
+    stale: SortedMap<String, Diagnostic>,
     /// Findings about paths that are skipped, such as misplaced files.
-    skip_findings: BTreeMap<String, Diagnostic>,
+    skip_findings: SortedMap<String, Diagnostic>,
     ignored: BTreeMap<String, u64>,
     /// The previous state of changed objects.
-    before: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+    before: SortedMap<ObjectKey, Option<Arc<Object>>>,
     /// True until the first batch is sent. That batch lists all objects, so `before` need not track new objects.
     pub(super) ignores_new: bool,
     /// True if findings or counts have changed.
@@ -89,7 +90,7 @@ impl Table {
         // Leave the old objects in `files` until the end of this function, because index lookups search them.
         let file = self.files.entry(path.clone()).or_default();
         let ignored = std::mem::take(&mut file.ignored);
-        let mut kept: BTreeMap<_, _> = file.objects.iter().cloned().collect();
+        let mut kept: SortedMap<_, _> = file.objects.iter().cloned().collect();
         let mut objects = Vec::with_capacity(content.objects.len());
         let mut frozen = BTreeSet::new();
         for (key, object) in content.objects {
@@ -125,7 +126,7 @@ impl Table {
         if !retained.is_empty() {
             mention_retained_objects(&retained, &content.invalid, &mut diagnostics);
             objects.extend(retained);
-            objects.sort_by(|one, other| one.0.cmp(&other.0));
+            objects.stable_sort_by(|one, other| one.0.cmp(&other.0));
         }
         self.count(&ignored, &content.ignored);
         if self.findings.get(&path).map_or(!diagnostics.is_empty(), |old| *old != diagnostics) {
@@ -184,8 +185,8 @@ impl Table {
     }
 
     /// Replaces the findings about skipped paths at and below `path`.
-    pub(super) fn set_skip_findings(&mut self, path: &str, skip_findings: BTreeMap<String, Diagnostic>) {
-        let old: BTreeMap<String, Diagnostic> = self
+    pub(super) fn set_skip_findings(&mut self, path: &str, skip_findings: SortedMap<String, Diagnostic>) {
+        let old: SortedMap<String, Diagnostic> = self
             .skip_findings
             .iter()
             .filter(|(skipped, _)| is_at_or_below(skipped, path))
@@ -207,7 +208,7 @@ impl Table {
     pub(super) fn all(&self) -> Vec<Observation> {
         let mut all: Vec<_> = self.files.values().flat_map(|file| &file.objects).collect();
         // The sort is stable, so the first file of an object stays in front.
-        all.sort_by_key(|&(key, _)| key);
+        all.stable_sort_by_key(|&(key, _)| key);
         all.dedup_by(|later, first| later.0 == first.0);
         all.into_iter().map(|(key, object)| Observation { key: key.clone(), object: Some(object.clone()) }).collect()
     }
@@ -326,7 +327,7 @@ fn mention_retained_objects(
     findings: &mut [Diagnostic],
 ) {
     let has_others = retained.iter().any(|(key, _)| !invalid.contains(key));
-    let invalid: BTreeMap<&ObjectKey, bool> =
+    let invalid: SortedMap<&ObjectKey, bool> =
         invalid.iter().map(|key| (key, retained.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
     for diagnostic in errors {

@@ -12,6 +12,8 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
+use mcdns_model::collections::SortedMap;
+
 use crate::objects::Format;
 
 /// Deepest nesting of directories.
@@ -65,11 +67,11 @@ pub(super) struct Dir {
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
     /// Files with a supported extension.
-    pub(crate) files: BTreeMap<String, Fingerprint>,
+    pub(crate) files: SortedMap<String, Fingerprint>,
     /// Directories, including the starting one.
-    pub(super) dirs: BTreeMap<String, Dir>,
+    pub(super) dirs: SortedMap<String, Dir>,
     /// The resolution steps of each symlink, by its path.
-    pub(super) links: BTreeMap<String, Vec<Step>>,
+    pub(super) links: SortedMap<String, Vec<Step>>,
     /// Paths that could not be accessed, with the reason.
     pub(crate) inaccessible: BTreeMap<String, String>,
     /// Paths that are left out permanently, with the reason.

@@ -5,11 +5,11 @@
 //! through symlinks or created in quick succession.
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::mpsc::Sender,
 };
 
+use mcdns_model::collections::SortedMap;
 use notify::{
     ErrorKind, Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher,
     event::{AccessKind, AccessMode, ModifyKind, RenameMode},
@@ -49,7 +49,7 @@ pub(crate) enum WatchMessage {
 #[derive(Debug)]
 pub(crate) struct Watches {
     watcher: RecommendedWatcher,
-    dirs: BTreeMap<PathBuf, usize>,
+    dirs: SortedMap<PathBuf, usize>,
 }
 
 impl Watches {
@@ -66,7 +66,7 @@ impl Watches {
             }
         };
         let watcher = notify::recommended_watcher(handler).map_err(|error| describe(&error))?;
-        Ok(Self { watcher, dirs: BTreeMap::new() })
+        Ok(Self { watcher, dirs: SortedMap::new() })
     }
 
     /// Adds a reference to the watch of `dir`. Fails if the system's limit on watches is reached.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::check::Diagnostic;
+use mcdns_model::{check::Diagnostic, collections::SortedMap};
 use mcdns_runtime::{
     SourceId, error_chain,
     internal::{Change, Gap, Source, SourceEvent, SourceStatus},
@@ -48,7 +48,7 @@ impl DirectorySource {
     #[doc(hidden)]
     pub fn launch_with_names(
         path: &Path,
-        names: BTreeMap<String, Arc<str>>,
+        names: SortedMap<String, Arc<str>>,
         settings: &Settings,
     ) -> Result<(Self, SourceEvent), OpenError> {
         Self::follow(Directory::new(path, directory_options(settings)).with_shown_names(names), Vec::new())

@@ -7,6 +7,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     ObjectKey, Observation, ResourceKind, Scope,
     check::Diagnostic,
+    collections::CollectBTree as _,
     report::{ListId, ListState, Lists},
 };
 use mcdns_runtime::{
@@ -100,7 +101,8 @@ impl NacosSource {
             ..SourceStatus::with_findings(findings)
         };
         let list = ListId { scope: Scope::Host, kind: ResourceKind::NacosService };
-        let states = entries().map(RegistryState::list_state).max().map(|state| (list, state)).into_iter().collect();
+        let states =
+            entries().map(RegistryState::list_state).max().map(|state| (list, state)).into_iter().collect_btree();
         let mut changes = vec![Change::Lists(Lists { states, is_host_only: false })];
         changes.extend((!observations.is_empty()).then_some(Change::Objects(observations, None)));
         SourceEvent::new(SourceId("nacos"), changes, Some(status))

@@ -4,7 +4,6 @@
 //! and sends them again when a file or the settings change.
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::SystemTime,
@@ -15,7 +14,10 @@ use mcdns_answer::assembly;
 use mcdns_config::{Settings, ZoneSettings};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Options, StaticZone, ZoneOptions};
-use mcdns_model::check::Diagnostic;
+use mcdns_model::{
+    check::Diagnostic,
+    collections::{CollectBTree as _, SortedMap},
+};
 use mcdns_runtime::{
     SourceId,
     internal::{Change, Gap, OpenState, Source, SourceEvent, SourceStatus},
@@ -41,7 +43,7 @@ impl StaticRecords {
     }
 
     pub(crate) fn with_last_good(settings: &Settings, last_good: LastGood) -> (Self, SourceEvent) {
-        let files = ZoneFiles { last_good, zones: BTreeMap::new(), signing: settings.signing.clone() };
+        let files = ZoneFiles { last_good, zones: SortedMap::new(), signing: settings.signing.clone() };
         let mut source = Self { settings: settings.clone(), files, watch: FileWatch::new([]) };
         let first = source.read(None);
         (source, first)
@@ -141,7 +143,7 @@ impl Source for StaticRecords {
 /// The last good version of each configured master file.
 #[derive(Debug, Default)]
 struct ZoneFiles {
-    zones: BTreeMap<OwnerName, ZoneFile>,
+    zones: SortedMap<OwnerName, ZoneFile>,
     last_good: LastGood,
     signing: Signing,
 }
@@ -203,7 +205,7 @@ impl ZoneFile {
             && (zone.is_none() || !errors.is_subset_of(&before.errors))
             && let Some(copy) = last_good.copy(apex, signing)
         {
-            let names = copy.entries().map(|(owner, entry)| (owner, entry.rrsets)).collect();
+            let names = copy.entries().map(|(owner, entry)| (owner, entry.rrsets)).collect_btree();
             self.zone = Some(Arc::new(StaticZone { names, soa: copy.soa().clone() }));
             self.errors = before.errors;
         }
@@ -222,7 +224,7 @@ impl ZoneFile {
 /// The contents as the static part of a zone.
 fn static_zone(contents: &assembly::ZoneContents) -> StaticZone {
     let names = contents.names().map(|(owner, entry)| (owner, entry.rrsets));
-    StaticZone { names: names.collect(), soa: contents.soa.clone() }
+    StaticZone { names: names.collect_btree(), soa: contents.soa.clone() }
 }
 
 #[cfg(test)]

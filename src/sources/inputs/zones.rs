@@ -1,7 +1,6 @@
 //! The runtime source for `mcdns serve`: master files that are served unchanged, one zone each.
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -10,7 +9,10 @@ use futures::future::BoxFuture;
 use mcdns_answer::{AuthoritativeZone, PatchError};
 use mcdns_config::Settings;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, FindingCode};
+use mcdns_model::{
+    check::{Diagnostic, FindingCode},
+    collections::SortedMap,
+};
 use mcdns_runtime::{
     Note, SourceId, error_chain, faults,
     internal::{Change, OpenState, Source, SourceEvent, SourceStatus},
@@ -26,9 +28,9 @@ use crate::master_file::{
 pub struct ZoneSource {
     watch: FileWatch,
     last_good: LastGood,
-    served: BTreeMap<PathBuf, ServedVersion>,
-    by_apex: BTreeMap<OwnerName, PathBuf>,
-    findings: BTreeMap<PathBuf, Vec<Diagnostic>>,
+    served: SortedMap<PathBuf, ServedVersion>,
+    by_apex: SortedMap<OwnerName, PathBuf>,
+    findings: SortedMap<PathBuf, Vec<Diagnostic>>,
     signing: Signing,
 }
 
@@ -98,7 +100,7 @@ impl ZoneSource {
             tracing::info!(file = %path.display(), %zone, "apex taken from the file name");
         }
         self.watch.mark_read(path, &versions, expiry);
-        let findings = self.findings.entry(path.to_owned()).insert_entry(findings).into_mut();
+        let findings = self.findings.entry(path.to_owned()).insert(findings);
         if let (Some(before), Some(contents)) = (self.served.get(path), &contents)
             && before.apex != contents.apex
         {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kube::{Config, config::AuthInfo};
+use mcdns_model::collections::SortedMap;
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Error as _, IgnoredAny},
@@ -28,8 +29,8 @@ impl From<String> for LowerCase {
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for AnyCase<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = BTreeMap::<LowerCase, Box<RawValue>>::deserialize(deserializer)?;
-        let fields: BTreeMap<_, _> = fields.into_iter().map(|(key, value)| (key.0, value)).collect();
+        let fields = SortedMap::<LowerCase, Box<RawValue>>::deserialize(deserializer)?;
+        let fields: SortedMap<_, _> = fields.into_iter().map(|(key, value)| (key.0, value)).collect();
         serde_json::to_string(&fields).and_then(|json| serde_json::from_str(&json)).map(Self).map_err(D::Error::custom)
     }
 }

@@ -12,7 +12,6 @@
 //! An object is removed only if the server reports its deletion, or if a complete list lacks it.
 
 use std::{
-    collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     num::NonZeroU64,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -22,6 +21,7 @@ use mcdns_api::{StandingChange, StandingKind};
 use mcdns_model::{
     Interner, Object, ObjectKey, Observation, ResourceKind, Scope,
     check::{Diagnostic, Retained, Severity},
+    collections::{CollectBTree as _, SortedMap},
 };
 use tokio::sync::mpsc;
 
@@ -58,10 +58,10 @@ pub(super) trait Sink: Send {
 /// The last known objects of a watch. The aggregator takes them when it removes a member.
 #[derive(Debug, Default)]
 pub(super) struct ObjectCache {
-    slots: BTreeMap<ObjectKey, Slot>,
+    slots: SortedMap<ObjectKey, Slot>,
     /// The auxiliary objects. They are stored separately, so that they are not included in the object count.
-    auxiliaries: BTreeMap<ObjectKey, Slot>,
-    findings: BTreeMap<ObjectKey, Vec<Diagnostic>>,
+    auxiliaries: SortedMap<ObjectKey, Slot>,
+    findings: SortedMap<ObjectKey, Vec<Diagnostic>>,
     list_epoch: u32,
     /// True once a list was complete.
     listed: bool,
@@ -127,7 +127,7 @@ impl ObjectCache {
         self.findings.values().flatten().cloned()
     }
 
-    fn slots_for(&mut self, key: &ObjectKey) -> &mut BTreeMap<ObjectKey, Slot> {
+    fn slots_for(&mut self, key: &ObjectKey) -> &mut SortedMap<ObjectKey, Slot> {
         if key.kind.is_companion() { &mut self.auxiliaries } else { &mut self.slots }
     }
 
@@ -354,10 +354,7 @@ impl Sink for ObjectSink {
                 self.changes.push_deletion(key, &slot, standing);
             }
         }
-        // Rebuilds the map to save memory: lists arrive sorted, and inserting in order leaves the nodes of a B-tree
-        // half empty.
-        cache.slots = std::mem::take(&mut cache.slots).into_iter().collect();
-        for (key, slot) in cache.auxiliaries.extract_if(.., |_, slot| slot.list_epoch != list_epoch) {
+        for (key, slot) in cache.auxiliaries.remove_if(|_, slot| slot.list_epoch != list_epoch) {
             self.changes.push_deletion(key, &slot, None);
         }
         if std::mem::take(&mut cache.has_lost_crd) {
@@ -438,7 +435,7 @@ fn digest(version: &str) -> NonZeroU64 {
 
 /// Notifies of changed Secrets: only a digest of their version is kept.
 pub(super) struct SecretSink {
-    versions: BTreeMap<String, NonZeroU64>,
+    versions: SortedMap<String, NonZeroU64>,
     /// The names in the list that is in progress.
     listed: Option<Vec<String>>,
     changed: Vec<String>,
@@ -447,7 +444,7 @@ pub(super) struct SecretSink {
 
 impl SecretSink {
     pub(super) fn new(sender: mpsc::Sender<Message>) -> Self {
-        Self { versions: BTreeMap::new(), listed: None, changed: Vec::new(), sender }
+        Self { versions: SortedMap::new(), listed: None, changed: Vec::new(), sender }
     }
 
     fn read(text: &str) -> Result<(String, String), ApiError> {
@@ -491,7 +488,8 @@ impl Sink for SecretSink {
     }
 
     fn complete(&mut self) {
-        let listed: std::collections::BTreeSet<String> = self.listed.take().unwrap_or_default().into_iter().collect();
+        let listed: std::collections::BTreeSet<String> =
+            self.listed.take().unwrap_or_default().into_iter().collect_btree();
         let changed = &mut self.changed;
         self.versions.retain(|name, _| {
             let stays = listed.contains(name);

@@ -3,13 +3,13 @@
 //! A watch is *settled* once start-up need not wait for it. The *aggregator* is the task that merges the changes of all
 //! watches.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_api::StandingKind;
-use mcdns_model::{ClusterName, Object, ObjectKey, ResourceKind, Scope};
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, ResourceKind, Scope,
+    collections::{SortedMap, SortedSet},
+};
 use tokio::{
     sync::{oneshot, watch},
     task::JoinSet,
@@ -132,7 +132,7 @@ impl Cluster {
     pub(super) fn spawn(
         &mut self,
         resources: Vec<Subscription>,
-        mut recovered: BTreeMap<ObjectKey, Arc<Object>>,
+        mut recovered: SortedMap<ObjectKey, Arc<Object>>,
         start: &WatchContext<'_>,
         tasks: &mut JoinSet<()>,
     ) {
@@ -141,7 +141,7 @@ impl Cluster {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
         };
-        let kinds: BTreeSet<_> = resources.iter().map(|(row, _)| row.resource_kind).collect();
+        let kinds: SortedSet<_> = resources.iter().map(|(row, _)| row.resource_kind).collect();
         for (index, (row, resource)) in resources.into_iter().enumerate() {
             let kind = row.resource_kind;
             let covers = |key: &ObjectKey| {
@@ -156,7 +156,7 @@ impl Cluster {
                             .is_some_and(|status| status == *key))
             };
             let is_within = |key: &ObjectKey| resource.namespace.as_ref().is_none_or(|only| **only == *key.namespace);
-            let objects = recovered.extract_if(.., |key, _| covers(key) && is_within(key));
+            let objects = recovered.remove_if(|key, _| covers(key) && is_within(key));
             let cache = ObjectCache::recovered(objects);
             let (session, server) =
                 karmada.filter(|_| row.is_in_karmada()).map_or((session, server), |session| (session, Server::Karmada));

@@ -4,16 +4,14 @@
 //! Linked sites must distinguish an operator's edit from an old value that a restored backup brings back. So each
 //! observed state (a `Sighting`) is reported with how it was learned (its `Evidence`).
 
-use std::collections::BTreeMap;
-
-use mcdns_model::{Object, ObjectKey, RESTORE_LABEL, Resource, site::operations::Sighting};
+use mcdns_model::{Object, ObjectKey, RESTORE_LABEL, Resource, collections::SortedMap, site::operations::Sighting};
 use mcdns_sites::operations::Evidence;
 use serde_json::Value;
 
 /// The last reported state of the inventory entries of one watch.
 #[derive(Debug, Default)]
 pub(super) struct CordonTracker {
-    seen: BTreeMap<ObjectKey, Sighting>,
+    seen: SortedMap<ObjectKey, Sighting>,
 }
 
 impl CordonTracker {

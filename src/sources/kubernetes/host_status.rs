@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_api::ClusterDns;
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, LoadBalancerItem, Object, ObjectKey, Observation, Resource, ResourceKind,
-    traffic::ReportedPool,
+    collections::SortedMap, traffic::ReportedPool,
 };
 use serde::Deserialize;
 
@@ -51,7 +51,7 @@ pub(super) fn derive_objects(text: &str, record: &ObjectKey) -> Vec<StatusObject
     let Resource::ServiceStatus(entries) = &status.resource else { return Vec::new() };
     let entries = entries.iter().cloned().map(|(cluster, items)| ReportedPool { cluster, items, ..Default::default() });
     let pools = entries.chain(reported_pools(text)).filter(|pool| !pool.items.is_empty());
-    let pools: BTreeMap<ClusterName, ReportedPool> = pools.map(|pool| (pool.cluster.clone(), pool)).collect();
+    let pools: SortedMap<ClusterName, ReportedPool> = pools.map(|pool| (pool.cluster.clone(), pool)).collect();
     let mut objects = Vec::new();
     for ReportedPool { cluster, items, ready_endpoints } in pools.into_values() {
         let key = |kind, name: &str| ObjectKey::member(&cluster, kind, &record.namespace, name);

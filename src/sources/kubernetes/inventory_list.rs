@@ -6,6 +6,7 @@ use kube::Client;
 use mcdns_model::{
     Inventories, Object, ObjectKey, ObjectRef, Observation, Resource, ResourceKind,
     check::{Diagnostic, Reason},
+    collections::StableSort as _,
     discovery::DiscoveryOptions,
 };
 
@@ -52,7 +53,7 @@ pub async fn add_inventories(
         }
     }
     let mut inventories = Inventories::new(namespace);
-    observations.sort_by(|one, other| one.key.cmp(&other.key));
+    observations.stable_sort_by(|one, other| one.key.cmp(&other.key));
     *observations = inventories.merge(std::mem::take(observations));
     let clusters = observations.iter().filter(|one| one.key.kind == ResourceKind::Cluster);
     let members: Vec<_> = clusters.map(|one| ObjectKey::observed_member(&one.key.name)).collect();

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, Locality, MemberFacts, NodeFact, Object, ObjectKey, Observation,
     Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    collections::SortedMap,
     health::{Monitor, ProbeOutcome, Thresholds, Verdict, VerdictCondition},
 };
 use tokio::{sync::watch, task::JoinSet, time::Instant};
@@ -38,7 +39,7 @@ pub(super) struct Member {
     /// The outcome of the last probe, before thresholds are applied.
     pub(super) last_probe: Option<ProbeOutcome>,
     /// The unreadable kinds, as last reported; `None` until all kinds have been tried.
-    pub(super) unreadable: Option<BTreeMap<ResourceKind, Unreadable>>,
+    pub(super) unreadable: Option<SortedMap<ResourceKind, Unreadable>>,
     /// Whether the engine has been notified that the member's Services and endpoints are listed.
     pub(super) observed: bool,
     /// Whether the member started with objects from the state directory, or from before it was last removed.
@@ -80,7 +81,7 @@ impl Member {
         name: &ClusterName,
         epoch: u64,
         spec: &MemberSpec,
-        recovered: BTreeMap<ObjectKey, Arc<Object>>,
+        recovered: SortedMap<ObjectKey, Arc<Object>>,
         sender: &Sender,
     ) -> Self {
         let (settings, updates) = watch::channel(spec.settings.clone());

@@ -5,7 +5,6 @@
 //! run commands nor read files.
 
 use std::{
-    collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     path::PathBuf,
     sync::Arc,
@@ -21,7 +20,7 @@ use kube::{
 };
 use mcdns_api::has_valid_port;
 use mcdns_config::TokenFile;
-use mcdns_model::{Inventory, discovery::InventoryOptions, text};
+use mcdns_model::{Inventory, collections::SortedMap, discovery::InventoryOptions, text};
 use tower::BoxError;
 
 use super::{argocd, credentials::eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
@@ -162,7 +161,7 @@ pub(super) fn configure(
     // Watches and probes wait and retry by themselves.
     config.default_retry = false;
     let server = digest(&(config.cluster_url.to_string(), &config.root_cert));
-    let sorted: BTreeMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
+    let sorted: SortedMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
     let digest = digest(&(server, settings, sorted));
     Ok(ClientConfig { config, disabled_checks, authentication, token_file_help: None, digest, server })
 }

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_model::{Inventory, ObjectKey, ResourceKind, Timestamp, discovery::KarmadaMembers};
+use mcdns_model::{
+    Inventory, ObjectKey, ResourceKind, Timestamp, collections::CollectBTree as _, discovery::KarmadaMembers,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -181,7 +183,8 @@ pub(super) fn read(text: &str, inventory: Option<Inventory>) -> Option<MemberSpe
             if settings.api_endpoint.trim_end_matches('/') == IN_CLUSTER_SERVER {
                 settings.route = Route::Host;
             }
-            settings.namespaces = key("namespaces").split(',').map(|namespace| namespace.trim().to_owned()).collect();
+            settings.namespaces =
+                key("namespaces").split(',').map(|namespace| namespace.trim().to_owned()).collect_btree();
             settings.namespaces.remove("");
             settings.lacks_cluster_scope = !settings.namespaces.is_empty() && key("clusterResources") != "true";
         }

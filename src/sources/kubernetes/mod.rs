@@ -58,7 +58,7 @@ mod written_state;
 pub use crate::compat::kubernetes::{Batch, add_inventories, member_objects};
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fmt,
     sync::{Arc, PoisonError, RwLock},
     time::{Duration, SystemTime},
@@ -69,8 +69,8 @@ use mcdns_api::StandingKind;
 pub use mcdns_api::token::Validity;
 use mcdns_config::TokenFile;
 use mcdns_model::{
-    ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, discovery::DiscoveryOptions,
-    report::Lists,
+    ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, collections::SortedMap,
+    discovery::DiscoveryOptions, report::Lists,
 };
 use tokio::{
     sync::{mpsc, watch as channel},
@@ -172,7 +172,7 @@ pub struct Kubernetes {
     annotation_prefix: Option<Arc<str>>,
     karmada: Option<Client>,
     token_files: Vec<TokenFile>,
-    recovered: BTreeMap<ObjectKey, Arc<Object>>,
+    recovered: SortedMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
     report_reader: Option<mcdns_report::Reader>,
     is_site: bool,
@@ -185,7 +185,7 @@ impl fmt::Debug for Kubernetes {
 }
 
 /// The clients of members by name.
-type Clients = Arc<RwLock<BTreeMap<ClusterName, MemberClient>>>;
+type Clients = Arc<RwLock<SortedMap<ClusterName, MemberClient>>>;
 
 struct MemberClient {
     client: Client,
@@ -233,7 +233,7 @@ impl Kubernetes {
             annotation_prefix: None,
             karmada: None,
             token_files: Vec::new(),
-            recovered: BTreeMap::new(),
+            recovered: SortedMap::new(),
             connect: None,
             report_reader: None,
             is_site: false,

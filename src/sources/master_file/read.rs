@@ -2,7 +2,6 @@
 
 use std::{
     borrow::Cow,
-    collections::BTreeMap,
     fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
@@ -14,6 +13,7 @@ use mcdns_answer::{assembly, master};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, FindingCode},
+    collections::{SortedMap, StableSort as _},
     text::{DecodeError, transcode},
 };
 
@@ -62,7 +62,7 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
     drop(text);
     drop(octets);
     let Includes { mut versions, size_error, .. } = includes;
-    versions.sort();
+    versions.stable_sort();
     versions.dedup_by(|later, earlier| later.0 == earlier.0);
     if let Some(finding) = size_error {
         return refused(finding, versions);
@@ -78,7 +78,7 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
             let is_signed_online = signing.contains_key(&apex);
             let (zone, more) = assembly::assemble_with(&apex, records, is_signed_online);
             findings.extend(more);
-            findings.sort();
+            findings.stable_sort();
             let reading = Reading { zone, guessed_apex: guess.map(|_| apex), ..Reading::refused(findings, versions) };
             return reading.check_signatures(is_signed_online, SystemTime::now());
         }
@@ -96,7 +96,7 @@ struct Includes<'a> {
     main: &'a Path,
     /// Maps each file's canonical path to the name under which it was first read, so that the parser detects an include
     /// loop even through different paths.
-    names: BTreeMap<PathBuf, Arc<str>>,
+    names: SortedMap<PathBuf, Arc<str>>,
     /// The total size of the files read so far.
     octets: u64,
     /// Set once the files together are too large.

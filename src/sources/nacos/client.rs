@@ -15,7 +15,7 @@ use h2::{
 use http::{Request, header};
 use hyper::body::Bytes;
 use mcdns_config::NacosServer;
-use mcdns_model::{check::shorten, redact::HIDDEN};
+use mcdns_model::{check::shorten, collections::CollectBTree as _, redact::HIDDEN};
 use prost::Message;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -167,7 +167,7 @@ impl Client {
 
     fn encode(&self, kind: &str, body: &Value) -> Bytes {
         let token = self.token.iter().map(|token| ("accessToken".to_owned(), token.clone()));
-        let headers = token.chain([("app".to_owned(), "mcdns".to_owned())]).collect();
+        let headers = token.chain([("app".to_owned(), "mcdns".to_owned())]).collect_btree();
         let metadata = Metadata { kind: kind.to_owned(), headers, client_ip: self.local_address.clone() };
         let message = Payload { metadata, body: Body { json: body.to_string().into_bytes() } }.encode_to_vec();
         let length = u32::try_from(message.len()).unwrap_or(u32::MAX);

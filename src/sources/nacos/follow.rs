@@ -6,12 +6,7 @@
 //! A restarted Nacos server knows no instances until they register again. Missing services, and instances that are
 //! missing after a reconnection, are therefore kept for a *grace period*.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use mcdns_backoff::Backoff;
@@ -19,6 +14,7 @@ use mcdns_config::{NacosServer, NacosSettings};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     discovery::{NacosFact, NacosInstance},
 };
 use serde::Deserialize;
@@ -62,7 +58,7 @@ pub(crate) struct Follower {
     grace: watch::Receiver<Duration>,
     reports: mpsc::Sender<Report>,
     /// The known services, by their name in Nacos.
-    services: BTreeMap<String, Service>,
+    services: SortedMap<String, Service>,
     /// The findings about the last login and the last list of services.
     login_finding: Option<Diagnostic>,
     list_finding: Option<Diagnostic>,
@@ -103,7 +99,7 @@ impl Follower {
             entry,
             grace,
             reports,
-            services: BTreeMap::new(),
+            services: SortedMap::new(),
             login_finding: None,
             list_finding: None,
             connected_time: Duration::ZERO,

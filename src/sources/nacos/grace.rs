@@ -3,20 +3,19 @@
 //! A restarted server learns its instances gradually, so an instance that is missing after a reconnection may still
 //! exist. An instance that was reported on this connection and is then missing was deregistered or disabled.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    time::Duration,
-};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use mcdns_model::discovery::NacosInstance;
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap},
+    discovery::NacosInstance,
+};
 
 /// The instance addresses that Nacos has not reported since the reconnection, each with the start of its grace period.
 ///
 /// Times are measured as total time connected, so grace periods pause during an outage. A further reconnection does not
 /// restart them.
 #[derive(Default)]
-pub(super) struct Unconfirmed(BTreeMap<IpAddr, Duration>);
+pub(super) struct Unconfirmed(SortedMap<IpAddr, Duration>);
 
 impl Unconfirmed {
     /// Starts the grace period of the instances in use.
@@ -40,7 +39,7 @@ impl Unconfirmed {
         now: Duration,
         grace: Duration,
     ) -> Vec<NacosInstance> {
-        let reported: BTreeSet<_> = reported.iter().map(|instance| instance.address).collect();
+        let reported: BTreeSet<_> = reported.iter().map(|instance| instance.address).collect_btree();
         self.0.retain(|address, since| !reported.contains(address) && now.saturating_sub(*since) < grace);
         last.iter().filter(|instance| self.0.contains_key(&instance.address)).cloned().collect()
     }

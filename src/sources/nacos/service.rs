@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
     check::{Diagnostic, Reason, shorten},
+    collections::StableSort as _,
     discovery::NacosInstance,
 };
 use serde::Deserialize;
@@ -52,7 +53,7 @@ impl ServiceInfo {
             let help = "repair the instances; a TrafficPolicy with a healthCheck removes those that fail";
             findings.push(Diagnostic::new(Reason::ProtectionThreshold, message).help(help));
         }
-        findings.sort();
+        findings.stable_sort();
         (instances, findings)
     }
 }

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use ipnet::IpNet;
-use mcdns_model::{ObjectKey, Resource, ResourceKind};
+use mcdns_model::{ObjectKey, Resource, ResourceKind, collections::CollectBTree as _};
 use serde::Deserialize;
 
 use super::{
@@ -63,7 +63,7 @@ impl Auxiliary {
 fn ingress_backends(body: Node<'_>) -> ParsedAuxiliary {
     let hosts =
         ingress::backends(body, &mut Vec::new())?.into_iter().filter(|(_, backends)| !backends.services.is_empty());
-    let hosts: BTreeMap<_, _> = hosts.map(|(host, backends)| (host, Vec::from_iter(backends.services))).collect();
+    let hosts: BTreeMap<_, _> = hosts.map(|(host, backends)| (host, Vec::from_iter(backends.services))).collect_btree();
     Ok((!hosts.is_empty()).then_some(Resource::IngressBackends(hosts)))
 }
 

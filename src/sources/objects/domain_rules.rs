@@ -3,11 +3,10 @@
 //! A Domain without rules allows every name, so an invalid rule must not make parsing fail. Instead, the error is
 //! stored in the result, and the invalid rule allows no name.
 
-use std::collections::BTreeMap;
-
 use mcdns_model::{
     DomainRules, InvalidRule, NamespaceRule, Resource,
     check::{Reason, shorten},
+    collections::SortedMap,
 };
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
@@ -22,7 +21,7 @@ use super::{
 const RULES: &str = "namespaceRules";
 const RESERVE: &str = "reserveServiceNames";
 
-type Fields<'a> = BTreeMap<String, &'a RawValue>;
+type Fields<'a> = SortedMap<String, &'a RawValue>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -99,7 +98,7 @@ pub(super) fn pruned(body: Node<'_>) -> Vec<FieldError> {
         #[serde(rename = "kubectl.kubernetes.io/last-applied-configuration")]
         applied: String,
     }
-    let fields = |text| serde_json::from_str::<BTreeMap<String, Option<IgnoredAny>>>(text).unwrap_or_default();
+    let fields = |text| serde_json::from_str::<SortedMap<String, Option<IgnoredAny>>>(text).unwrap_or_default();
     let Ok(object) = serde_json::from_str::<Object>(body.0) else { return Vec::new() };
     let (applied, stored) = (fields(&object.metadata.annotations.applied), fields(body.0));
     let is_lost = |field: &&str| applied.get(*field).is_some_and(Option::is_some) && !stored.contains_key(*field);

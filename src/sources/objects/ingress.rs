@@ -4,7 +4,10 @@ mod actions;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_model::discovery::{HostBackends, normal_host};
+use mcdns_model::{
+    collections::{CollectBTree as _, SortedMap},
+    discovery::{HostBackends, normal_host},
+};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 
@@ -23,7 +26,7 @@ struct Ingress<'a> {
 #[derive(Deserialize)]
 struct Metadata<'a> {
     #[serde(borrow)]
-    annotations: Option<BTreeMap<String, &'a RawValue>>,
+    annotations: Option<SortedMap<String, &'a RawValue>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -71,7 +74,7 @@ impl Backend {
     /// Returns the Services that this backend forwards to. The backend may instead name one of `actions`, which are
     /// defined in AWS ALB annotations. Returns `None` for a redirect to the same host, whose requests other rules
     /// serve.
-    fn resolve(self, actions: &BTreeMap<&str, Option<HostBackends>>) -> Option<HostBackends> {
+    fn resolve(self, actions: &SortedMap<&str, Option<HostBackends>>) -> Option<HostBackends> {
         let Service { name, port } =
             self.service.unwrap_or(Service { name: self.service_name, port: self.service_port });
         let may_be_action = port.is_none_or(|port| port.get("name").unwrap_or(&port) == "use-annotation");
@@ -81,7 +84,7 @@ impl Backend {
         // A `resource` backend, such as a storage bucket, has no endpoints and always counts as ready.
         Some(HostBackends {
             allows_unready: name.is_none(),
-            services: name.into_iter().collect(),
+            services: name.into_iter().collect_btree(),
             ..HostBackends::default()
         })
     }
@@ -92,11 +95,11 @@ impl Backend {
 pub(super) fn backends(
     body: Node<'_>,
     warnings: &mut Vec<FieldError>,
-) -> Result<BTreeMap<String, HostBackends>, FieldError> {
+) -> Result<SortedMap<String, HostBackends>, FieldError> {
     let Ingress { metadata, spec } = body.read("")?;
     let annotations = metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
     let (spec, actions) = (spec.unwrap_or_default(), actions::parse(&annotations, warnings));
-    let mut hosts: BTreeMap<String, HostBackends> = BTreeMap::new();
+    let mut hosts: SortedMap<String, HostBackends> = SortedMap::new();
     let mut add = |host: &str, more: &HostBackends| {
         let backends = hosts.entry(normal_host(host)).or_default();
         backends.allows_unready |= more.allows_unready;

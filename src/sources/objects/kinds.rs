@@ -8,7 +8,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_api::StandingKind;
 use mcdns_model::{
-    EndpointFamily, LabelSelector, ObjectKey, ResourceKind, Scope, check::suggestion, discovery::DiscoveryOptions,
+    EndpointFamily, LabelSelector, ObjectKey, ResourceKind, Scope, check::suggestion, collections::CollectBTree as _,
+    discovery::DiscoveryOptions,
 };
 
 use super::{
@@ -347,7 +348,7 @@ impl ResourceType {
     pub(crate) fn host_crds(&self) -> BTreeSet<String> {
         let has_crd = self.is_in_host() && (!self.is_discovery() || self.produces(ResourceKind::FlomeshCluster));
         let versions = self.api_versions.iter().filter(|_| has_crd);
-        versions.map(|version| format!("{}.{}", self.plural, group_of(version))).collect()
+        versions.map(|version| format!("{}.{}", self.plural, group_of(version))).collect_btree()
     }
 
     /// Returns the key of one of its objects.

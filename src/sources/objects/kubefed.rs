@@ -9,6 +9,7 @@ use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, EndpointEntry, ForeignRrset, IngressRecordFact, LabelOperator,
     LabelRequirement, LabelSelector, PlacementFact, RecordId, Resource, Routing, ServiceRecordFact, Unreadable,
     check::{Reason, shorten},
+    collections::CollectBTree as _,
     site::config::REMOTE_RECORD_LABEL,
 };
 
@@ -225,7 +226,7 @@ pub(super) fn selector(path: &str, selector: wire::Selector<'_>) -> Result<Label
 }
 
 fn to_map(labels: &wire::Labels<'_>) -> BTreeMap<String, String> {
-    labels.0.iter().map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
+    labels.0.iter().map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect_btree()
 }
 
 fn release(meta: &wire::Meta<'_>) -> Option<String> {

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_model::discovery::{DiscoveryOptions, SourceKind};
+use mcdns_model::{
+    collections::CollectBTree as _,
+    discovery::{DiscoveryOptions, SourceKind},
+};
 
 use super::{discovery_resources, kinds::group_of};
 
@@ -25,7 +28,7 @@ impl Rights {
     /// Returns the rights of the sources with these names. Unknown names need none.
     pub fn of(sources: &[impl AsRef<str>]) -> Self {
         let has = |name: &str| sources.iter().any(|source| source.as_ref() == name);
-        let sources = SourceKind::OPTIONAL.iter().copied().filter(|kind| has(kind.as_str())).collect();
+        let sources = SourceKind::OPTIONAL.iter().copied().filter(|kind| has(kind.as_str())).collect_btree();
         let mut options = DiscoveryOptions { sources, ..DiscoveryOptions::default() };
         options.inventories.argocd_namespace = has(ARGO_CD).then(|| ARGO_CD.into());
         let mut rights = Self { identity: has(ARGO_CD), ..Self::default() };

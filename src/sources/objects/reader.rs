@@ -7,6 +7,7 @@ use std::{collections::HashSet, sync::Arc};
 use mcdns_model::{
     LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Resource, Scope,
     check::{Diagnostic, FindingCode, LimitedFindings, Reason, Severity, shorten},
+    collections::StableSort as _,
     discovery::PUBLISH_LABEL,
 };
 use serde_json::value::RawValue;
@@ -321,7 +322,7 @@ impl Reader<'_> {
     /// Sorts the objects; of several with the same key, the first stays.
     fn finish(mut self) -> FileContent {
         let objects = &mut self.content.objects;
-        objects.sort_by(|one, other| one.0.cmp(&other.0));
+        objects.stable_sort_by(|one, other| one.0.cmp(&other.0));
         let mut unique: Vec<(ObjectKey, Arc<Object>)> = Vec::with_capacity(objects.len());
         for (key, object) in objects.drain(..) {
             match unique.last() {

@@ -1,10 +1,11 @@
 //! Parses the annotation `mcdns.io/version` into a `Stamp`: a version number and a content hash. Linked sites compare
 //! stamps to decide whose copy of a shared object is the newest.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     Timestamp,
+    collections::SortedMap,
     site::config::{Sharing, Stamp},
 };
 use serde::{Deserialize, de::IgnoredAny};
@@ -32,7 +33,7 @@ fn last_edit(metadata: Node<'_>) -> Option<Timestamp> {
     struct Manager {
         time: String,
         #[allow(clippy::zero_sized_map_values, reason = "a JSON object of which only the keys matter")]
-        fields_v1: BTreeMap<String, IgnoredAny>,
+        fields_v1: SortedMap<String, IgnoredAny>,
     }
     let managers = metadata.read::<Metadata>("metadata").ok()?.managed_fields.into_iter();
     let of_spec = managers.filter(|one| one.fields_v1.keys().any(|field| field != "f:metadata" && field != "f:status"));

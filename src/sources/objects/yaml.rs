@@ -8,15 +8,10 @@
 //!
 //! No tree is built, so the memory needed is about the size of the text plus what anchors and aliases copy.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, HashMap},
-    fmt::Write as _,
-    ops::Range,
-};
+use std::{borrow::Cow, collections::HashMap, fmt::Write as _, ops::Range};
 
 use granit_parser::{Event, Marker, Options, Parser, ScalarStyle, Span, StrInput, Tag};
-use mcdns_model::check::shorten;
+use mcdns_model::{check::shorten, collections::SortedMap};
 use serde_json::{Value, value::RawValue};
 
 use super::{FileError, SyntaxError};
@@ -131,7 +126,7 @@ impl<'t> Converter<'t> {
     /// Writes the rest of a map.
     fn map(&mut self, depth: usize) -> Result<(), FileError> {
         self.out.json.push('{');
-        let (mut values, mut merged) = (BTreeMap::<String, Range<usize>>::new(), Vec::new());
+        let (mut values, mut merged) = (SortedMap::<String, Range<usize>>::new(), Vec::new());
         loop {
             let (event, Span { start: key_start, .. }) = self.next()?;
             let is_merge = matches!(&event, Event::Scalar(key, ScalarStyle::Plain, _, None) if key == "<<");
@@ -162,7 +157,7 @@ impl<'t> Converter<'t> {
         }
         // The map's own keys take precedence, then those of earlier merged maps.
         for (start, json) in merged {
-            let maps: Result<Vec<BTreeMap<String, &RawValue>>, _> = if json.starts_with('[') {
+            let maps: Result<Vec<SortedMap<String, &RawValue>>, _> = if json.starts_with('[') {
                 serde_json::from_str(&json)
             } else {
                 serde_json::from_str(&json).map(|map| vec![map])

@@ -4,7 +4,6 @@
 //! requests to *release* (apply) them.
 
 use std::{
-    collections::BTreeSet,
     pin::pin,
     time::{Duration, SystemTime},
 };
@@ -13,6 +12,7 @@ use etcd_client::{Client, Event, EventType, GetOptions, KeyValue};
 use futures::{FutureExt as _, StreamExt as _};
 use mcdns_backoff::Backoff;
 use mcdns_etcd_client::{Cluster, Error, Position, Update};
+use mcdns_model::collections::SortedSet;
 use mcdns_skydns::Lease;
 use tokio::{
     sync::{mpsc, watch},
@@ -52,8 +52,8 @@ struct Follower {
 /// The task that polls lease expiry times, and its channels.
 struct LeasePoller {
     task: JoinHandle<()>,
-    wanted: mpsc::UnboundedSender<BTreeSet<Lease>>,
-    last_sent: BTreeSet<Lease>,
+    wanted: mpsc::UnboundedSender<SortedSet<Lease>>,
+    last_sent: SortedSet<Lease>,
     expiries: mpsc::Receiver<Expiries>,
 }
 
@@ -213,7 +213,7 @@ impl LeasePoller {
         let (wanted, receiver) = mpsc::unbounded_channel();
         let (sender, expiries) = mpsc::channel(LEASE_QUEUE);
         let task = tokio::spawn(leases::poll(receiver, cluster.clone(), sender));
-        Self { task, wanted, last_sent: BTreeSet::new(), expiries }
+        Self { task, wanted, last_sent: SortedSet::new(), expiries }
     }
 
     /// Sends the set of leases in use to the polling task, if it has changed.

@@ -4,14 +4,12 @@
 //! lease is queried again after a third of its remaining time. In between, the remaining time counts down, which errs
 //! on the side of shorter TTLs.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::time::Duration;
 
 use etcd_client::Client;
 use futures::{StreamExt as _, stream};
 use mcdns_etcd_client::Cluster;
+use mcdns_model::collections::{SortedMap, SortedSet};
 use mcdns_skydns::Lease;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -29,11 +27,11 @@ pub(super) type Expiries = Vec<(Lease, Option<u64>)>;
 
 /// Polls the latest set of leases from `wanted`, until either channel closes.
 pub(super) async fn poll(
-    mut wanted: mpsc::UnboundedReceiver<BTreeSet<Lease>>,
+    mut wanted: mpsc::UnboundedReceiver<SortedSet<Lease>>,
     cluster: Cluster,
     expiries: mpsc::Sender<Expiries>,
 ) {
-    let mut due: BTreeMap<Lease, Instant> = BTreeMap::new();
+    let mut due: SortedMap<Lease, Instant> = SortedMap::new();
     loop {
         let next = due.values().min().copied();
         let sleep = async {

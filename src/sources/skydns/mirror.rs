@@ -3,12 +3,13 @@
 //! If all keys of a zone are deleted at once, the deletions are *held* and the keys are still served. The hold ends
 //! when all of them have been written again, or when an operator releases it.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use mcdns_answer::OtherZone as _;
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::{
     check::{Finding, FindingCode, causes},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     hold::{Threshold, skydns_checksum},
 };
 use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone};
@@ -31,12 +32,12 @@ pub(super) struct Mirror {
     /// Sorted by apex.
     zones: Vec<MirroredZone>,
     keys: Keys,
-    faults: BTreeMap<Box<[u8]>, Fault>,
+    faults: SortedMap<Box<[u8]>, Fault>,
     outside: BTreeSet<Box<[u8]>>,
     /// Keys that were deleted in etcd but are still served.
     held_deletions: BTreeSet<Box<[u8]>>,
     /// Number of keys with each lease.
-    leases: BTreeMap<Lease, usize>,
+    leases: SortedMap<Lease, usize>,
     pub(super) revision: Revision,
     read: bool,
 }
@@ -56,7 +57,7 @@ impl Mirror {
         serial: Serial,
         limits: LeaseLimits,
     ) -> Result<Self, OpenError> {
-        let zones: BTreeSet<&OwnerName> = zones.iter().collect();
+        let zones: BTreeSet<&OwnerName> = zones.iter().collect_btree();
         let mirrored = |apex: &OwnerName| {
             let invalid = |source| OpenError::Zone { apex: apex.clone(), source };
             let zone = SkyDnsZone::unread(apex, serial, limits).map_err(invalid)?;
@@ -67,10 +68,10 @@ impl Mirror {
         Ok(Self {
             zones: zones.into_iter().map(mirrored).collect::<Result<_, OpenError>>()?,
             keys: Keys::new(prefix.clone()),
-            faults: BTreeMap::new(),
+            faults: SortedMap::new(),
             outside: BTreeSet::new(),
             held_deletions: BTreeSet::new(),
-            leases: BTreeMap::new(),
+            leases: SortedMap::new(),
             revision: 0,
             read: false,
         })
@@ -107,8 +108,8 @@ impl Mirror {
     /// Returns the keys whose deletion must be held: those of each zone that `changes` would empty, if their number
     /// reaches the deletion guard's threshold. Each zone is judged separately.
     fn to_hold(&self, changes: &[Change]) -> BTreeSet<Box<[u8]>> {
-        let mut lost: BTreeMap<usize, BTreeSet<&[u8]>> = BTreeMap::new();
-        let mut added: BTreeSet<(usize, &[u8])> = BTreeSet::new();
+        let mut lost: SortedMap<usize, SortedSet<&[u8]>> = SortedMap::new();
+        let mut added: SortedSet<(usize, &[u8])> = SortedSet::new();
         for change in changes {
             let key = change.key();
             let Some(zone) = self.zone_of(key) else { continue };
@@ -137,7 +138,7 @@ impl Mirror {
                 lost.remove(&zone);
             }
         });
-        lost.into_values().flatten().map(Box::from).collect()
+        lost.into_values().flatten().map(Box::from).collect_btree()
     }
 
     /// Returns the index of the most specific zone that contains a key.

@@ -51,6 +51,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointEntry,
     check::{Diagnostic, Finding},
+    collections::SortedMap,
 };
 use thiserror::Error;
 use tokio::sync::watch;
@@ -67,7 +68,7 @@ pub const MAX_NAMES: usize = 50_000;
 pub const GUARDED_FROM: usize = 10;
 
 /// The stored RRsets by owner name; an empty list means that there are none.
-pub(crate) type StoredNames = BTreeMap<OwnerName, Vec<EndpointEntry>>;
+pub(crate) type StoredNames = SortedMap<OwnerName, Vec<EndpointEntry>>;
 
 /// Stores the records.
 pub(crate) trait RecordStore: Send + Sync + 'static {

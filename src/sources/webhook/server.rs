@@ -1,6 +1,6 @@
 //! The HTTP handlers of the external-dns webhook protocol.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use axum::{
     Router,
@@ -12,7 +12,10 @@ use axum::{
 };
 use http_body_util::BodyExt as _;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Reason, said};
+use mcdns_model::{
+    check::{Diagnostic, Reason, said},
+    collections::{SortedMap, StableSort as _},
+};
 use serde::{Serialize, Serializer as _};
 use tokio::{
     net::TcpListener,
@@ -73,7 +76,7 @@ async fn negotiate(State(server): State<Arc<Server>>) -> Response {
     }
     server.report.count("negotiate", "ok");
     let mut include: Vec<String> = server.options.zones.iter().map(ToString::to_string).collect();
-    include.sort();
+    include.stable_sort();
     ([(header::CONTENT_TYPE, MEDIA_TYPE)], serde_json::json!(Filter { include }).to_string()).into_response()
 }
 
@@ -168,7 +171,7 @@ fn apply(server: &Server, body: Buffer) -> HandlerResult {
 
 impl Server {
     /// Reports the names that a request leaves unchanged.
-    fn report_skipped(&self, skipped: BTreeMap<OwnerName, String>) {
+    fn report_skipped(&self, skipped: SortedMap<OwnerName, String>) {
         let help = "external-dns sends it again at every interval; the existing record may have to be deleted by hand";
         let finding = |(owner, why): (OwnerName, String)| {
             let finding = Diagnostic::new(Reason::WebhookChangeSkipped, format!("it stays unchanged: {why}"));

@@ -3,12 +3,13 @@
 //! An *ownership record* is the TXT record that external-dns writes for each record that it manages. An *endpoint* is
 //! an RRset as external-dns sends it, and an *entry* is its stored form.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map};
+use std::collections::HashSet;
 
 use mcdns_dns::{OwnerName, RecordType, display_rdata, to_ascii};
 use mcdns_model::{
     EndpointEntry, EndpointFamily, EndpointId, ForeignRrset,
     check::{said, shorten},
+    collections::{Entry, SortedMap, SortedSet, StableSort as _},
 };
 use sha2::{Digest, Sha256};
 
@@ -40,7 +41,7 @@ pub(super) struct Changed {
     /// New content of the names that change.
     pub(super) names: StoredNames,
     /// Names whose changes are skipped, each with the reason.
-    pub(super) skipped: BTreeMap<OwnerName, String>,
+    pub(super) skipped: SortedMap<OwnerName, String>,
 }
 
 /// Implements `/adjustendpoints`: normalises names and values, and merges endpoints into one RRset for each name, type
@@ -49,7 +50,7 @@ pub(super) fn adjust(
     zones: &[OwnerName],
     endpoints: impl Iterator<Item = Result<Endpoint, String>>,
 ) -> (Vec<Endpoint>, Vec<(String, String)>) {
-    let mut groups: BTreeMap<Key, (Endpoint, Vec<String>)> = BTreeMap::new();
+    let mut groups: SortedMap<Key, (Endpoint, Vec<String>)> = SortedMap::new();
     let mut invalid = Vec::new();
     let name = |endpoint: &Endpoint| shorten(&format!("{} {}", endpoint.dns_name, endpoint.record_type));
     for (index, endpoint) in endpoints.enumerate() {
@@ -61,11 +62,11 @@ pub(super) fn adjust(
             }
         };
         match canonical(zones, &endpoint).map(|(key, entry)| (groups.entry(key), entry)) {
-            Ok((btree_map::Entry::Vacant(slot), EndpointEntry { rrset, routing })) => {
+            Ok((Entry::Vacant(slot), EndpointEntry { rrset, routing })) => {
                 slot.insert((Endpoint::new(rrset, routing).with_labels(endpoint.labels), Vec::new()));
             }
-            Ok((btree_map::Entry::Occupied(mut slot), EndpointEntry { rrset, .. })) => {
-                slot.get_mut().1.extend(rrset.targets);
+            Ok((Entry::Occupied(slot), EndpointEntry { rrset, .. })) => {
+                slot.into_mut().1.extend(rrset.targets);
             }
             // Drop an endpoint outside the served zones without a finding, because external-dns may manage other zones
             // too.
@@ -75,7 +76,7 @@ pub(super) fn adjust(
     }
     let merge = |(mut first, more): (Endpoint, Vec<String>)| {
         if !more.is_empty() {
-            let (mut merged, mut seen) = (first.clone(), BTreeSet::new());
+            let (mut merged, mut seen) = (first.clone(), SortedSet::new());
             merged.targets = first.targets.iter().chain(&more).filter(|one| seen.insert(*one)).cloned().collect();
             // Validate the merged RRset. If it had two CNAME targets, for example, the later `POST /records` would
             // fail.
@@ -102,7 +103,7 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
         let (old, new) = (changes.update_old.len(), changes.update_new.len());
         errors.push(format!("{old} endpoints in updateOld do not pair with {new} in updateNew"));
     }
-    let mut draft = Draft { stored: names, touched: StoredNames::new(), entries: BTreeMap::new() };
+    let mut draft = Draft { stored: names, touched: StoredNames::new(), entries: SortedMap::new() };
     let mut skipped = SkippedNames::default();
     for endpoint in changes.update_old.into_iter().chain(changes.delete) {
         // A record with an invalid name cannot exist, so there is nothing to remove.
@@ -110,7 +111,7 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
         skipped.ownership.extend(owned_name(zones, &endpoint).map(|owned_name| (owner.clone(), owned_name)));
         draft.entries_with(&owner).remove(&(owner, endpoint.record_type.to_ascii_uppercase(), endpoint.set_identifier));
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for (list, new) in [("updateNew", changes.update_new), ("create", changes.create)] {
         for (index, endpoint) in new.into_iter().enumerate() {
             let (key, entry) = match (canonical(zones, &endpoint), owned_name(zones, &endpoint)) {
@@ -138,11 +139,11 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
                 }
             };
             match draft.entries_with(&key.0).entry(key) {
-                btree_map::Entry::Vacant(slot) => drop(slot.insert(entry)),
-                btree_map::Entry::Occupied(other) if *other.get() == entry => {}
+                Entry::Vacant(slot) => drop(slot.insert(entry)),
+                Entry::Occupied(other) if *other.get() == entry => {}
                 // A different record exists, so external-dns has acted on stale data. It rereads the records before its
                 // next request.
-                btree_map::Entry::Occupied(other) => {
+                Entry::Occupied(other) => {
                     skipped.skip(other.key().0.clone(), || format!("another {} already exists there", other.key().1));
                 }
             }
@@ -169,12 +170,12 @@ struct Draft<'a> {
     stored: &'a StoredNames,
     /// The names copied so far. Their lists stay empty until `finish` fills them from `entries`.
     touched: StoredNames,
-    entries: BTreeMap<Key, EndpointEntry>,
+    entries: SortedMap<Key, EndpointEntry>,
 }
 
 impl Draft<'_> {
     /// Returns the working entries, after copying in the stored entries of `owner` on first use.
-    fn entries_with(&mut self, owner: &OwnerName) -> &mut BTreeMap<Key, EndpointEntry> {
+    fn entries_with(&mut self, owner: &OwnerName) -> &mut SortedMap<Key, EndpointEntry> {
         if self.touched.insert(owner.clone(), Vec::new()).is_none() {
             for entry in self.stored.get(owner).into_iter().flatten() {
                 let key = (owner.clone(), entry.rrset.record_type.clone(), entry.routing.set_identifier.clone());
@@ -214,7 +215,7 @@ fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
 /// Names that a request leaves unchanged.
 #[derive(Debug, Default)]
 struct SkippedNames {
-    names: BTreeMap<OwnerName, String>,
+    names: SortedMap<OwnerName, String>,
     /// For each ownership record in the request: its name, and the name of the record that it refers to.
     ownership: Vec<(OwnerName, OwnerName)>,
 }
@@ -227,7 +228,7 @@ impl SkippedNames {
 
     /// Skips a record and its ownership record together. Otherwise external-dns would no longer recognise its records.
     fn propagate(&mut self) {
-        let mut partners: BTreeMap<&OwnerName, Vec<(&OwnerName, bool)>> = BTreeMap::new();
+        let mut partners: SortedMap<&OwnerName, Vec<(&OwnerName, bool)>> = SortedMap::new();
         for (txt_name, record) in self.ownership.iter().filter(|_| !self.names.is_empty()) {
             partners.entry(record).or_default().push((txt_name, true));
             partners.entry(txt_name).or_default().push((record, false));
@@ -235,7 +236,7 @@ impl SkippedNames {
         let mut pending: Vec<OwnerName> = self.names.keys().cloned().collect();
         while let Some(name) = pending.pop() {
             for (partner, is_ownership) in partners.remove(&name).into_iter().flatten() {
-                if let btree_map::Entry::Vacant(slot) = self.names.entry(partner.clone()) {
+                if let Entry::Vacant(slot) = self.names.entry(partner.clone()) {
                     slot.insert(if is_ownership {
                         format!("it is the ownership record of {name}")
                     } else {
@@ -309,7 +310,7 @@ fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, EndpointE
     let mut targets = written.targets;
     if rrset.record_type != RecordType::TXT {
         targets = rrset.data().iter().map(|data| target(rrset.record_type, data)).collect();
-        targets.sort();
+        targets.stable_sort();
     }
     // An A or AAAA endpoint with the `alias` property is parsed as a CNAME, but is stored with its original type.
     let record_type = written.record_type.parse().unwrap_or(rrset.record_type).to_string();

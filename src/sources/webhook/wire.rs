@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::{ForeignRrset, Routing};
+use mcdns_model::{
+    ForeignRrset, Routing,
+    collections::{CollectBTree as _, SortedMap},
+};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
@@ -70,7 +73,7 @@ impl Endpoint {
     pub(super) fn routing(&self) -> Routing {
         let name = |name: &str| name.strip_prefix("webhook/aws-").map_or(name.to_owned(), |rest| format!("aws/{rest}"));
         let properties = self.provider_specific.iter().rev().map(|one| (name(&one.name), one.value.clone()));
-        Routing { set_identifier: self.set_identifier.clone(), properties: properties.collect() }
+        Routing { set_identifier: self.set_identifier.clone(), properties: properties.collect_btree() }
     }
 }
 
@@ -93,7 +96,7 @@ pub(super) fn endpoints(body: &[u8]) -> Result<impl Iterator<Item = Result<Endpo
 impl Changes {
     /// Reads a body.
     pub(super) fn read(body: &[u8]) -> Result<Self, String> {
-        let members: BTreeMap<String, &RawValue> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+        let members: SortedMap<String, &RawValue> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let mut changes = Self::default();
         for (name, value) in members {
             let list = match name.to_ascii_lowercase().as_str() {

@@ -4,12 +4,13 @@
 //! the conditions that the timeline has begun and not ended (`unresolved`). An entry's *subject* identifies its drain,
 //! hold or problem.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_engine::{Engine, HoldSummary};
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{FindingCode, Reason, Severity},
+    collections::{CollectBTree as _, SortedMap},
     health::Participation,
 };
 use mcdns_runtime::internal::{Problem, ProblemList};
@@ -160,7 +161,7 @@ impl Recorder {
         }
         for hold in new {
             let objects = engine.guard().objects_by_hold().remove(&*hold.checksum).unwrap_or_default();
-            let mut namespaces: BTreeSet<_> = objects.into_iter().map(|key| key.namespace.clone()).collect();
+            let mut namespaces: BTreeSet<_> = objects.into_iter().map(|key| key.namespace.clone()).collect_btree();
             namespaces.remove("");
             let entry = Entry {
                 subject: hold.checksum.clone(),
@@ -174,7 +175,7 @@ impl Recorder {
     }
 
     fn record_problems(&mut self, timeline: &mut Timeline, problems: &ProblemList, now: Timestamp) {
-        let errors: BTreeMap<_, _> =
+        let errors: SortedMap<_, _> =
             problems.iter().filter(|one| is_recorded(one)).map(|one| (subject_of(one), one)).collect();
         for begun in self.ended(Condition::Problem, |subject| errors.contains_key(subject)) {
             let summary = format!("no longer true: {}", begun.summary);

@@ -7,9 +7,7 @@
 mod installation;
 mod workloads;
 
-use std::collections::BTreeMap;
-
-use mcdns_model::{RecordId, Timestamp};
+use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
 use mcdns_runtime::{
     State,
     internal::{Commit, TOGETHER_MILLIS},
@@ -43,7 +41,7 @@ pub(crate) struct Recorder {
     has_started: bool,
     unresolved: Unresolved,
     /// The ID and the time of the last entry about each record or member, while later entries may still be merged.
-    last_entries: BTreeMap<Subject, (u64, Timestamp)>,
+    last_entries: SortedMap<Subject, (u64, Timestamp)>,
     /// The ID of the last entry from before the restart. Nothing is merged into it or into earlier ones.
     last_restored: Option<u64>,
     /// The revision of the engine's holds when they were last recorded.

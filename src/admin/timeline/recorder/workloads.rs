@@ -1,7 +1,7 @@
 //! Adds timeline entries when workloads fail over, fail back, go down and recover.
 
 use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _};
 
 use super::{Recorder, Subject};
 use crate::{
@@ -73,7 +73,7 @@ impl Recorder {
             let entry = Entry {
                 cause: cause.to_owned(),
                 region: health.region_of(&pools),
-                clusters: pools.iter().cloned().collect(),
+                clusters: pools.iter().cloned().collect_btree(),
                 namespaces: [key.name.namespace.clone()].into(),
                 records: vec![(key.clone(), pools)],
                 ..Entry::new(kind, now)

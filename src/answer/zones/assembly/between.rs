@@ -4,7 +4,10 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::{NameRef, OwnerName, RecordType, rdata_target};
-use mcdns_model::check::{Finding, FindingCode, LimitedFindings};
+use mcdns_model::{
+    check::{Finding, FindingCode, LimitedFindings},
+    collections::CollectBTree as _,
+};
 
 use super::{Tree, found, mistakes};
 use crate::master::{Record, Records};
@@ -199,7 +202,7 @@ impl<'r> Zone<'r> {
         let servers: BTreeSet<OwnerName> = records()
             .filter(|(_, record)| record.record_type == RecordType::NS)
             .filter_map(|(_, record)| rdata_target(record.record_type, record.rdata))
-            .collect();
+            .collect_btree();
         for (node, record) in records() {
             let Some(cut) = self.tree.cut_of(node) else { continue };
             let kept = match record.record_type {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::BASE32_DNSSEC;
 use mcdns_dns::{NameRef, OwnerName, RecordType};
+use mcdns_model::collections::CollectBTree as _;
 
 use super::{super::presigned::Hashing, APEX, Tree};
 use crate::master::Records;
@@ -38,7 +39,7 @@ struct Zone<'z> {
 /// Checks the chain that answers use. A second chain may be incomplete, as it is while the NSEC3 parameters change.
 pub(super) fn check(tree: &Tree, records: &Records) -> Result<(), Fault> {
     let mut zone = Zone { tree, records, kind: RecordType::NSEC, hashing: None };
-    let parameters: BTreeSet<_> = zone.data(APEX, RecordType::NSEC3PARAM).collect();
+    let parameters: BTreeSet<_> = zone.data(APEX, RecordType::NSEC3PARAM).collect_btree();
     if let Some((hashing, _)) = parameters.into_iter().find_map(Hashing::read) {
         if hashing.iterations > MAX_ITERATIONS {
             return Err((APEX, format!("its NSEC3PARAM has more than {MAX_ITERATIONS} iterations")));
@@ -83,7 +84,7 @@ impl<'z> Zone<'z> {
     /// The types at a node that its link has to list.
     fn types(&self, node: u32) -> BTreeSet<RecordType> {
         let all = self.tree.records(node).iter().map(|&number| self.records.record_type(number as usize));
-        all.chain((node == APEX).then_some(RecordType::SOA)).filter(|&one| self.is_compared(node, one)).collect()
+        all.chain((node == APEX).then_some(RecordType::SOA)).filter(|&one| self.is_compared(node, one)).collect_btree()
     }
 
     /// Glue and the records of the chains themselves are not compared.
@@ -150,7 +151,7 @@ impl<'z> Zone<'z> {
         let kind = self.kind;
         let mut used = BTreeSet::new();
         let compared = |link: &Link, node| -> BTreeSet<_> {
-            link.types.iter().copied().filter(|&one| self.is_compared(node, one)).collect()
+            link.types.iter().copied().filter(|&one| self.is_compared(node, one)).collect_btree()
         };
         for (node, is_secure) in self.linked_nodes() {
             let name = self.name(node);

@@ -12,6 +12,7 @@ use std::{
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
     ClusterName,
+    collections::CollectBTree as _,
     traffic::{AnswerPool, NameAnswers, Selection, SteeredName},
 };
 
@@ -89,7 +90,7 @@ impl EncodedName {
             return others;
         } else {
             let clusters = source.by_cluster.iter().map(|(cluster, own)| (cluster.clone(), Self::general(own.clone())));
-            ByClient::Cluster(ByCluster { clusters: clusters.collect(), others })
+            ByClient::Cluster(ByCluster { clusters: clusters.collect_btree(), others })
         };
         // As with proximity, the answer depends on where the client is.
         let selection = Selection { proximity: true, affinity: source.selection.affinity, ..Selection::default() };
@@ -181,7 +182,7 @@ impl Candidates {
     fn of(pools: Arc<[EncodedPool]>, selection: Selection) -> Self {
         let merged = pools.iter().filter(|pool| !selection.one_pool && !is_alias(&pool.octets));
         let records = merged.flat_map(|pool| pool.octets.chunks(record_length(&pool.octets)));
-        let all: BTreeSet<&[u8]> = records.clone().collect();
+        let all: BTreeSet<&[u8]> = records.clone().collect_btree();
         let overlap = all.len() < records.count();
         let all = all.into_iter().flatten().copied().collect();
         Self { pools, all, overlap, by_location: None }

@@ -3,9 +3,10 @@
 //! Three writing replicas and a host-only server run the real [`Keeper`] against one host. They are interleaved, and may
 //! crash, before and after every request.
 
-use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
+use std::{cell::RefCell, rc::Rc};
 
 use futures::future::LocalBoxFuture;
+use mcdns_model::collections::SortedSet;
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use super::{
@@ -65,9 +66,9 @@ struct Simulation {
     /// Whether a key was ever in use. A first key that is lost before then is simply created again.
     is_signed: bool,
     /// All keys that were ever in use, or stored by a rollover or a command.
-    legitimate: BTreeSet<KeyId>,
+    legitimate: SortedSet<KeyId>,
     /// The keys that a rollover or a command has replaced.
-    replaced: Rc<RefCell<BTreeSet<KeyId>>>,
+    replaced: Rc<RefCell<SortedSet<KeyId>>>,
 }
 
 fn event(severity: Severity) -> impl Strategy<Value = Event> {

@@ -5,12 +5,15 @@
 
 mod mistakes;
 
-use std::{collections::BTreeMap, rc::Rc, sync::Arc};
+use std::{rc::Rc, sync::Arc};
 
 use futures::future::LocalBoxFuture;
-use mcdns_model::site::{
-    SiteName,
-    records::{KeyHistory, KeyState},
+use mcdns_model::{
+    collections::SortedMap,
+    site::{
+        SiteName,
+        records::{KeyHistory, KeyState},
+    },
 };
 use proptest::{collection::vec, prelude::*, sample::Index};
 
@@ -38,10 +41,10 @@ struct Site {
     replicas: Vec<Replica>,
     /// The site that this one takes for the coordinator.
     coordinator: usize,
-    servers: BTreeMap<SiteName, Option<KeyState>>,
-    histories: BTreeMap<SiteName, Arc<KeyHistory>>,
-    inbox: BTreeMap<SiteName, Offer>,
-    sent: BTreeMap<SiteName, Option<Offer>>,
+    servers: SortedMap<SiteName, Option<KeyState>>,
+    histories: SortedMap<SiteName, Arc<KeyHistory>>,
+    inbox: SortedMap<SiteName, Offer>,
+    sent: SortedMap<SiteName, Option<Offer>>,
     /// What the site is while it has no Sites.
     unlinked: Option<Membership>,
     /// Its Pods run no keeper.
@@ -72,9 +75,9 @@ impl Site {
             replicas: (0..REPLICAS).map(|index| Replica::start(&first.sibling(index == REPLICAS - 1))).collect(),
             coordinator: 0,
             servers: (0..SITES).filter(|site| *site != own).map(|site| (name(site), Some(KeyState::Held))).collect(),
-            histories: BTreeMap::new(),
-            inbox: BTreeMap::new(),
-            sent: BTreeMap::new(),
+            histories: SortedMap::new(),
+            inbox: SortedMap::new(),
+            sent: SortedMap::new(),
             unlinked: None,
             omits_dnssec: false,
         }

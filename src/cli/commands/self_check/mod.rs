@@ -9,7 +9,7 @@ mod service;
 mod zone;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     sync::Arc,
     time::Duration,
@@ -18,7 +18,10 @@ use std::{
 use anyhow::{Context, Result};
 use futures::future::join_all;
 use hickory_proto::rr::{Name, RecordType};
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
+};
 use mcdns_publish::Leadership;
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State,
@@ -164,7 +167,7 @@ fn is_serving(state: &State) -> bool {
 #[derive(Debug, Default, PartialEq)]
 struct Results {
     /// One finding for each severity, reason and subject.
-    findings: BTreeMap<(Severity, Reason, Option<String>), Diagnostic>,
+    findings: SortedMap<(Severity, Reason, Option<String>), Diagnostic>,
     /// Resolvers cannot use this site's name server for some zone.
     is_broken: bool,
 }
@@ -181,7 +184,7 @@ impl Results {
     /// that a lost packet or a change between two queries has no effect.
     fn updated(&self, previous: &Self, latest: &Self) -> Self {
         let runs = [self, previous, latest];
-        let mut findings: BTreeMap<_, _> = runs.iter().flat_map(|run| run.findings.clone()).collect();
+        let mut findings: SortedMap<_, _> = runs.iter().flat_map(|run| run.findings.clone()).collect();
         findings.retain(|key, finding| match finding.severity {
             Severity::Info => latest.findings.contains_key(key),
             _ => runs.iter().filter(|run| run.findings.contains_key(key)).count() > 1,

@@ -3,18 +3,19 @@
 //! Linked sites usually share one list of name servers, which does not say which site runs each server. An answer from
 //! another site or from a secondary must not be mistaken for an answer from this site.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
-use mcdns_model::{check::delegation::NameServers, site::Contact};
+use mcdns_model::{
+    check::delegation::NameServers,
+    collections::{CollectBTree as _, SortedMap},
+    site::Contact,
+};
 use mcdns_runtime::State;
 
 use crate::commands::delegation;
 
 /// Whether each queried address answers for the zone.
-pub(super) type Answers = BTreeMap<IpAddr, bool>;
+pub(super) type Answers = SortedMap<IpAddr, bool>;
 
 /// What the sites say about their own addresses.
 #[derive(Default, PartialEq)]
@@ -31,7 +32,7 @@ impl SiteAddresses {
         let silent = state.sites().roster.servers().filter(|(_, peer)| matches!(peer.contact, Contact::Silent(_)));
         let headers = silent.filter_map(|(_, peer)| peer.header());
         Self {
-            advertised: state.engine().facts().options().advertise.iter().copied().collect(),
+            advertised: state.engine().facts().options().advertise.iter().copied().collect_btree(),
             other_sites: delegation::addresses_of_other_sites(state.sites()),
             silent_sites: headers.filter(|header| header.name_servers.addresses.is_empty()).count(),
         }
@@ -52,7 +53,7 @@ impl SiteAddresses {
         answers: &Answers,
         service: Option<&BTreeSet<IpAddr>>,
     ) -> BTreeSet<IpAddr> {
-        let all: BTreeSet<_> = listed.values().flatten().copied().collect();
+        let all: BTreeSet<_> = listed.values().flatten().copied().collect_btree();
         if !all.is_disjoint(&self.advertised) {
             return &all & &self.advertised;
         }
@@ -63,7 +64,7 @@ impl SiteAddresses {
         }
         let servers = listed.values().map(|addresses| addresses & &candidates);
         let unanswered: Vec<_> = servers.filter(|addresses| is_unanswered(addresses, answers)).collect();
-        if unanswered.len() > self.silent_sites { unanswered.into_iter().flatten().collect() } else { candidates }
+        if unanswered.len() > self.silent_sites { unanswered.into_iter().flatten().collect_btree() } else { candidates }
     }
 }
 

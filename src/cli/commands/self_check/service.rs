@@ -12,6 +12,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName,
     check::{Diagnostic, Reason, Severity},
+    collections::CollectBTree as _,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -110,7 +111,8 @@ async fn exposure(host: &kube::Client, name: &NamespacedName, resolver: Option<S
     let Some(spec) = service.spec.filter(|spec| spec.type_.as_deref() == Some("LoadBalancer")) else {
         return Ok(Exposure::Indirect);
     };
-    let mut addresses: BTreeSet<IpAddr> = spec.external_ips.iter().flatten().filter_map(|ip| ip.parse().ok()).collect();
+    let mut addresses: BTreeSet<IpAddr> =
+        spec.external_ips.iter().flatten().filter_map(|ip| ip.parse().ok()).collect_btree();
     for ingress in service.status.and_then(|status| status.load_balancer?.ingress).unwrap_or_default() {
         if let Some(address) = ingress.ip.and_then(|ip| ip.parse().ok()) {
             addresses.insert(address);

@@ -15,9 +15,12 @@ use hickory_proto::{
 };
 use mcdns_answer::Signers;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
-use mcdns_model::check::{
-    Diagnostic, Finding, FindingCode, Reason, Severity,
-    delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare},
+use mcdns_model::{
+    check::{
+        Diagnostic, Finding, FindingCode, Reason, Severity,
+        delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare},
+    },
+    collections::CollectBTree as _,
 };
 use mcdns_runtime::State;
 
@@ -188,7 +191,7 @@ impl Zone {
     async fn is_delegated(&self, parent: &Parent, listed: &NameServers, service: Option<&DnsService>) -> bool {
         // A published zone may list the name servers of its provider.
         let ours = listed.iter().filter(|(name, _)| !self.is_published || name.is_at_or_below(&self.apex));
-        let listed_addresses: BTreeSet<_> = ours.flat_map(|(_, addresses)| addresses).copied().collect();
+        let listed_addresses: BTreeSet<_> = ours.flat_map(|(_, addresses)| addresses).copied().collect_btree();
         let is_ours = |address: &IpAddr| {
             listed_addresses.contains(address)
                 || self.sites.is_advertised(address)
@@ -240,7 +243,7 @@ impl Zone {
         let Some(wrong) = anchors.iter().flat_map(|(_, all)| all).find(|all| !all.iter().any(is_matched)) else {
             return chain_of_trust::verify(&self.apex, &self.name, &anchors, &served);
         };
-        let tags: BTreeSet<_> = wrong.iter().map(|ds| ds.key_tag().to_string()).collect();
+        let tags: BTreeSet<_> = wrong.iter().map(|ds| ds.key_tag().to_string()).collect_btree();
         let tags = Vec::from_iter(tags).join(", ");
         let message =
             format!("no key matches the parent's DS (key tag {tags}), so validating resolvers reject every name");
@@ -292,7 +295,7 @@ fn is_authoritative(response: &ServerSays) -> bool {
 }
 
 fn addresses_of(servers: &NameServers) -> BTreeSet<IpAddr> {
-    servers.values().flatten().copied().collect()
+    servers.values().flatten().copied().collect_btree()
 }
 
 fn merge<'a>(lists: impl IntoIterator<Item = &'a NameServers>) -> NameServers {

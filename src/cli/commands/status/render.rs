@@ -4,9 +4,12 @@ use mcdns_admin::{
     internal::clock_time,
     overview::{ClusterStatus, ClusterSummary, Overview},
 };
-use mcdns_model::check::{
-    OneLine, Severity,
-    checklist::{Check, ScopeVerdicts, Verdict},
+use mcdns_model::{
+    check::{
+        OneLine, Severity,
+        checklist::{Check, ScopeVerdicts, Verdict},
+    },
+    collections::StableSort as _,
 };
 use mcdns_runtime::now;
 
@@ -107,7 +110,7 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
         format!("{percent:.1}% {}", "█".repeat(filled.count())).trim_end().to_owned()
     };
     let mut clusters: Vec<&ClusterSummary> = clusters.iter().collect();
-    clusters.sort_by_key(|cluster| &cluster.region);
+    clusters.stable_sort_by_key(|cluster| &cluster.region);
     let cluster_rows = clusters.into_iter().map(|cluster| {
         let paint = match cluster.status {
             ClusterStatus::Ready => Paint::Good,

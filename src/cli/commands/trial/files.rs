@@ -2,7 +2,6 @@
 //! policy files.
 
 use std::{
-    collections::BTreeMap,
     fs, io,
     os::unix::fs::symlink,
     path::{self, Path, PathBuf},
@@ -11,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use mcdns_dns::OwnerName;
-use mcdns_model::discovery::SYSTEM_NAMESPACE;
+use mcdns_model::{collections::SortedMap, discovery::SYSTEM_NAMESPACE};
 use mcdns_runtime::internal::SourceEvent;
 use mcdns_sources::inputs::DirectorySource;
 use serde_json::json;
@@ -24,7 +23,7 @@ use crate::settings::Settings;
 pub(super) struct Files {
     directory: TempDir,
     /// The name that findings show for each file of the federation directory.
-    shown: BTreeMap<String, Arc<str>>,
+    shown: SortedMap<String, Arc<str>>,
 }
 
 impl Files {
@@ -45,7 +44,7 @@ impl Files {
     /// `policies` has each file as the user named it, and its absolute path.
     fn write(zone: Option<&OwnerName>, policies: &[(&Path, PathBuf)]) -> io::Result<Self> {
         let directory = tempfile::Builder::new().prefix("mcdns-try-").tempdir()?;
-        let mut files = Self { directory, shown: BTreeMap::new() };
+        let mut files = Self { directory, shown: SortedMap::new() };
         let sources = ["labels", "annotations", "gatewayRoutes", "istio", "openshiftRoutes", "traefik"];
         let settings = json!({
             "version": 1,

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::CollectBTree as _;
 use mcdns_runtime::internal::SourceEvent;
 use mcdns_sources::{
     inputs::{ClientSource, StaticRecords},
@@ -71,7 +72,7 @@ fn contexts(arguments: &Try) -> Result<Contexts> {
     Ok(Contexts {
         kubeconfig: arguments.kubeconfig.clone(),
         members: cluster_names::assign(&names),
-        namespaces: arguments.namespace.iter().cloned().collect(),
+        namespaces: arguments.namespace.iter().cloned().collect_btree(),
     })
 }
 

@@ -8,6 +8,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{OneLine, Severity},
+    collections::StableSort as _,
     discovery::{PUBLISH_LABEL, SYSTEM_NAMESPACE, SourceKind},
 };
 use mcdns_runtime::{DnsServer, State};
@@ -82,7 +83,7 @@ impl Started<'_> {
             answered.extend(engine.names_by_zone(record).into_values().flatten());
         }
         let mut names: Vec<_> = claimed.intersection(&answered).cloned().collect();
-        names.sort_by_key(OwnerName::label_count);
+        names.stable_sort_by_key(OwnerName::label_count);
         let without_address = claimed.len() - names.len();
         (names, without_address)
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Options};
+use mcdns_model::collections::{CollectBTree as _, StableSort as _};
 use mcdns_runtime::internal::{Change, SourceEvent};
 use mcdns_sources::internal::Contexts;
 
@@ -40,7 +41,7 @@ pub(super) fn print(first: SourceEvent, contexts: &Contexts, settings: &Settings
 
 /// Returns the valid hosts of all objects.
 pub(super) fn hosts(engine: &Engine) -> BTreeSet<OwnerName> {
-    engine.inspect().record_ids().filter_map(|record| OwnerName::parse_host(record.host()?, true).ok()).collect()
+    engine.inspect().record_ids().filter_map(|record| OwnerName::parse_host(record.host()?, true).ok()).collect_btree()
 }
 
 /// Returns the zones with their numbers of hosts, the largest first. Hosts with the same last two labels are in one
@@ -60,7 +61,7 @@ pub(super) fn group(hosts: BTreeSet<OwnerName>) -> Vec<(OwnerName, usize)> {
         let zone = parents.take_while(|name| name.label_count() > 2).find(is_above_all);
         zones.push((zone.unwrap_or(second_level), hosts.len()));
     }
-    zones.sort_by_key(|(_, hosts)| std::cmp::Reverse(*hosts));
+    zones.stable_sort_by_key(|(_, hosts)| std::cmp::Reverse(*hosts));
     zones
 }
 

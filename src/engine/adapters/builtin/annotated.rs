@@ -3,14 +3,12 @@
 //! A *host* is a host name from the annotation `hostname` or `internal-hostname`. To *export* addresses at a host is to
 //! add them to that name as this cluster's pool. The addresses depend on the type of the Service, as in external-dns.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::{SortedMap, SortedSet},
     discovery::{
         AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceObject, ServiceType, SourceKind, targets,
     },
@@ -140,8 +138,8 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
     }
     let choices = [("NodeExternalIP", Access::Public), ("HostIP", Access::Private)];
     let access = view.choice(annotations, "endpoints-type", choices);
-    let mut all = BTreeSet::new();
-    let mut by_pod: BTreeMap<&str, BTreeSet<&Arc<str>>> = BTreeMap::new();
+    let mut all = SortedSet::new();
+    let mut by_pod: SortedMap<&str, SortedSet<&Arc<str>>> = SortedMap::new();
     for pod in slices.into_iter().flat_map(|slice| &slice.pods) {
         let addresses = pod_addresses(view, pod, access);
         all.extend(addresses);

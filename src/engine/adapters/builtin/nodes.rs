@@ -1,10 +1,11 @@
 //! Chooses the nodes whose addresses are published for a `NodePort` Service with annotations of external-dns.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedSet,
     discovery::{AnnotatedService, Annotations, NodeObject, targets},
 };
 
@@ -62,7 +63,7 @@ fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeObj
 /// Returns the nodes of the Service's ready Pods, or else those of its unready ones.
 fn nodes_with_pods<'a>(view: &mut View<'a>) -> Vec<&'a NodeObject> {
     let slices = prefer(view.slices(&view.key.scope, &view.name()), |slice| slice.ready > 0);
-    let names: BTreeSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
+    let names: SortedSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
     names.into_iter().filter_map(|name| node(view, name)).collect()
 }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     ObjectKey, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
+    collections::CollectBTree as _,
     discovery::{Annotations, GatewayFact, HOSTNAME_FIELD, Listener, SourceKind},
 };
 
@@ -41,7 +42,8 @@ impl Discovery {
     /// Returns the host names that an object has or asks for.
     fn hosts(&self, key: &ObjectKey, model: &Model) -> BTreeSet<String> {
         let records = self.derived.get(key).into_iter().flat_map(|derived| &derived.records);
-        let mut hosts: BTreeSet<String> = records.filter_map(|(record, _)| Some(record.host()?.to_string())).collect();
+        let mut hosts: BTreeSet<String> =
+            records.filter_map(|(record, _)| Some(record.host()?.to_string())).collect_btree();
         let of_listeners = |all: &[Listener]| all.iter().filter_map(|one| one.hostname.clone()).collect::<Vec<_>>();
         let (annotations, labels) = match model.resource_at(key) {
             Some((_, Resource::Service(service))) if let Some(one) = &service.annotated => {

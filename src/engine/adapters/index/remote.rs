@@ -9,6 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Resource, Timestamp,
+    collections::StableSort as _,
     report::{Entry, Exporter, ListId, ListState},
     site::SiteName,
 };
@@ -109,7 +110,7 @@ impl Discovery {
                 layers.push((one.is_stale, exporter, Some(one)));
             }
         }
-        layers.sort_by_key(|(is_stale, ..)| *is_stale);
+        layers.stable_sort_by_key(|(is_stale, ..)| *is_stale);
         let mut taken = BTreeSet::new();
         for (_, exporter, remote) in layers {
             for (index, (record, export)) in exporter.exports.iter().enumerate() {

@@ -5,14 +5,12 @@
 //! all objects of one kind in one cluster, either from its own reading or from the report. A report is stored in
 //! pieces, called *shards*.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource,
     check::{Diagnostic, FindingCode},
+    collections::{SortedMap, SortedSet},
     export::ClientPolicy,
     report::{Entry, Exporter, ListId, SiteReport},
 };
@@ -54,7 +52,7 @@ impl Discovery {
 
     /// Uses a report in place of the lists in `model.reported`. `before` has the lists that were taken from the
     /// previous report.
-    pub(crate) fn use_report(&mut self, report: Arc<SiteReport>, before: &BTreeSet<ListId>, model: &Model) {
+    pub(crate) fn use_report(&mut self, report: Arc<SiteReport>, before: &SortedSet<ListId>, model: &Model) {
         let previous = std::mem::replace(&mut self.report, report);
         let lists = &model.reported.lists;
         // If the lists are the same, the shards that both reports share can be skipped.
@@ -113,7 +111,7 @@ impl Discovery {
         let (derived, (object, _)) = self.derived.get(key).zip(model.resource_at(key))?;
         let mut exporter = Exporter { created: object.created, ..Exporter::default() };
         exporter.exports.reserve_exact(derived.records.len());
-        for (record, cluster) in derived.records.iter().collect::<BTreeSet<_>>() {
+        for (record, cluster) in derived.records.iter().collect::<SortedSet<_>>() {
             let exports = model.discovered.get(record)?.clusters.get(cluster)?.iter().filter(|one| one.key == *key);
             exporter.exports.extend(exports.map(|one| (record.clone(), one.export.clone())));
         }
@@ -130,9 +128,9 @@ impl Discovery {
 /// Returns the entries of `lists` in a report, without the shards that it shares with `other`.
 fn exporters<'a>(
     report: &'a SiteReport,
-    lists: &BTreeSet<ListId>,
+    lists: &SortedSet<ListId>,
     other: Option<&Arc<SiteReport>>,
-) -> BTreeMap<&'a ObjectKey, &'a Arc<Entry>> {
+) -> SortedMap<&'a ObjectKey, &'a Arc<Entry>> {
     let shards = report.shards.iter().enumerate().filter(|(number, shard)| {
         let other = other.and_then(|other| other.shards.get(*number));
         !lists.is_empty() && !other.is_some_and(|other| Arc::ptr_eq(other, shard))

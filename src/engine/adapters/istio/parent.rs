@@ -4,11 +4,10 @@
 //! A Gateway has no addresses itself. They come from an annotated target, from an Ingress that its annotation names, or
 //! from the Services that select its Pods. A Service is *exposed* if it can be reached from outside the cluster.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedSet,
     discovery::{IstioGateway, IstioService, RouterFact, RouterObject, VirtualService},
     export::{Hop, HopState, Path},
 };
@@ -128,7 +127,7 @@ impl<'a> Parent<'a> {
         if self.proxy.is_down() {
             return Vec::new();
         }
-        let ports: BTreeSet<u32> =
+        let ports: SortedSet<u32> =
             self.patterns(host).filter_map(|one| self.gateway.ports.get(one)).flatten().copied().collect();
         if self.targets.is_some() || self.services.is_empty() || ports.is_empty() {
             return addresses.clone();

@@ -7,25 +7,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_model::{ClusterName, NamespacedName, ObjectKey, ResourceKind, Scope};
+use mcdns_model::{
+    ClusterName, NamespacedName, ObjectKey, ResourceKind, Scope,
+    collections::{SortedMap, SortedSet},
+};
 
 /// The record data at one name by exporting cluster. Data from EndpointSlices that name no cluster is under the empty
 /// key.
-pub(super) type Exporters = BTreeMap<ClusterName, BTreeSet<Box<[u8]>>>;
+pub(super) type Exporters = SortedMap<ClusterName, BTreeSet<Box<[u8]>>>;
 
 /// The records of one `ServiceImport`, whatever the state of its exporters.
 #[derive(Debug, Default)]
 pub(crate) struct Import {
     pub(crate) names: BTreeMap<OwnerName, Vec<Rrset>>,
     /// For each name that all exporters share, which cluster each record comes from.
-    pub(crate) shared: BTreeMap<OwnerName, Exporters>,
+    pub(crate) shared: SortedMap<OwnerName, Exporters>,
     /// Whether clients get only the address of their own cluster, if it has one.
     pub(crate) prefers_local: bool,
 }
 
 impl Import {
     fn exporters(&self) -> impl Iterator<Item = &ClusterName> {
-        self.shared.values().flat_map(BTreeMap::keys)
+        self.shared.values().flat_map(SortedMap::keys)
     }
 
     fn differs_at(&self, other: &Self, name: &OwnerName) -> bool {
@@ -38,10 +41,10 @@ impl Import {
 /// The names of all imports, and those that the engine has yet to serve.
 #[derive(Debug, Default)]
 pub(crate) struct Imports {
-    names: BTreeMap<(ClusterName, NamespacedName), Import>,
-    by_exporter: BTreeMap<ClusterName, BTreeSet<(ClusterName, NamespacedName)>>,
+    names: SortedMap<(ClusterName, NamespacedName), Import>,
+    by_exporter: SortedMap<ClusterName, SortedSet<(ClusterName, NamespacedName)>>,
     /// The clusters whose views may have changed, each with the changed names.
-    pub(crate) changed: BTreeMap<ClusterName, BTreeSet<OwnerName>>,
+    pub(crate) changed: SortedMap<ClusterName, BTreeSet<OwnerName>>,
 }
 
 impl Imports {

@@ -8,12 +8,13 @@
 //!            cluster.service.namespace.svc.zone   A and AAAA of the Service in one cluster; only with Lighthouse
 //! ```
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::net::IpAddr;
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, encoded_record_length, is_ldh_label, max_rrset_octets};
 use mcdns_model::{
     ClusterName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
+    collections::SortedMap,
     discovery::{ClusterSetOptions, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL},
 };
 
@@ -26,8 +27,8 @@ const PRIORITY_AND_WEIGHT: [u8; 4] = [0, 0, 0, 100];
 /// The records of a service while they are collected.
 struct Service {
     name: OwnerName,
-    records: BTreeMap<(OwnerName, RecordType), Vec<Box<[u8]>>>,
-    shared: BTreeMap<OwnerName, Exporters>,
+    records: SortedMap<(OwnerName, RecordType), Vec<Box<[u8]>>>,
+    shared: SortedMap<OwnerName, Exporters>,
     /// Whether a name below the service's was too long.
     lacks_names: bool,
 }
@@ -160,7 +161,7 @@ impl Service {
             let finding = Diagnostic::new(Reason::InvalidName, format!("{text} is omitted: {error}"));
             view.report(finding.field("metadata.name").help("choose a shorter sources.clusterSet.zone"));
         });
-        Some(Self { name: name.ok()?, records: BTreeMap::new(), shared: BTreeMap::new(), lacks_names: false })
+        Some(Self { name: name.ok()?, records: SortedMap::new(), shared: SortedMap::new(), lacks_names: false })
     }
 
     fn below(&mut self, labels: &str) -> Option<OwnerName> {

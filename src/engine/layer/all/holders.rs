@@ -5,14 +5,12 @@
 //! batch of changes (*step*), those of all layers are *exported* into one value of limited size, which is stored and
 //! sent to the other servers.
 
-use std::{
-    collections::BTreeSet,
-    mem::{replace, take},
-};
+use std::mem::{replace, take};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
+    collections::SortedSet,
     holders::{FormerNameHolders, Holder, NameHolders},
 };
 
@@ -37,7 +35,7 @@ impl Layers {
     /// Warns each namespace whose holders do not all fit into the exported form.
     pub(crate) fn holder_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
-        let mut warned = BTreeSet::new();
+        let mut warned = SortedSet::new();
         for layer in self.all() {
             for (name, namespace) in &layer.holders.recorded {
                 if self.exported_holders.get(layer.view_name(), name).is_some() || warned.contains(namespace) {

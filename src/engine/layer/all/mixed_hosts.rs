@@ -1,10 +1,8 @@
 //! Exchanges the *mixed hosts*, which have both public and internal load balancers, with the state directory, other
 //! replicas and linked sites. `layer/sharing/history.rs` has the rule.
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::OwnerName;
-use mcdns_model::holders::MixedHosts;
+use mcdns_model::{collections::SortedMap, holders::MixedHosts};
 
 use super::Layers;
 use crate::facts::Facts;
@@ -51,7 +49,7 @@ impl Layers {
         }
         for layer in self.all_mut() {
             let in_view: Vec<_> = reported.iter().map(|site| site.in_view(layer.view_name())).collect();
-            layer.scope.history.set_reported(in_view.into_iter().flat_map(BTreeMap::into_values));
+            layer.scope.history.set_reported(in_view.into_iter().flat_map(SortedMap::into_values));
         }
         self.mixed_hosts.reported = reported.to_vec();
     }

@@ -7,10 +7,8 @@
 //! A *slot* is the part of a name that has one owner: the whole name for a CNAME, A and AAAA together, or one other
 //! type. A *set* is the entries with one type and one `setIdentifier`.
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::{RecordType, Rrset};
-use mcdns_model::{EndpointId, Routing, endpoint::Entry, traffic::AnswerPool};
+use mcdns_model::{EndpointId, Routing, collections::SortedMap, endpoint::Entry, traffic::AnswerPool};
 
 use super::{
     DeclaredEntry,
@@ -60,8 +58,8 @@ pub(super) fn merge<'a>(
     is_rival: impl Fn(&EndpointId) -> bool,
 ) -> MergedEntries<'a> {
     let mut merged = MergedEntries::default();
-    let mut sets: BTreeMap<(RecordType, &str), &DeclaredEntry> = BTreeMap::new();
-    let mut slots: BTreeMap<Slot, Vec<&DeclaredEntry>> = BTreeMap::new();
+    let mut sets: SortedMap<(RecordType, &str), &DeclaredEntry> = SortedMap::new();
+    let mut slots: SortedMap<Slot, Vec<&DeclaredEntry>> = SortedMap::new();
     for declared in entries {
         let entry = &declared.entry;
         let slot = super::slot_of(&declared.entry);
@@ -145,7 +143,7 @@ impl<'a> MergedEntries<'a> {
             let differs = |entry: &Entry| entry.rrset.data() != heaviest.entry.rrset.data();
             self.leave_out(&mut entries, |entry| differs(entry).then_some(EntryNote::NotServed(why)));
         }
-        let mut types: BTreeMap<RecordType, Vec<&DeclaredEntry>> = BTreeMap::new();
+        let mut types: SortedMap<RecordType, Vec<&DeclaredEntry>> = SortedMap::new();
         for declared in entries {
             types.entry(declared.entry.rrset.record_type).or_default().push(declared);
         }

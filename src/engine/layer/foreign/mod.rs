@@ -12,12 +12,13 @@ mod merge;
 mod report;
 mod weighted;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     EndpointEntry, EndpointId, Object, ObjectKey, Resource, Timestamp,
     check::{Diagnostic, Reason, Severity, mistakes::Mistake},
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
     endpoint::{self, Entry, Reading},
     steering::Terms,
     traffic::SteeredName,
@@ -31,7 +32,7 @@ use crate::wire::NameMap;
 /// The admitted entries of all DNSEndpoints.
 #[derive(Debug, Default)]
 pub(crate) struct ForeignEndpoints {
-    objects: BTreeMap<EndpointId, IndexedEndpoint>,
+    objects: SortedMap<EndpointId, IndexedEndpoint>,
     /// In order of precedence. Most names have one entry, for which a tree would waste a node.
     by_name: NameMap<Vec<DeclaredEntry>>,
     /// The names that look like a region or availability-zone name of a service, by that service's global name.
@@ -129,9 +130,9 @@ impl ForeignEndpoints {
             indexed.findings.extend(findings.into_iter().map(located));
         }
         // Within one object, other types win against a CNAME.
-        admitted.sort_by_key(|(_, (_, entry))| slot_of(entry) == Slot::Name);
+        admitted.stable_sort_by_key(|(_, (_, entry))| slot_of(entry) == Slot::Name);
         indexed.names =
-            admitted.iter().map(|(_, (name, _))| name).collect::<BTreeSet<_>>().into_iter().cloned().collect();
+            admitted.iter().map(|(_, (name, _))| name).collect_btree::<BTreeSet<_>>().into_iter().cloned().collect();
         for (index, (name, entry)) in admitted {
             for global in context.globals_above(&name) {
                 self.level_names.entry(global).or_default().insert(name.clone());
@@ -162,7 +163,7 @@ impl ForeignEndpoints {
         findings
             .filter(|(_, finding)| finding.reason == Reason::InvalidEntry)
             .filter_map(|(name, _)| name.as_ref())
-            .collect()
+            .collect_btree()
     }
 
     /// Returns the object and the slot of each entry at a name, oldest first.
@@ -316,7 +317,8 @@ impl<'a> LayerReader<'a> {
         }
         let accepted = self.merge_foreign(owner).accepted;
         let entries = || accepted.iter().map(|declared| &*declared.entry);
-        let routed: BTreeSet<_> = entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect();
+        let routed: BTreeSet<_> =
+            entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect_btree();
         let set = |entry: &Entry| RoutedSet {
             rrset: entry.rrset.clone(),
             record_type: entry.written_type,

@@ -1,11 +1,12 @@
 //! Findings and explanations for the DNSEndpoints that mcdns did not write. An *entry* is one item of `spec.endpoints`.
 
-use std::{collections::BTreeSet, fmt};
+use std::fmt;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointId, Object,
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes, shorten},
+    collections::SortedSet,
 };
 
 use super::{DeclaredEntry, merge::EntryNote};
@@ -15,7 +16,7 @@ use crate::layer::LayerReader;
 const MAX_HINTS: usize = 10;
 
 /// A set of DNSEndpoints that displays as a list of limited length.
-pub(crate) struct EndpointList<'a>(BTreeSet<&'a EndpointId>);
+pub(crate) struct EndpointList<'a>(SortedSet<&'a EndpointId>);
 
 impl EndpointList<'_> {
     pub(crate) fn len(&self) -> usize {

@@ -4,11 +4,10 @@
 //! name have the property `aws/weight`, each becomes an `AnswerPool`, like the pool of a cluster, and each answer picks
 //! one by weight.
 
-use std::collections::BTreeMap;
-
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
     Routing,
+    collections::SortedMap,
     endpoint::Entry,
     traffic::{AnswerPool, Selection, Stage, SteeredName},
 };
@@ -32,7 +31,7 @@ pub(super) fn is_weighted(entries: &[&DeclaredEntry]) -> bool {
 
 /// Returns a pool for each set among weighted entries of one type. All have the TTL of the first entry.
 pub(super) fn pools(entries: &[&DeclaredEntry]) -> Vec<AnswerPool> {
-    let mut sets: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
+    let mut sets: SortedMap<&str, Vec<&Entry>> = SortedMap::new();
     for declared in entries {
         sets.entry(&declared.entry.routing.set_identifier).or_default().push(&declared.entry);
     }

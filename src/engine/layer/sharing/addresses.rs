@@ -11,9 +11,12 @@
 //! | `oldest_that_serves` | where a cluster has several of them, the oldest that can serve is used |
 //! | `second_family` | any other object may add the address family that this one lacks |
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use mcdns_model::{ClusterName, LoadBalancerItem, RecordId, export::Export, shared::Shared};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId,
+    collections::{SortedMap, SortedSet},
+    export::Export,
+    shared::Shared,
+};
 
 use super::candidate::{
     AddressKinds, Candidate, Families, Offer, has_addresses, has_backends, has_pod_addresses, is_serving,
@@ -25,7 +28,7 @@ pub(super) struct Suppliers<'h, 'a> {
     /// The first supplier, followed by the holder's other objects in order of precedence.
     all: Vec<&'h Candidate<'a>>,
     /// The first supplier, and the objects that join it directly or through others.
-    joined: BTreeSet<&'a RecordId>,
+    joined: SortedSet<&'a RecordId>,
     /// The families in which the joined objects have a public load balancer in any cluster.
     public: Families,
 }
@@ -38,7 +41,7 @@ pub(super) struct LoadBalancer<'h, 'a> {
 }
 
 /// In each cluster, one load balancer, or one for each address family.
-pub(super) type LoadBalancers<'h, 'a> = BTreeMap<&'a ClusterName, Vec<LoadBalancer<'h, 'a>>>;
+pub(super) type LoadBalancers<'h, 'a> = SortedMap<&'a ClusterName, Vec<LoadBalancer<'h, 'a>>>;
 
 impl<'h, 'a> LoadBalancer<'h, 'a> {
     fn of(offer: &'h Offer<'a>) -> Self {
@@ -51,7 +54,7 @@ impl<'h, 'a> Suppliers<'h, 'a> {
     pub(super) fn new(candidates: &'h [Candidate<'a>], first: &'h Candidate<'a>, is_public: bool) -> Self {
         let others = candidates.iter().filter(|one| one.namespace() == first.namespace() && one.id != first.id);
         let mut unjoined: Vec<_> = others.clone().collect();
-        let mut joined = BTreeSet::new();
+        let mut joined = SortedSet::new();
         let mut pending = vec![first];
         while let Some(one) = pending.pop() {
             joined.insert(one.id);
@@ -71,7 +74,7 @@ impl<'h, 'a> Suppliers<'h, 'a> {
     /// Whether the oldest joined object in each cluster has a public load balancer, even if it cannot serve.
     pub(super) fn prefers_public(&self) -> bool {
         let offers = self.all.iter().filter(|one| self.has_joined(one)).flat_map(|one| one.offers());
-        let mut oldest = BTreeMap::new();
+        let mut oldest = SortedMap::new();
         for offer in offers.filter(|offer| offer.export().is_placed) {
             oldest.entry(offer.cluster()).or_insert(offer);
         }
@@ -81,7 +84,7 @@ impl<'h, 'a> Suppliers<'h, 'a> {
     pub(super) fn choose_load_balancers(&self, model: ViewedModel<'_>) -> LoadBalancers<'h, 'a> {
         let joined = self.all.iter().filter(|one| self.has_joined(one));
         let families_of_host = joined.map(|one| one.families()).collect();
-        let clusters: BTreeSet<_> = self.all.iter().flat_map(|one| one.offers()).map(Offer::cluster).collect();
+        let clusters: SortedSet<_> = self.all.iter().flat_map(|one| one.offers()).map(Offer::cluster).collect();
         let mut chosen = LoadBalancers::new();
         for cluster in clusters {
             let offers = self.all.iter().filter_map(|one| one.offer_in(cluster));
@@ -168,8 +171,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         &self,
         member: &Candidate<'_>,
         chosen: &LoadBalancers<'_, '_>,
-    ) -> BTreeMap<ClusterName, UnusedAddresses> {
-        let mut unused = BTreeMap::new();
+    ) -> SortedMap<ClusterName, UnusedAddresses> {
+        let mut unused = SortedMap::new();
         for offer in member.offers() {
             let used = chosen.get(offer.cluster()).map_or(&[][..], Vec::as_slice);
             let is_used = |item| used.iter().any(|one| one.addresses.contains(item));

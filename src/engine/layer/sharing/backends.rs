@@ -9,13 +9,11 @@
 //! | `drop_tls_hosts` | a host that is only listed for TLS has no backend beside real ones |
 //! | `drop_guests` | guests count only while the holder has no ready backend in any cluster |
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
+    collections::{SortedMap, SortedSet},
     export::{EndpointCount, Export},
 };
 
@@ -37,7 +35,7 @@ pub(super) struct Backends<'h, 'a> {
     /// Each load balancer, with the offers that count behind it.
     behind: Vec<(&'h LoadBalancer<'h, 'a>, Vec<&'h Offer<'a>>)>,
     /// The objects behind any load balancer, whether they count or not.
-    reached: BTreeSet<&'a RecordId>,
+    reached: SortedSet<&'a RecordId>,
 }
 
 impl<'h, 'a> Backends<'h, 'a> {
@@ -51,7 +49,7 @@ impl<'h, 'a> Backends<'h, 'a> {
             does_holder_forward: first.has_backends,
             are_guests_counted: true,
             behind: Vec::new(),
-            reached: BTreeSet::new(),
+            reached: SortedSet::new(),
         };
         for load_balancer in load_balancers.values().flatten() {
             let offers = candidates.iter().filter_map(|one| one.offer_in(load_balancer.offer.cluster()));
@@ -101,7 +99,7 @@ impl<'h, 'a> Backends<'h, 'a> {
         // If the holder serves the host without backends, as with a redirect, a guest's unready backends must not
         // remove the host.
         let needs_backends = self.does_holder_forward || self.offers().any(|offer| is_serving(offer.export()));
-        let mut pooled: BTreeMap<&ClusterName, Exported> = BTreeMap::new();
+        let mut pooled: SortedMap<&ClusterName, Exported> = SortedMap::new();
         for (LoadBalancer { offer, addresses }, behind) in &self.behind {
             let behind: Vec<_> = behind.iter().map(|offer| offer.export()).collect();
             let mut export = Export { addresses: addresses.clone(), ..offer.export().clone() };
@@ -133,7 +131,7 @@ impl<'h, 'a> Backends<'h, 'a> {
             list.extend(export);
         }
         if !self.are_guests_counted {
-            let own_proxies: BTreeSet<_> = own.iter().copied().flat_map(proxies).collect();
+            let own_proxies: SortedSet<_> = own.iter().copied().flat_map(proxies).collect();
             guests.retain(|export| proxies(export).all(|proxy| !own_proxies.contains(proxy)));
         }
         [own, guests].concat()
@@ -142,7 +140,7 @@ impl<'h, 'a> Backends<'h, 'a> {
 
 /// Sets the backends of `export` to the sum of the exports `behind` its addresses. Each Service counts once.
 fn sum_backends(export: &mut Export, behind: &[&Export]) {
-    let mut services = BTreeMap::new();
+    let mut services = SortedMap::new();
     let mut totals = Vec::new();
     for one in behind {
         // Karmada counts replicas in place of the endpoints of Services.
@@ -155,7 +153,7 @@ fn sum_backends(export: &mut Export, behind: &[&Export]) {
     let sum: EndpointCount = services.into_values().chain(totals).sum();
     export.endpoints = (sum.ready > 0 || !export.allows_unready).then_some(sum);
     // Of several Gateways, only some may lead to a ready backend.
-    let live: BTreeSet<_> = behind.iter().filter(|one| is_serving(one)).flat_map(|one| &one.addresses).collect();
+    let live: SortedSet<_> = behind.iter().filter(|one| is_serving(one)).flat_map(|one| &one.addresses).collect();
     if export.addresses.iter().any(|address| live.contains(address)) {
         export.addresses.retain(|address| live.contains(address));
     }

@@ -4,15 +4,15 @@
 //! An *export* is what one object contributes to a record in one cluster, mainly its addresses and its count of ready
 //! endpoints.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{net::IpAddr, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, WorkloadKind, discovery::ServiceType,
-    export::Export, steering::Target, view::is_private,
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, WorkloadKind,
+    collections::{SortedMap, SortedSet},
+    discovery::ServiceType,
+    export::Export,
+    steering::Target,
+    view::is_private,
 };
 
 use super::Host;
@@ -29,7 +29,7 @@ pub(super) struct Candidate<'a> {
     /// Whether it is known as the host's [public supplier](super::public_supplier).
     pub(super) is_public_supplier: bool,
     pub(super) policy: Option<&'a NamespacedName>,
-    offers: BTreeMap<&'a ClusterName, Offer<'a>>,
+    offers: SortedMap<&'a ClusterName, Offer<'a>>,
 }
 
 /// The export of a candidate that counts in one cluster.
@@ -111,7 +111,7 @@ impl<'a> Candidate<'a> {
     }
 
     /// Returns the Gateways that have accepted the candidate in any cluster.
-    pub(super) fn gateways(&self) -> BTreeSet<&'a NamespacedName> {
+    pub(super) fn gateways(&self) -> SortedSet<&'a NamespacedName> {
         self.offers().flat_map(|offer| &offer.export().forwarding).flat_map(|one| &one.gateways).collect()
     }
 

@@ -10,13 +10,9 @@
 //! internal entry takes precedence, except that replicas follow their leader. Each server sees for itself when an entry
 //! no longer applies, so it may adopt any other server's.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_model::{RecordId, Timestamp, holders::MixedHost};
+use mcdns_model::{RecordId, Timestamp, collections::SortedMap, holders::MixedHost};
 
 use super::mix::AddressMix;
 use crate::{
@@ -27,17 +23,17 @@ use crate::{
 /// What a server knows about the hosts of one view.
 #[derive(Debug, Default)]
 pub(in crate::layer) struct HostHistory {
-    own: BTreeMap<Arc<str>, MixedHost>,
+    own: SortedMap<Arc<str>, MixedHost>,
     /// The entries that the leader of this site has stored.
-    stored: BTreeMap<Arc<str>, MixedHost>,
+    stored: SortedMap<Arc<str>, MixedHost>,
     /// The entries of the other sites.
-    reported: BTreeMap<Arc<str>, Vec<MixedHost>>,
+    reported: SortedMap<Arc<str>, Vec<MixedHost>>,
     /// The hosts that have only private addresses, each with its namespace. Servers do not exchange these, because an
     /// internal zone has too many.
-    private: BTreeMap<Arc<str>, Arc<str>>,
+    private: SortedMap<Arc<str>, Arc<str>>,
     /// The hosts that were recently public and mixed, each with the end of [`RETURN_SECONDS`]. Until then they
     /// count as public, so that a prune of the public object does not make them internal.
-    public_until: BTreeMap<Arc<str>, Timestamp>,
+    public_until: SortedMap<Arc<str>, Timestamp>,
     /// Whether the previous step lacked the objects of some cluster.
     had_unknown_lists: bool,
     /// The hosts to decide again although their objects may be unchanged.
@@ -168,7 +164,7 @@ impl HostHistory {
         take(&mut self.has_changed)
     }
 
-    pub(in crate::layer) fn own(&self) -> &BTreeMap<Arc<str>, MixedHost> {
+    pub(in crate::layer) fn own(&self) -> &SortedMap<Arc<str>, MixedHost> {
         &self.own
     }
 
@@ -183,7 +179,7 @@ impl HostHistory {
     }
 
     pub(in crate::layer) fn set_reported(&mut self, entries: impl Iterator<Item = MixedHost>) {
-        let mut reported = BTreeMap::<Arc<str>, Vec<MixedHost>>::new();
+        let mut reported = SortedMap::<Arc<str>, Vec<MixedHost>>::new();
         for (host, entry) in with_hosts(entries) {
             reported.entry(host).or_default().push(entry);
         }
@@ -202,8 +198,8 @@ fn with_hosts(entries: impl Iterator<Item = MixedHost>) -> impl Iterator<Item = 
 
 /// Returns the hosts whose values are new or different in `after`.
 fn changed_hosts<'a, V: PartialEq>(
-    before: &'a BTreeMap<Arc<str>, V>,
-    after: &'a BTreeMap<Arc<str>, V>,
+    before: &'a SortedMap<Arc<str>, V>,
+    after: &'a SortedMap<Arc<str>, V>,
 ) -> impl Iterator<Item = Arc<str>> {
     after.iter().filter(|(host, value)| before.get(*host) != Some(value)).map(|(host, _)| host.clone())
 }

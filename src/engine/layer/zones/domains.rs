@@ -1,11 +1,12 @@
 //! Reads the Domains, and reports their mistakes.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, mistakes::host_correction},
+    collections::{CollectBTree as _, SortedMap},
 };
 
 use super::{DomainInfo, default_server};
@@ -26,8 +27,8 @@ pub(super) fn read_domains(
     model: &Model,
     options: &Options,
     findings: &mut Vec<Diagnostic>,
-) -> BTreeMap<Arc<str>, Vec<DomainInfo>> {
-    let mut domains = BTreeMap::new();
+) -> SortedMap<Arc<str>, Vec<DomainInfo>> {
+    let mut domains = SortedMap::new();
     for (key, object) in &model.domains {
         let Resource::Domain(fact) = &object.resource else { continue };
         if key.namespace != options.system_namespace {
@@ -52,7 +53,7 @@ pub(super) fn read_domains(
                     _ => Arc::default(),
                 };
                 let allowed_namespaces =
-                    fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect()));
+                    fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect_btree()));
                 let created = object.created;
                 let name = key.name.clone();
                 let domain = DomainInfo {

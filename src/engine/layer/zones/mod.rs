@@ -22,6 +22,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Soa, encoded_lengt
 use mcdns_model::{
     DomainRules, Timestamp,
     check::{Diagnostic, FindingCode},
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
 use mcdns_plan::Infrastructure;
 
@@ -90,7 +91,7 @@ pub(crate) struct Zones {
     /// How many zones each name server has.
     server_uses: NameMap<usize>,
     /// Each Domain with its zone, and then with the other zones of its held versions.
-    domains: BTreeMap<Arc<str>, Vec<DomainInfo>>,
+    domains: SortedMap<Arc<str>, Vec<DomainInfo>>,
     levels: Levels,
     /// The zones that are signed online, whether they exist or not.
     pub(crate) signed: BTreeSet<OwnerName>,
@@ -110,16 +111,16 @@ impl Zones {
         let mut findings = Vec::new();
         let domains = read_domains(&model, options, &mut findings);
         let configured = options.zones.iter().filter(|zone| !zone.is_lost);
-        let mut apexes: BTreeMap<OwnerName, Vec<DomainInfo>> =
+        let mut apexes: SortedMap<OwnerName, Vec<DomainInfo>> =
             configured.map(|zone| (zone.apex.clone(), Vec::new())).collect();
         for domain in domains.values().flatten() {
             apexes.entry(domain.apex.clone()).or_default().push(domain.clone());
         }
-        let settings: BTreeMap<&OwnerName, &ZoneOptions> =
+        let settings: SortedMap<&OwnerName, &ZoneOptions> =
             options.zones.iter().rev().map(|zone| (&zone.apex, zone)).collect();
         let mut list = Vec::new();
         for (apex, mut here) in apexes {
-            here.sort_by_key(|domain| (domain.created.unwrap_or(Timestamp(i64::MAX)), domain.name.clone()));
+            here.stable_sort_by_key(|domain| (domain.created.unwrap_or(Timestamp(i64::MAX)), domain.name.clone()));
             if let [first, others @ ..] = &here[..] {
                 findings.extend(others.iter().map(|other| shared_apex(first, other, &model, options)));
             }
@@ -297,7 +298,7 @@ impl Zones {
         let reached: BTreeSet<OwnerName> = ancestors
             .filter(|name| name.labels().next().is_some_and(is_level))
             .filter_map(|name| name.parent())
-            .collect();
+            .collect_btree();
         for zone in &mut self.list {
             zone.expanded = ambiguous || reached.contains(&zone.apex);
         }

@@ -5,11 +5,12 @@
 //! changed. A *local* drain comes from a file or the admin port, and this server advances it by itself. All others
 //! follow the status that a leader writes.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     NamespacedName, Resource, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity, suggestion},
+    collections::SortedSet,
     traffic::{Confirmation, Drain, DrainStatus},
 };
 
@@ -33,13 +34,13 @@ pub(crate) struct DrainInputs<'a> {
 
 impl Traffic {
     /// Reviews the queued drains once. Returns the records to compute again, or `None` if no drain needed a review.
-    pub(crate) fn review_drains(&mut self, inputs: DrainInputs<'_>) -> Option<BTreeSet<Touched>> {
+    pub(crate) fn review_drains(&mut self, inputs: DrainInputs<'_>) -> Option<SortedSet<Touched>> {
         let names = self.drains.take_unreviewed();
         if names.is_empty() {
             return None;
         }
         self.drains.revision += 1;
-        let mut records = BTreeSet::new();
+        let mut records = SortedSet::new();
         for name in names {
             let before = self.drains.states.remove(&name);
             let applied = before.as_ref().map(DrainState::applied);

@@ -20,6 +20,7 @@ use std::{
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     Object, RecordId, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _},
     traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
 };
 use serde::{Deserialize, Serialize};
@@ -33,13 +34,13 @@ use crate::store::ViewedModel;
 /// All drains, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Drains {
-    states: BTreeMap<Arc<str>, DrainState>,
+    states: SortedMap<Arc<str>, DrainState>,
     /// For each selector of records, the drains whose `spec.namespaces` or `spec.records` contain it.
-    by_selector: BTreeMap<RecordSelector, BTreeSet<Arc<str>>>,
+    by_selector: SortedMap<RecordSelector, BTreeSet<Arc<str>>>,
     /// For each drain and record that was recomputed since the last review, what the drain did to the record before.
-    previous_effects: BTreeMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
+    previous_effects: SortedMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
     /// The milliseconds by which the clock has jumped while a drain had no status.
-    clock_steps_before_start: BTreeMap<Arc<str>, i64>,
+    clock_steps_before_start: SortedMap<Arc<str>, i64>,
     /// When the last drain started.
     latest_start: Option<Timestamp>,
     /// Drains to examine before the update is complete.
@@ -55,9 +56,9 @@ pub(crate) struct Drains {
 #[serde(default)]
 pub(super) struct DrainMemory {
     /// Drains requested at the admin port. They override a Drain of the same name.
-    requested: BTreeMap<Arc<str>, Arc<Drain>>,
+    requested: SortedMap<Arc<str>, Arc<Drain>>,
     /// The status of each local drain, with the spec that the status was computed from.
-    statuses: BTreeMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
+    statuses: SortedMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
 }
 
 #[derive(Debug)]
@@ -77,7 +78,7 @@ pub(crate) struct DrainState {
     /// The status in force, with its times converted to this server's clock; `None` until the drain has started.
     pub(crate) status: Option<DrainStatus>,
     confirmation: Option<(Confirmation, Timestamp)>,
-    effects: BTreeMap<LayeredRecord, RecordEffect>,
+    effects: SortedMap<LayeredRecord, RecordEffect>,
     deadline: Option<Timestamp>,
 }
 
@@ -130,7 +131,7 @@ impl DrainState {
 
     pub(crate) fn facts(&self) -> DrainFacts {
         let any = |effect| self.effects.values().any(|one| one.effect == effect);
-        let blocked: BTreeSet<&String> = self.effects.values().flat_map(|one| &one.blocked).collect();
+        let blocked: SortedSet<&String> = self.effects.values().flat_map(|one| &one.blocked).collect();
         DrainFacts {
             longest_ttl: self.effects.values().map(|one| one.ttl).max().unwrap_or_default(),
             any_moves: any(DrainEffect::Moved),
@@ -147,14 +148,14 @@ impl DrainState {
 
     /// Returns the addresses of the cluster that other pools serve in any view.
     pub(crate) fn remaining_addresses(&self) -> BTreeSet<&RemainingAddress> {
-        self.effects.values().flat_map(|one| &one.remaining).collect()
+        self.effects.values().flat_map(|one| &one.remaining).collect_btree()
     }
 
     /// Returns each record with its worst effect in any view.
     pub(crate) fn records(&self) -> Vec<(RecordId, DrainEffect)> {
         let mut records: Vec<_> = self.effects.iter().map(|((key, _), one)| (key.clone(), one.effect)).collect();
         let rank = |effect| (effect == DrainEffect::Idle, effect == DrainEffect::Moved);
-        records.sort_by(|one, other| (&one.0, rank(one.1)).cmp(&(&other.0, rank(other.1))));
+        records.stable_sort_by(|one, other| (&one.0, rank(one.1)).cmp(&(&other.0, rank(other.1))));
         records.dedup_by(|later, first| later.0 == first.0);
         records
     }
@@ -181,7 +182,7 @@ impl DrainState {
 }
 
 impl Drains {
-    pub(crate) fn states(&self) -> &BTreeMap<Arc<str>, DrainState> {
+    pub(crate) fn states(&self) -> &SortedMap<Arc<str>, DrainState> {
         &self.states
     }
 
@@ -200,11 +201,11 @@ impl Drains {
         if self.states.is_empty() {
             return Vec::new();
         }
-        let names: BTreeSet<_> =
+        let names: SortedSet<_> =
             RecordSelector::matching(record).iter().filter_map(|one| self.by_selector.get(one)).flatten().collect();
         let states = names.into_iter().filter_map(|name| self.states.get(name));
         let mut drains: Vec<_> = states.filter(|state| state.scope.allows_namespace_of(record)).collect();
-        drains.sort_by_key(|state| state.status.as_ref().map_or(Timestamp(i64::MAX), |status| status.start));
+        drains.stable_sort_by_key(|state| state.status.as_ref().map_or(Timestamp(i64::MAX), |status| status.start));
         drains
     }
 
@@ -215,7 +216,9 @@ impl Drains {
             return self.covering(record);
         };
         let mut drains: Vec<_> = shared.members.keys().flat_map(|member| self.covering(member)).collect();
-        drains.sort_by_key(|&state| (state.status.as_ref().map_or(Timestamp(i64::MAX), |one| one.start), &state.name));
+        drains.stable_sort_by_key(|&state| {
+            (state.status.as_ref().map_or(Timestamp(i64::MAX), |one| one.start), &state.name)
+        });
         drains.dedup_by(|one, other| one.name == other.name);
         drains
     }

@@ -3,11 +3,10 @@
 //!
 //! The *zone's content* is the plain records that transfers and publishers get.
 
-use std::collections::BTreeSet;
-
 use mcdns_dns::Ttl;
 use mcdns_model::{
     RecordId,
+    collections::SortedSet,
     traffic::{Decider, Drain, DrainPhase, HealthView, Pool},
 };
 
@@ -30,7 +29,7 @@ impl<'a> RecordDrains<'a> {
     /// For example, drain A at 30 % and drain B at 50 % give three stages: 30 % with both drains, 20 % with only B, and
     /// 50 % with neither.
     pub(crate) fn stages(&self) -> Vec<(u8, Vec<&'a Drain>)> {
-        let limits: BTreeSet<u8> = self.0.iter().map(|drain| drain.percent).chain([100]).collect();
+        let limits: SortedSet<u8> = self.0.iter().map(|drain| drain.percent).chain([100]).collect();
         let mut stages = Vec::new();
         let mut below = 0;
         for limit in limits.into_iter().filter(|limit| *limit > 0) {

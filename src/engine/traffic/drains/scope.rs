@@ -1,12 +1,13 @@
 //! A drain can be limited to some records by the entries of `spec.namespaces` and `spec.records`. This file finds those
 //! records through indexes. The result agrees with [`Drain::applies_to`], which tests one record against every entry.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{NamespacedName, RecordId, RecordKind, WorkloadKind, traffic::Drain};
+use mcdns_model::{
+    NamespacedName, RecordId, RecordKind, WorkloadKind,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
+    traffic::Drain,
+};
 
 use super::advance::DrainInputs;
 use crate::traffic::Traffic;
@@ -17,7 +18,7 @@ pub(crate) trait RecordIds {
     fn starting_at(&self, first: RecordId) -> Box<dyn Iterator<Item = &RecordId> + '_>;
 }
 
-impl<T> RecordIds for BTreeMap<RecordId, T> {
+impl<T> RecordIds for SortedMap<RecordId, T> {
     fn starting_at(&self, first: RecordId) -> Box<dyn Iterator<Item = &RecordId> + '_> {
         Box::new(self.range(first..).map(|(key, _)| key))
     }
@@ -36,7 +37,7 @@ pub(super) struct RecordSelector {
 pub(crate) struct DrainScope {
     namespaces: BTreeSet<Arc<str>>,
     /// Every covered record matches one of these.
-    pub(super) selectors: BTreeSet<RecordSelector>,
+    pub(super) selectors: SortedSet<RecordSelector>,
 }
 
 impl RecordSelector {
@@ -77,7 +78,7 @@ impl DrainScope {
             ([], namespaces) => namespaces.iter().map(RecordSelector::of_namespace).collect(),
             (records, _) => records.iter().map(|entry| RecordSelector::of_entry(entry)).collect(),
         };
-        Self { namespaces: drain.namespaces.iter().cloned().collect(), selectors }
+        Self { namespaces: drain.namespaces.iter().cloned().collect_btree(), selectors }
     }
 
     pub(crate) fn covers(&self, record: &RecordId) -> bool {
@@ -133,7 +134,7 @@ impl Traffic {
         let namespaces = drain.namespaces.iter().map(|one| ("spec.namespaces", one, RecordSelector::of_namespace(one)));
         let records = drain.records.iter().map(|one| ("spec.records", one, RecordSelector::of_entry(one)));
         let entries: Vec<_> = namespaces.chain(records).collect();
-        let mut unmatched: BTreeSet<_> = entries.iter().map(|(.., selector)| selector).collect();
+        let mut unmatched: SortedSet<_> = entries.iter().map(|(.., selector)| selector).collect();
         let unread = inputs
             .facts
             .unread_workloads()

@@ -9,14 +9,11 @@
 mod record;
 mod review;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{
     RecordId, Timestamp,
+    collections::{SortedMap, SortedSet},
     site::SiteName,
     traffic::failback::{FailbackReport, Pin, PinState, PinStatus},
 };
@@ -59,9 +56,9 @@ pub(crate) struct Failbacks {
     role_since: Option<Timestamp>,
     sites: SiteContacts,
     /// The reports of all servers about each workload, including the report of this site.
-    reports: BTreeMap<RecordId, BTreeMap<SiteName, Arc<FailbackReport>>>,
-    workloads: BTreeMap<RecordId, WorkloadFailback>,
-    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    reports: SortedMap<RecordId, SortedMap<SiteName, Arc<FailbackReport>>>,
+    workloads: SortedMap<RecordId, WorkloadFailback>,
+    deadlines: SortedSet<(Timestamp, RecordId)>,
     /// The workloads whose records must be evaluated again.
     outdated: BTreeSet<RecordId>,
     /// The workloads whose pins must be reviewed.

@@ -4,10 +4,11 @@
 //! This file applies pins and reports to one record, and builds this server's report about it. A *family* is IPv4 or
 //! IPv6; each has its own active tier.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
     traffic::{
         ClientRule, Decider, Decision, Drain, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
         failback::{Delays, Failover, FamilyReport, LeaderDelays, Pin, RecordReport, SharedTiers},
@@ -25,7 +26,7 @@ use crate::{
 pub(crate) struct RecordFailback {
     pub(super) report: RecordReport,
     /// The tier of each cluster and external target that has the record.
-    pub(super) tiers: BTreeMap<ClusterName, usize>,
+    pub(super) tiers: SortedMap<ClusterName, usize>,
     /// The first tier that serves in any family.
     pub(super) serving_tier: Option<usize>,
     /// The least preferred tier that serves in place of the first, in any family.
@@ -61,8 +62,8 @@ impl RecordFailback {
 
 fn family_report(serving: &[&Pool], pools: &[Pool], delays: &Delays) -> FamilyReport {
     let delayed = pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
-    let serving = serving.iter().map(|pool| pool.name.clone()).collect();
-    FamilyReport { serving, delayed: delayed.collect(), rules: BTreeMap::new() }
+    let serving = serving.iter().map(|pool| pool.name.clone()).collect_btree();
+    FamilyReport { serving, delayed: delayed.collect(), rules: SortedMap::new() }
 }
 
 /// Returns the part of a report that is about a client rule. With `None`, returns the part about the clients that match
@@ -72,7 +73,7 @@ fn within<'a>(report: &'a FamilyReport, client_rule: Option<&str>) -> Option<&'a
 }
 
 /// Returns the tier that a pin's pools have in a policy. `tiers` has the pools of the workload.
-pub(super) fn tier_of_pin(facts: &Facts, policy: &Policy, pin: &Pin, tiers: &BTreeMap<ClusterName, usize>) -> usize {
+pub(super) fn tier_of_pin(facts: &Facts, policy: &Policy, pin: &Pin, tiers: &SortedMap<ClusterName, usize>) -> usize {
     let listed = |name: &ClusterName| {
         let cluster = facts.clusters().states.get(name);
         let region = cluster.and_then(|cluster| cluster.locality.region.as_deref());
@@ -83,7 +84,7 @@ pub(super) fn tier_of_pin(facts: &Facts, policy: &Policy, pin: &Pin, tiers: &BTr
 }
 
 /// Returns the tiers of the pools that have the record, or may have it.
-fn tiers_of(pools: &[Pool]) -> BTreeMap<ClusterName, usize> {
+fn tiers_of(pools: &[Pool]) -> SortedMap<ClusterName, usize> {
     let existing = pools.iter().filter(|pool| pool.exclusion != Some(Exclusion::Absent));
     existing.map(|pool| (pool.name.clone(), pool.tier)).collect()
 }
@@ -94,7 +95,7 @@ fn delays_of(report: &FamilyReport, pools: &[Pool]) -> Delays {
 }
 
 fn serving_tiers(report: &FamilyReport, pools: &[Pool]) -> BTreeSet<usize> {
-    pools.iter().filter(|pool| report.serving.contains(&pool.name)).map(|pool| pool.tier).collect()
+    pools.iter().filter(|pool| report.serving.contains(&pool.name)).map(|pool| pool.tier).collect_btree()
 }
 
 impl Evaluator<'_> {
@@ -135,7 +136,7 @@ impl Evaluator<'_> {
         }
         let reports = self.current_reports(rules.key, family).into_iter();
         let reports: Vec<_> = reports.filter_map(|report| within(report, client_rule)).collect();
-        shared.served_elsewhere = reports.iter().flat_map(|report| serving_tiers(report, pools)).collect();
+        shared.served_elsewhere = reports.iter().flat_map(|report| serving_tiers(report, pools)).collect_btree();
         let delays = published.map(|view| view.tiers_of(family).delays()).unwrap_or_default();
         let failbacks = &self.traffic.failbacks;
         match failbacks.role {

@@ -2,13 +2,11 @@
 //! the workload's records, its policy, and the *reports* in which linked sites tell each other their pins and the tiers
 //! that they serve.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{
         Failback, Policy,
         failback::{FailbackReport, Failover, Pin, PinEffect, PinId, PinInputs, PinRole, PinState, PinStatus},
@@ -24,12 +22,12 @@ struct Records<'a>(Vec<(&'a str, Arc<str>, &'a RecordFailback)>);
 
 impl Traffic {
     /// Reviews the queued workloads. Returns the records to evaluate again, or `None` if none was queued.
-    pub(crate) fn review_pins(&mut self, facts: &Facts) -> Option<BTreeSet<Touched>> {
+    pub(crate) fn review_pins(&mut self, facts: &Facts) -> Option<SortedSet<Touched>> {
         let workloads = std::mem::take(&mut self.failbacks.unreviewed);
         if workloads.is_empty() || self.is_simulated {
             return None;
         }
-        let mut touched = BTreeSet::new();
+        let mut touched = SortedSet::new();
         for workload in workloads {
             let state = self.review_workload(facts, &workload);
             if self.replace_workload(&workload, state) {
@@ -147,7 +145,7 @@ impl Records<'_> {
     }
 
     fn report(&self, pins: &PinState) -> FailbackReport {
-        let mut records = BTreeMap::<Arc<str>, BTreeMap<_, _>>::new();
+        let mut records = SortedMap::<Arc<str>, SortedMap<_, _>>::new();
         for (view, host, record) in &self.0 {
             records.entry((*view).into()).or_default().insert(host.clone(), record.report.clone());
         }
@@ -164,7 +162,7 @@ impl Records<'_> {
     ) -> Vec<PinStatus> {
         let status = |pin: &Pin, effect| {
             let waiting = self.iter().filter(|record| record.has_pool_before(tier_of(pin)));
-            let next_pools = waiting.flat_map(|record| record.next_pools.iter().cloned()).collect();
+            let next_pools = waiting.flat_map(|record| record.next_pools.iter().cloned()).collect_btree();
             let next_pools = if effect == PinEffect::Ended { BTreeSet::new() } else { next_pools };
             PinStatus { workload: workload.clone(), pin: pin.clone(), effect, next_pools }
         };

@@ -7,13 +7,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     Timestamp,
+    collections::SortedMap,
     traffic::{Failback, FailoverPolicy, after},
 };
 
@@ -23,7 +21,7 @@ const FOLLOWER_GRACE: Duration = Duration::from_secs(5);
 /// The tiers that must not get traffic back yet, each with the end of its delay; `None` until it is healthy again.
 ///
 /// A delay of `failback: Manual` does not run out. Its "end" is the time at which the tier became healthy.
-pub type Delays = BTreeMap<usize, Option<Timestamp>>;
+pub type Delays = SortedMap<usize, Option<Timestamp>>;
 
 /// What is known about the pools of a tier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,7 +62,7 @@ pub struct DelayInputs<'a> {
     /// The policy.
     pub failover: &'a FailoverPolicy,
     /// The health of each tier that has a pool.
-    pub health: &'a BTreeMap<usize, TierHealth>,
+    pub health: &'a SortedMap<usize, TierHealth>,
     /// The first tier that was active until now.
     pub active: Option<usize>,
     /// The first tier that a pin allows; 0 without one.

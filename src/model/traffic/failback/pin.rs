@@ -10,17 +10,14 @@
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
     ClusterName, RecordId, Timestamp,
+    collections::SortedMap,
     traffic::{Failback, Policy, after},
 };
 
@@ -144,7 +141,7 @@ impl Pin {
     /// pools. For any other pool, `listed` returns the tier that selects it.
     pub fn tier_among(
         &self,
-        tiers: &BTreeMap<ClusterName, usize>,
+        tiers: &SortedMap<ClusterName, usize>,
         listed: impl Fn(&ClusterName) -> Option<usize>,
     ) -> usize {
         let current = self.pools.iter().filter_map(|pool| tiers.get(pool).copied().or_else(|| listed(pool)));

@@ -2,15 +2,12 @@
 //!
 //! A *delay* keeps traffic from returning to a recovered tier until `failbackDelay` has passed.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Pin, PinId, ServedSince};
-use crate::{ClusterName, RecordId, Timestamp};
+use crate::{ClusterName, RecordId, Timestamp, collections::SortedMap};
 
 /// What a linked site reports about a workload whose policy delays failbacks. It names pools instead of tiers, because
 /// the sites may have different copies of the policy.
@@ -19,8 +16,8 @@ use crate::{ClusterName, RecordId, Timestamp};
 pub struct FailbackReport {
     /// The workload's records, by view and then by host name. The empty view stands for all views together, and the
     /// empty host for the record without a host.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub records: BTreeMap<Arc<str>, BTreeMap<Arc<str>, RecordReport>>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub records: SortedMap<Arc<str>, SortedMap<Arc<str>, RecordReport>>,
     /// The newest pin that the site has created or adopted, which may have ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pin: Option<Pin>,
@@ -43,11 +40,11 @@ pub struct FamilyReport {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub serving: BTreeSet<ClusterName>,
     /// The pools whose tier has a delay, with its end as in [`Delays`](super::Delays).
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub delayed: BTreeMap<ClusterName, Option<Timestamp>>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub delayed: SortedMap<ClusterName, Option<Timestamp>>,
     /// The serving and delayed pools within each client rule, by the name of the rule.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub rules: BTreeMap<Arc<str>, Self>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub rules: SortedMap<Arc<str>, Self>,
 }
 
 /// An entry of a policy's `status.pins`.

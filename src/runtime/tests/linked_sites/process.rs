@@ -12,6 +12,7 @@ use mcdns_engine::{Options, SharedHolds};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
     HostAddressesFact, InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
+    collections::SortedMap,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     site::{Contact, Links, SiteOptions},
@@ -65,10 +66,10 @@ pub(super) struct Process {
     version: Option<Encoded>,
     /// `links`, `objects` and `copies` cache what the watches have delivered. `copies` is keyed by server and author.
     links: Option<Links>,
-    objects: BTreeMap<ObjectKey, Arc<Object>>,
+    objects: SortedMap<ObjectKey, Arc<Object>>,
     /// The objects in the state directory, until the first list shows which of them are gone.
     saved_keys: Vec<ObjectKey>,
-    resolved: BTreeMap<ObjectKey, Arc<Object>>,
+    resolved: SortedMap<ObjectKey, Arc<Object>>,
     holds: SharedHolds,
     copies: BTreeMap<(usize, usize), Objects>,
     memory: Arc<Memory>,
@@ -142,7 +143,7 @@ impl Process {
             links,
             objects,
             saved_keys,
-            resolved: BTreeMap::new(),
+            resolved: SortedMap::new(),
             holds: SharedHolds::default(),
             copies,
             memory,
@@ -222,7 +223,7 @@ impl Process {
             let is_listed = key.scope == Scope::Host || world.simulates_teams && key.scope == member;
             is_listed && !existing.contains(key) || key.kind.is_discovered() && !self.discovers
         };
-        let gone = self.objects.extract_if(.., |key, _| is_gone(key)).map(|(key, _)| key);
+        let gone = self.objects.remove_if(|key, _| is_gone(key)).map(|(key, _)| key);
         let gone: Vec<_> = gone.chain(self.saved_keys.drain(..).filter(is_gone)).collect();
         if let Some(kind) = world.hosts[self.site].deleted_crd {
             inventory.without_crd.extend(gone.iter().filter(|key| key.kind == kind).cloned());

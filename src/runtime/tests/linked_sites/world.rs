@@ -13,6 +13,7 @@ use mcdns_engine::SharedHolds;
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, NamespacedName, Object, ObjectKey,
     Observation, RecordId, Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
+    collections::SortedMap,
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
     report::Entry,
     site::{CopyMode, Link, Links, SiteName, SiteRole},
@@ -45,9 +46,9 @@ pub(super) struct Values {
 /// The contents of a host cluster's API server. A clone serves as a backup.
 #[derive(Clone, Default)]
 pub(super) struct Host {
-    pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) objects: SortedMap<ObjectKey, Arc<Object>>,
     /// `status.lastValid` of each policy.
-    pub(super) last_valid: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) last_valid: SortedMap<ObjectKey, Arc<Object>>,
     pub(super) deleted_crd: Option<ResourceKind>,
     pub(super) links: Links,
     /// The links whose Site object is missing. Their namespaces and credentials remain.
@@ -70,7 +71,7 @@ impl Host {
     }
 
     /// Lists the host's objects, with `status.lastValid` filled in for each policy.
-    fn list(&self) -> BTreeMap<ObjectKey, Arc<Object>> {
+    fn list(&self) -> SortedMap<ObjectKey, Arc<Object>> {
         let mut all = self.objects.clone();
         for (key, valid) in &self.last_valid {
             if let Some(object) = all.get_mut(key).filter(|object| object.uid == valid.uid)
@@ -119,7 +120,7 @@ pub(super) struct World {
     /// True in the simulation of application teams. Member clusters then have the objects in `members` instead of the
     /// default Services, and each is in its own region.
     pub(super) simulates_teams: bool,
-    pub(super) members: [BTreeMap<ObjectKey, Arc<Object>>; 4],
+    pub(super) members: [SortedMap<ObjectKey, Arc<Object>>; 4],
     /// The host names of load balancers that resolve.
     pub(super) host_names: BTreeMap<String, Vec<IpAddr>>,
     /// The addresses that refuse probes.

@@ -10,6 +10,7 @@ use mcdns_engine::{Options, TrafficOptions};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, InventoryReport, Object, ObjectKey, Observation,
     RESTORE_LABEL, Resource, ResourceKind, Restored, Scope, Timestamp,
+    collections::SortedMap,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
     report::{ListId, ListState, Lists},
     site::{
@@ -41,7 +42,7 @@ pub(super) struct Site {
     pub(super) state: State,
     pub(super) now: Timestamp,
     /// The objects in the site's host and member clusters.
-    pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) objects: SortedMap<ObjectKey, Arc<Object>>,
     /// The annotations of the site's own Site object, in which commands store cordon and undrain requests.
     pub(super) annotations: BTreeMap<String, String>,
     pub(super) report: Objects,
@@ -108,7 +109,7 @@ impl Site {
             index,
             state: new_state(name, roles[index], awaits_publishers, now),
             now,
-            objects: BTreeMap::new(),
+            objects: SortedMap::new(),
             annotations: BTreeMap::new(),
             report: Objects::new(),
             planner: Planner::resume("report", &Objects::new(), 0),
@@ -358,7 +359,7 @@ impl Network {
     pub(super) fn restore_before_contact(
         &mut self,
         index: usize,
-        backup: BTreeMap<ObjectKey, Arc<Object>>,
+        backup: SortedMap<ObjectKey, Arc<Object>>,
         report: &Objects,
     ) {
         let site = &mut self.sites[index];

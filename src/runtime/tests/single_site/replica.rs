@@ -20,6 +20,7 @@ use mcdns_engine::{EmptyLevels, Options};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
     InventoryReport, NamespacedName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
+    collections::SortedMap,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     steering::Target,
@@ -56,7 +57,7 @@ pub(super) struct Replica {
     reader: Reader,
     is_host_only: bool,
     /// The objects as last given to the engine.
-    known: BTreeMap<ObjectKey, Arc<Object>>,
+    known: SortedMap<ObjectKey, Arc<Object>>,
     read_members: BTreeSet<usize>,
     pub(super) has_read_host: bool,
     pub(super) has_probed: bool,
@@ -75,7 +76,7 @@ impl Replica {
             let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
             (Arc::new(state), recovered)
         });
-        let known: BTreeMap<_, _> = state.iter().flat_map(|(_, recovered)| recovered.objects.clone()).collect();
+        let known: SortedMap<_, _> = state.iter().flat_map(|(_, recovered)| recovered.objects.clone()).collect();
         let is_saved = |member: &usize| known.contains_key(&ObjectKey::observed_member(&MEMBERS[*member].into()));
         let (read_members, mut reader) = ((0..MEMBERS.len()).filter(is_saved).collect(), Reader::new("mcdns"));
         let report = reader.read(&saved_report(state.as_ref())).ok().flatten().map(Change::Report);

@@ -1,13 +1,11 @@
 //! The findings and saved objects of the discovery watches, which find DNS names in objects such as Services and routes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     Object, ObjectKey, ObjectRef, ResourceKind,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
 };
 
 use crate::{
@@ -27,15 +25,15 @@ pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
 
 /// Removes the recovered objects that no enabled source reads, and returns their deletions.
 pub(super) fn take_disabled(
-    recovered: &mut BTreeMap<ObjectKey, Arc<Object>>,
+    recovered: &mut SortedMap<ObjectKey, Arc<Object>>,
     enabled: &[DiscoveryResource],
-) -> BTreeMap<ObjectKey, Option<Arc<Object>>> {
+) -> SortedMap<ObjectKey, Option<Arc<Object>>> {
     let is_disabled = |key: &ObjectKey| {
         let kind = if key.kind == ResourceKind::ImportsListed { ResourceKind::ServiceImport } else { key.kind };
         let kind = if key.is_template_backends() { ResourceKind::KarmadaIngress } else { kind };
         kind.is_discovered() && !enabled.iter().any(|one| one.resource.produces(kind))
     };
-    recovered.extract_if(.., |key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()
+    recovered.remove_if(|key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()
 }
 
 /// Returns the findings about the discovery watches of one API server.
@@ -49,7 +47,7 @@ pub(super) fn findings<'a>(
     grant: &str,
     subject: impl Fn(&str) -> ObjectRef,
 ) -> Vec<Diagnostic> {
-    let mut findings = BTreeMap::new();
+    let mut findings = SortedMap::new();
     let mut absent = BTreeSet::new();
     let mut forbidden = BTreeSet::new();
     for watched in watches.into_iter().filter(|watched| watched.row.is_discovery()) {

@@ -3,10 +3,10 @@
 //! The *site report* is the leader's summary of what it has read from the members, stored in the host's SiteReport
 //! objects.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use kube::Client;
-use mcdns_model::{Object, ObjectKey, ResourceKind, Scope, report::ListState};
+use mcdns_model::{Object, ObjectKey, ResourceKind, Scope, collections::SortedMap, report::ListState};
 use tokio::{sync::watch, task::JoinSet};
 
 use super::{Pending, Sender, SenderId, WatchId, lists::ReportWatch};
@@ -42,7 +42,7 @@ pub(super) struct HostSetup {
     pub(super) karmada: Option<Client>,
     pub(super) resources: Vec<Subscription>,
     /// The host's objects from the state directory.
-    pub(super) recovered: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) recovered: SortedMap<ObjectKey, Arc<Object>>,
     pub(super) report_reader: Option<mcdns_report::Reader>,
 }
 

@@ -8,7 +8,7 @@
 use std::{sync::Arc, time::Duration};
 
 use mcdns_api::StandingKind;
-use mcdns_model::{ClusterName, Scope};
+use mcdns_model::{ClusterName, Scope, collections::CollectBTree as _};
 use tokio::time::Instant;
 
 use super::{Host, Members};
@@ -145,7 +145,7 @@ impl InitialSync {
             names: !self.is_discovering && watches().all(|watched| watched.is_known() || !watched.defines_names()),
             whole: !self.is_discovering && watches().all(WatchState::is_known),
             stands: StandingKind::ALL.into_iter().filter(|kind| !is_unlisted(kind)).collect(),
-            unread: unread.map(|(name, _)| Arc::clone(name)).collect(),
+            unread: unread.map(|(name, _)| Arc::clone(name)).collect_btree(),
         }
     }
 }

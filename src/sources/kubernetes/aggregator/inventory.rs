@@ -3,14 +3,11 @@
 //! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
 //! or an Argo CD cluster Secret. Several entries may list the same cluster, and one of them is in effect.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Inventories, Inventory, Object, ObjectKey, Resource, check::Diagnostic,
-    discovery::KarmadaMembers,
+    collections::SortedMap, discovery::KarmadaMembers,
 };
 
 use super::Pending;
@@ -22,12 +19,12 @@ pub(super) struct MemberInventory {
     karmada_members: KarmadaMembers,
     is_host_only: bool,
     /// The connection settings of each entry.
-    specs: BTreeMap<ObjectKey, MemberSpec>,
+    specs: SortedMap<ObjectKey, MemberSpec>,
     /// The entries whose settings were set since the last refresh.
     changed_specs: Vec<ObjectKey>,
-    clusters: BTreeMap<ClusterName, ClusterEntry>,
+    clusters: SortedMap<ClusterName, ClusterEntry>,
     /// Cluster locations from the statuses of record objects, for a server that reads only the host.
-    locations: BTreeMap<ClusterName, ClusterLocation>,
+    locations: SortedMap<ClusterName, ClusterLocation>,
 }
 
 /// The entry that is in effect for a cluster.
@@ -50,10 +47,10 @@ impl MemberInventory {
             inventories,
             karmada_members,
             is_host_only,
-            specs: BTreeMap::new(),
+            specs: SortedMap::new(),
             changed_specs: Vec::new(),
-            clusters: BTreeMap::new(),
-            locations: BTreeMap::new(),
+            clusters: SortedMap::new(),
+            locations: SortedMap::new(),
         }
     }
 

@@ -19,7 +19,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_model::{ClusterFact, ClusterName, Object, ObjectKey, Observation, ResourceKind, Scope};
+use mcdns_model::{
+    ClusterFact, ClusterName, Object, ObjectKey, Observation, ResourceKind, Scope, collections::SortedMap,
+};
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{Message, Pending, Sender, SenderId, discovery::has_listed_imports};
@@ -33,7 +35,7 @@ use crate::kubernetes::{
 /// How long the objects of a removed cluster are retained. The deletion guard may keep serving them.
 const RETENTION: Duration = Duration::from_hours(24);
 
-pub(super) type Objects = BTreeMap<ObjectKey, Arc<Object>>;
+pub(super) type Objects = SortedMap<ObjectKey, Arc<Object>>;
 
 /// The members that are being watched, and the last known objects of the others.
 pub(super) struct Members {
@@ -43,7 +45,7 @@ pub(super) struct Members {
     /// The number of members that have been started.
     epoch: u64,
     /// The objects of members that are not started yet or were removed. A starting member takes them over.
-    retained: BTreeMap<ClusterName, RetainedObjects>,
+    retained: SortedMap<ClusterName, RetainedObjects>,
     /// The members' Services and Ingresses as reconstructed from the statuses of record objects.
     status_objects: Vec<StatusObject>,
     /// The members whose requested probes are still running.
@@ -62,7 +64,7 @@ impl Members {
     pub(super) fn new(
         context: MemberContext,
         inbox: mpsc::Sender<Message>,
-        recovered: BTreeMap<ClusterName, Objects>,
+        recovered: SortedMap<ClusterName, Objects>,
     ) -> Self {
         let since = Instant::now();
         Self {
@@ -125,7 +127,7 @@ impl Members {
     ) {
         pending.inventory.unwatched.remove(name);
         let mut recovered = self.retained.remove(name).map(|retained| retained.objects).unwrap_or_default();
-        let out_of_scope = recovered.extract_if(.., |key, _| !spec.settings.covers(key));
+        let out_of_scope = recovered.remove_if(|key, _| !spec.settings.covers(key));
         pending.observations.extend(out_of_scope.map(|(key, _)| (key, None)));
         if let Some(member) = self.watched.get(name) {
             member.update_settings(&spec.settings);

@@ -1,10 +1,12 @@
 //! The Kubernetes watches deliver their changes to the runtime in batches. This module collects the changes for the
 //! next batch, and keeps only the latest state of each object.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_api::{Standing, StandingChange, StandingKey};
-use mcdns_model::{ClusterName, InventoryReport, Object, ObjectKey, Observation, Resource, health::Verdict};
+use mcdns_model::{
+    ClusterName, InventoryReport, Object, ObjectKey, Observation, Resource, collections::SortedMap, health::Verdict,
+};
 use mcdns_report::Version;
 use mcdns_sites::operations::Sightings;
 use tokio::{sync::mpsc, time::Instant};
@@ -14,9 +16,9 @@ use crate::kubernetes::KubernetesBatch;
 /// The changes since the last batch. [`KubernetesBatch`] describes the fields.
 #[derive(Default)]
 pub(super) struct Pending {
-    pub(super) observations: BTreeMap<ObjectKey, Option<Arc<Object>>>,
-    pub(super) standings: BTreeMap<StandingKey, Option<Standing>>,
-    pub(super) verdicts: BTreeMap<ClusterName, Option<Verdict>>,
+    pub(super) observations: SortedMap<ObjectKey, Option<Arc<Object>>>,
+    pub(super) standings: SortedMap<StandingKey, Option<Standing>>,
+    pub(super) verdicts: SortedMap<ClusterName, Option<Verdict>>,
     pub(super) inventory: InventoryReport,
     pub(super) report: Option<Version>,
     pub(super) is_report_unusable: bool,

@@ -1,13 +1,11 @@
 //! Reports the state of all watches and members, with their findings.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Inventory, ObjectKey, ObjectRef, Resource, ResourceKind, Unreadable,
     check::{Diagnostic, Reason, Severity},
+    collections::SortedMap,
     health::ProbeOutcome,
 };
 use tokio::sync::watch;
@@ -28,7 +26,7 @@ const ERROR_GRACE_MS: i64 = 60_000;
 const UNREAD_INVENTORY: &str = "its address and credentials are in an inventory that has not been read since the start";
 
 /// The kinds that cannot be read in a member, each with the reason.
-type UnreadableKinds = BTreeMap<ResourceKind, Unreadable>;
+type UnreadableKinds = SortedMap<ResourceKind, Unreadable>;
 
 /// Sends the latest `Report` and findings to their subscribers.
 #[derive(Default)]
@@ -253,7 +251,7 @@ fn probe_failure(member: &Member) -> Option<Unreadable> {
 }
 
 /// Returns the persistent read errors of a member by kind.
-fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind, (Reason, Unreadable)> {
+fn unreadable(member: &Member, reports: &[KindReport]) -> SortedMap<ResourceKind, (Reason, Unreadable)> {
     let is_responding = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
         // Transient errors, and those that the condition Ready reports for the whole member, are not repeated for each

@@ -1,9 +1,9 @@
 //! Builds the aggregator, the task that merges the messages of all Kubernetes watches into batches of changes. Each of
 //! its parts gets its objects from the state directory.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use mcdns_model::{ClusterName, Inventories, Observation, Scope};
+use mcdns_model::{ClusterName, Inventories, Observation, Scope, collections::SortedMap};
 use tokio::sync::mpsc;
 
 use super::{
@@ -83,9 +83,9 @@ impl Aggregator {
 }
 
 /// Returns the objects of the host, and those of each member.
-fn split_by_cluster(objects: Objects) -> (Objects, BTreeMap<ClusterName, Objects>) {
+fn split_by_cluster(objects: Objects) -> (Objects, SortedMap<ClusterName, Objects>) {
     let mut of_host = Objects::new();
-    let mut of_members: BTreeMap<ClusterName, Objects> = BTreeMap::new();
+    let mut of_members: SortedMap<ClusterName, Objects> = SortedMap::new();
     for (key, object) in objects {
         match &key.scope {
             Scope::Host => of_host.insert(key, object),

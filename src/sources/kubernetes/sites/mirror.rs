@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use mcdns_model::collections::SortedMap;
 use serde_json::Value;
 use tokio::{
     sync::{Notify, mpsc, watch},
@@ -22,7 +23,7 @@ use crate::kubernetes::{
 };
 
 /// Objects by namespace and name.
-pub(super) type Namespaces<T> = BTreeMap<String, BTreeMap<String, T>>;
+pub(super) type Namespaces<T> = SortedMap<String, BTreeMap<String, T>>;
 
 /// The objects of a watch. A list becomes visible only once it is complete.
 pub(super) struct Table<T> {

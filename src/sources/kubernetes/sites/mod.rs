@@ -17,7 +17,7 @@ mod objects;
 pub(crate) mod one_shot;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     mem::take,
     sync::{Arc, PoisonError},
     time::Duration,
@@ -28,6 +28,7 @@ use mcdns_api::site::{SiteSpec, SiteStatus};
 use mcdns_config::Settings;
 use mcdns_model::{
     check::{Cause, Diagnostic, Reason, Severity},
+    collections::SortedMap,
     discovery::InventoryOptions,
     report::SiteReport,
     site::{Links, SiteName, SiteRole},
@@ -56,7 +57,8 @@ const CATCH_UP_TICK: Duration = Duration::from_millis(20);
 const TICK: Duration = Duration::from_secs(1);
 
 /// Receives the local site's name, all Sites, and the clients of the other servers.
-type Listener = dyn Fn(&SiteName, BTreeMap<SiteName, (SiteSpec, SiteStatus)>, BTreeMap<SiteName, Client>) + Send + Sync;
+type Listener =
+    dyn Fn(&SiteName, SortedMap<SiteName, (SiteSpec, SiteStatus)>, SortedMap<SiteName, Client>) + Send + Sync;
 
 /// Follows the Sites in the host, and the reports and heartbeats at every server.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
@@ -75,7 +77,7 @@ pub struct SiteReader {
     is_memory_changed: bool,
     /// Whether the host's objects, including the local report, have been read.
     is_host_read: bool,
-    connections: BTreeMap<SiteName, Connection>,
+    connections: SortedMap<SiteName, Connection>,
     collector: Collector,
     listener: Box<Listener>,
     events: Vec<SiteEvent>,
@@ -111,7 +113,7 @@ impl SiteReader {
     pub fn start(
         client: Client,
         settings: &Settings,
-        saved: (Links, BTreeMap<SiteName, Objects>),
+        saved: (Links, SortedMap<SiteName, Objects>),
         connect: Option<Connect>,
         listener: Box<Listener>,
     ) -> Self {
@@ -141,7 +143,7 @@ impl SiteReader {
             memory: LinkMemory::new(saved.0.clone()),
             is_memory_changed: false,
             is_host_read: false,
-            connections: BTreeMap::new(),
+            connections: SortedMap::new(),
             collector: Collector::new(saved.1),
             listener,
             events: Vec::new(),

@@ -20,6 +20,7 @@ use mcdns_api::{
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, Reason, shorten},
+    collections::{CollectBTree as _, SortedMap},
     site::{
         Link, Links, SiteName, SiteRole,
         operations::{Orders, orders},
@@ -55,9 +56,9 @@ pub(super) struct SiteDirectory {
     configured: SiteName,
     /// The system namespace of the host.
     namespace: String,
-    pub(super) sites: BTreeMap<SiteName, Site>,
+    pub(super) sites: SortedMap<SiteName, Site>,
     /// The site that writes its report to each namespace.
-    inboxes: BTreeMap<String, SiteName>,
+    inboxes: SortedMap<String, SiteName>,
     pub(super) findings: Vec<Diagnostic>,
 }
 
@@ -72,9 +73,9 @@ impl Site {
             epoch: spec.epoch,
             coordinator_term: spec.coordinator_term,
             is_first: object["metadata"]["annotations"][site::FIRST_SERVER_ANNOTATION] == "true",
-            unlinked: site::unlinked(unlinked).map(|(name, epoch)| (name.into(), epoch)).collect(),
-            clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect(),
-            namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect()),
+            unlinked: site::unlinked(unlinked).map(|(name, epoch)| (name.into(), epoch)).collect_btree(),
+            clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect_btree(),
+            namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect_btree()),
             has_reported: status.epoch == spec.epoch && status.first_report_time.is_some(),
             manifest: Some(manifest(object, spec.clone()).into()),
             is_deleted: false,
@@ -105,7 +106,7 @@ fn manifest(object: &Value, mut spec: SiteSpec) -> String {
     } else {
         kept.push("mcdns.io/joined-server");
     }
-    let annotations: BTreeMap<_, _> =
+    let annotations: SortedMap<_, _> =
         kept.into_iter().filter_map(|key| Some((key, metadata["annotations"].get(key)?))).collect();
     json!({"metadata": {"name": metadata["name"], "annotations": annotations}, "spec": spec}).to_string()
 }
@@ -204,7 +205,7 @@ impl SiteDirectory {
             self.sites.iter().filter(|(name, site)| before.sites.get(*name).is_none_or(|old| old.spec != site.spec));
         let namespaces =
             new.flat_map(|(name, site)| [Some(&*site.spec.namespace), self.report_location(name).unzip().0]);
-        namespaces.flatten().map(str::to_owned).collect()
+        namespaces.flatten().map(str::to_owned).collect_btree()
     }
 
     /// Gives the collector the report in a namespace of a server, if that is the namespace of a site.

@@ -8,6 +8,7 @@ use std::{
 use mcdns_model::{
     LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
     check::{Reason, shorten},
+    collections::{CollectBTree as _, SortedMap},
     discovery::{
         AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HOSTNAME_ANNOTATION, HeadlessPod,
         HostBackends, Ingress, IngressFact, NodeAddresses, NodeObject, PUBLISH_LABEL, ServiceDetails, ServiceFact,
@@ -75,7 +76,7 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
 #[derive(Default, Deserialize)]
 pub(super) struct Metadata<'a> {
     #[serde(borrow)]
-    annotations: Option<BTreeMap<String, &'a RawValue>>,
+    annotations: Option<SortedMap<String, &'a RawValue>>,
 }
 
 impl Metadata<'_> {
@@ -145,12 +146,12 @@ impl Metadata<'_> {
 /// Returns the labels of an object.
 pub(super) fn labels(input: &Input<'_>) -> BTreeMap<String, String> {
     let labels = input.meta.labels.iter().flat_map(|labels| &labels.0);
-    labels.map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
+    labels.map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect_btree()
 }
 
 /// Returns the external-dns annotations that were written as labels by mistake.
 pub(super) fn mislabelled(input: &Input<'_>) -> BTreeMap<String, String> {
-    labels(input).into_iter().filter(|(key, _)| Annotations::short_key(key).is_some()).collect()
+    labels(input).into_iter().filter(|(key, _)| Annotations::short_key(key).is_some()).collect_btree()
 }
 
 /// Returns the selector for Services and EndpointSlices. It matches all of them, because the backends of an Ingress
@@ -332,7 +333,8 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
         fact.pods = ready().filter_map(pod).collect();
     } else if needs_details {
         let listed: Vec<_> = if ready().next().is_some() { ready().collect() } else { endpoints.iter().collect() };
-        let nodes: BTreeSet<&str> = listed.iter().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect();
+        let nodes: BTreeSet<&str> =
+            listed.iter().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect_btree();
         fact.nodes = nodes.into_iter().map(Arc::from).collect();
     }
     Ok(Some(Resource::Slice(fact.into())))
@@ -364,7 +366,7 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
     let metadata = metadata.unwrap_or_default();
     let Spec { rules, tls } = spec.unwrap_or_default();
     let normal = |host: String| (!host.is_empty()).then(|| normal_host(&host));
-    let mut hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| normal(rule.host?)).collect();
+    let mut hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| normal(rule.host?)).collect_btree();
     let tls = tls.into_iter().flatten().flat_map(|tls| tls.hosts.unwrap_or_default()).filter_map(normal);
     let (wildcards, plain): (BTreeSet<String>, _) = tls.partition(|host| host.starts_with('*'));
     hosts.extend(plain);
@@ -392,10 +394,10 @@ fn backends(
     body: Node<'_>,
     metadata: &Metadata<'_>,
     warnings: &mut Vec<FieldError>,
-) -> Result<BTreeMap<String, HostBackends>, FieldError> {
+) -> Result<SortedMap<String, HostBackends>, FieldError> {
     let redirects = |kind| metadata.raw(&format!("nginx.ingress.kubernetes.io/{kind}-redirect")).is_some();
     if redirects("permanent") || redirects("temporal") {
-        return Ok(BTreeMap::new());
+        return Ok(SortedMap::new());
     }
     let mut hosts = crate::objects::ingress::backends(body, warnings)?;
     let allows_unready = metadata.allows_unready(warnings);

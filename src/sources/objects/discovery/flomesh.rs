@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, LabelSelector, Resource, ResourceKind,
     check::{Reason, shorten},
+    collections::CollectBTree as _,
     discovery::{DiscoveryOptions, FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind},
 };
 use serde::Deserialize;
@@ -181,7 +182,7 @@ fn policy(input: &mut Input<'_>) -> Parsed {
     let spec = input.body.read::<Object<'_, Spec>>("")?.spec.unwrap_or_default();
     let targets = spec.targets.into_iter().flatten();
     let targets: BTreeMap<_, _> =
-        targets.map(|one| (cluster_name(&one.cluster_key), one.weight.unwrap_or(0))).collect();
+        targets.map(|one| (cluster_name(&one.cluster_key), one.weight.unwrap_or(0))).collect_btree();
     let balancing = spec.lb_type.unwrap_or_default();
     if balancing == FlomeshBalancing::FailOver && targets.is_empty() {
         return Err(FieldError::missing("spec.targets").help("list the clusters that FailOver may use"));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     LabelSelector, NamespacedName, Resource, ResourceKind,
+    collections::CollectBTree as _,
     discovery::{
         DiscoveryOptions, HostMatch, IstioGateway, IstioRule, IstioService, RouteBackends, RouterFact, RouterObject,
         SourceKind, VirtualService, normal_host, targets,
@@ -148,14 +149,18 @@ impl Rule {
         let lists: Option<Vec<_>> = matches().map(|one| one.gateways.as_ref().filter(|all| !all.is_empty())).collect();
         let hosts = matches().map(Match::hosts).collect::<Option<Vec<_>>>().unwrap_or_default().concat();
         IstioRule {
-            gateways: lists.into_iter().flatten().flat_map(|list| gateways(input, list)).collect(),
+            gateways: lists.into_iter().flatten().flat_map(|list| gateways(input, list)).collect_btree(),
             is_final: has_one_protocol
                 && self.delegate.is_none()
                 && !hosts.is_empty()
                 && matches().all(Match::takes_all_requests),
             hosts,
             backends: backends(input, [self]),
-            delegates: self.delegate.iter().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
+            delegates: self
+                .delegate
+                .iter()
+                .map(|one| reference(input, one.namespace.as_deref(), &one.name))
+                .collect_btree(),
         }
     }
 
@@ -189,13 +194,13 @@ fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterObject 
 
     let export_to: Option<_> = spec.export_to.iter().flatten().map(|text| one_namespace(input, text)).collect();
     let fact = RouterFact::VirtualService(VirtualService {
-        hosts: hosts.filter(|host| host.contains('.') && !host.ends_with(".svc.cluster.local")).collect(),
+        hosts: hosts.filter(|host| host.contains('.') && !host.ends_with(".svc.cluster.local")).collect_btree(),
         by_gateway: Vec::new(),
         rules: rules.iter().map(|rule| rule.convert(input, has_one_protocol)).collect(),
         gateways,
         export_to: export_to.unwrap_or_default(),
         backends: backends(input, &rules),
-        delegates: delegates.map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
+        delegates: delegates.map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect_btree(),
     });
     RouterObject { is_challenge: rules.is_empty() && !challenges.is_empty(), ..fact.into() }
 }
@@ -216,7 +221,7 @@ fn gateways(input: &Input<'_>, written: &[String]) -> BTreeSet<NamespacedName> {
         }
         (namespace, name) => reference(input, namespace, name),
     });
-    names.collect()
+    names.collect_btree()
 }
 
 fn gateway(input: &mut Input<'_>, spec: GatewaySpec, _: IgnoredAny) -> RouterObject {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     ClusterName, LabelSelector, Resource, ResourceKind,
+    collections::CollectBTree as _,
     discovery::{
         DiscoveryOptions, KarmadaBinding, KarmadaFact, KarmadaService, KarmadaStatus, PUBLISH_LABEL, SourceKind,
     },
@@ -154,8 +155,8 @@ fn binding(input: &mut Input<'_>) -> Parsed {
     let required = required_by.into_iter().flatten().filter_map(|dependent| dependent.clusters);
     Ok(Some(resource(KarmadaFact::Binding(KarmadaBinding {
         resource: format!("{}/{}", bound.kind, bound.name).into(),
-        placed: clusters.into_iter().chain(required).flatten().map(|cluster| cluster.name.into()).collect(),
-        evicted: graceful_eviction_tasks.into_iter().flatten().map(|task| task.from_cluster.into()).collect(),
+        placed: clusters.into_iter().chain(required).flatten().map(|cluster| cluster.name.into()).collect_btree(),
+        evicted: graceful_eviction_tasks.into_iter().flatten().map(|task| task.from_cluster.into()).collect_btree(),
         statuses: status.map(|status| statuses(Node(status.get()))).transpose()?.unwrap_or_default(),
     }))))
 }
@@ -196,7 +197,7 @@ fn statuses(status: Node<'_>) -> Result<BTreeMap<ClusterName, Option<KarmadaStat
         let empty = (applied == Some(true)).then(KarmadaStatus::default);
         (cluster_name.into(), status.map(convert).or(empty))
     });
-    Ok(statuses.collect())
+    Ok(statuses.collect_btree())
 }
 
 fn service(input: &mut Input<'_>) -> Parsed {
@@ -224,7 +225,7 @@ fn ingress(input: &mut Input<'_>) -> Parsed {
     // errors are reported there.
     drop(super::builtin::template_backends(input.body, input.warnings));
     let rules = input.body.read::<wire::WithSpec<Spec>>("")?.spec.and_then(|spec| spec.rules);
-    let hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| rule.host).collect();
+    let hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| rule.host).collect_btree();
     Ok(Some(template(input, KarmadaFact::Ingress(hosts.into_iter().filter(|host| !host.is_empty()).collect()))))
 }
 

@@ -2,6 +2,7 @@
 
 use mcdns_model::{
     ResourceKind,
+    collections::CollectBTree as _,
     discovery::{RouterFact, RouterObject, SourceKind, TraefikRule, normal_host},
 };
 use serde::{Deserialize, de::IgnoredAny};
@@ -47,8 +48,12 @@ struct Backend {
 }
 
 fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
-    let parents =
-        spec.parent_refs.iter().flatten().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect();
+    let parents = spec
+        .parent_refs
+        .iter()
+        .flatten()
+        .map(|one| reference(input, one.namespace.as_deref(), &one.name))
+        .collect_btree();
     let mut challenges = 0;
     let rules = spec.routes.into_iter().enumerate().map(|(index, Rule { expression, services })| {
         // Skip a malformed rule and keep the others, as Traefik does.

@@ -1,10 +1,11 @@
 //! Parses the `actions.NAME` annotations of the AWS Load Balancer Controller. An Ingress rule can name such an action
 //! in place of a Service, to redirect, send a fixed response, or forward to several target groups.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     check::{Reason, shorten},
+    collections::SortedMap,
     discovery::HostBackends,
 };
 use serde::Deserialize;
@@ -48,9 +49,9 @@ struct Redirect {
 /// Returns the backends of each action by its name. The value is `None` for a redirect to the same host, as from HTTP
 /// to HTTPS, because other rules serve the redirected requests.
 pub(super) fn parse<'a>(
-    annotations: &'a BTreeMap<String, &RawValue>,
+    annotations: &'a SortedMap<String, &RawValue>,
     warnings: &mut Vec<FieldError>,
-) -> BTreeMap<&'a str, Option<HostBackends>> {
+) -> SortedMap<&'a str, Option<HostBackends>> {
     let actions = annotations.iter().filter_map(|(key, value)| {
         let name = key.strip_prefix(PREFIX)?;
         let backends = backends(value).unwrap_or_else(|error| {

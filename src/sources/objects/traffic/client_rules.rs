@@ -1,12 +1,11 @@
 //! Validates `spec.clientRules` of a TrafficPolicy.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ipnet::IpNet;
 use mcdns_api::internal::{ClientMatchSpec, ClientRuleSpec};
 use mcdns_config::parse;
 use mcdns_model::{
     check::shorten,
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     geography::{Continent, Country},
     level_label,
     traffic::{ClientMatch, ClientRule, ClientRules, WhenDown},
@@ -21,9 +20,9 @@ const WHEN_DOWN: [(&str, WhenDown); 2] = [("Leave", WhenDown::Leave), ("Stay", W
 /// The field in which each value was first listed.
 #[derive(Default)]
 struct Listed {
-    countries: BTreeMap<Country, String>,
-    continents: BTreeMap<Continent, String>,
-    networks: BTreeMap<IpNet, String>,
+    countries: SortedMap<Country, String>,
+    continents: SortedMap<Continent, String>,
+    networks: SortedMap<IpNet, String>,
 }
 
 /// Parses the rules.
@@ -73,8 +72,8 @@ fn values<T: Ord + Copy>(
     field: &str,
     texts: &[String],
     parse: fn(&str, &str) -> Result<T, FieldError>,
-    listed: &mut BTreeMap<T, String>,
-) -> Result<BTreeSet<T>, FieldError> {
+    listed: &mut SortedMap<T, String>,
+) -> Result<SortedSet<T>, FieldError> {
     let values = each(field, texts, |field, text| {
         let value = parse(field, text)?;
         match listed.insert(value, field.to_owned()) {
@@ -82,7 +81,7 @@ fn values<T: Ord + Copy>(
             None => Ok(value),
         }
     })?;
-    Ok(values.into_iter().collect())
+    Ok(values.into_iter().collect_btree())
 }
 
 fn country(field: &str, text: &str) -> Result<Country, FieldError> {

@@ -17,6 +17,7 @@ use mcdns_config::parse;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},
+    collections::SortedMap,
     level_label,
     traffic::{
         Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone,
@@ -245,7 +246,7 @@ fn label(field: &str, text: &str) -> Result<Arc<str>, FieldError> {
 /// Returns warnings about valid fields that change nothing.
 fn without_effect(policy: &Policy) -> Vec<FieldError> {
     let mut warnings = Vec::new();
-    let mut first_tiers = BTreeMap::new();
+    let mut first_tiers = SortedMap::new();
     for (index, tier) in policy.failover.tiers.iter().enumerate() {
         for cluster in &tier.clusters {
             let first = *first_tiers.entry(cluster).or_insert(index);

@@ -5,6 +5,7 @@ use mcdns_api::{internal, traffic as api};
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, Timestamp,
     check::shorten,
+    collections::CollectBTree as _,
     traffic::{
         AddressVerdict, DrainPhase, DrainStatus, HealthView, PolicyStatus, ReadyEndpoints, RecordHealth, ReportedPool,
         TierState,
@@ -81,7 +82,7 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
     if let Some(ipv6) = &status.ipv6 {
         view.ipv6 = Some(tier_state(field, ipv6.active_tiers, &ipv6.failed_tiers, &ipv6.recovering_tiers)?.into());
     }
-    view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
+    view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect_btree();
     for rule in &status.client_rules {
         view.rules.insert(rule.name.as_str().into(), rule_health(field, rule)?);
     }
@@ -95,7 +96,7 @@ fn rule_health(field: &str, status: &internal::ClientRuleStatus) -> Result<Healt
     Ok(HealthView {
         tiers: tiers(&status.tiers)?,
         ipv6: status.ipv6.as_ref().map(tiers).transpose()?.map(Box::new),
-        active_pools: status.active_pools.iter().map(|pool| pool.as_str().into()).collect(),
+        active_pools: status.active_pools.iter().map(|pool| pool.as_str().into()).collect_btree(),
         ..HealthView::default()
     })
 }
@@ -103,7 +104,7 @@ fn rule_health(field: &str, status: &internal::ClientRuleStatus) -> Result<Healt
 fn pin_status(namespace: &str, status: &internal::PinStatus) -> Result<PinStatus, FieldError> {
     let field = "status.pins";
     let effect = one_of(field, &status.state, &PinEffect::ALL.map(|effect| (effect.as_str(), effect)))?;
-    let names = |pools: &[String]| pools.iter().map(|pool| pool.as_str().into()).collect();
+    let names = |pools: &[String]| pools.iter().map(|pool| pool.as_str().into()).collect_btree();
     let pin = Pin {
         created: time(field, &status.creation_time)?,
         id: status.id.as_str().into(),
@@ -158,7 +159,7 @@ fn reported_pool(pool: api::RecordPool) -> ReportedPool {
         items: items.map(|item| LoadBalancerItem { ip: some(item.ip), hostname: some(item.hostname) }).collect(),
         ready_endpoints: ReadyEndpoints {
             total: pool.ready_endpoints.map(count),
-            by_host: pool.ready_endpoints_by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect(),
+            by_host: pool.ready_endpoints_by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect_btree(),
         },
     }
 }

@@ -15,6 +15,7 @@ use mcdns_core::{
     model::{ClusterFact, ClusterName, Fact, Kind, Object, ObjectKey, Observation, Timestamp},
     records::{self, Engine},
 };
+use mcdns_model::collections::SortedMap;
 use mcdns_sources::{
     kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
     objects::managed_selector,
@@ -128,7 +129,7 @@ pub(crate) struct Observer {
     /// The time passed to the engine. With `None`, the engine applies no delays.
     pub(crate) clock: Option<Timestamp>,
     pub(crate) batches: mpsc::Receiver<Batch>,
-    pub(crate) objects: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(crate) objects: SortedMap<ObjectKey, Arc<Object>>,
     pub(crate) standings: BTreeMap<StandingKey, Standing>,
     pub(crate) verdicts: BTreeMap<ClusterName, Verdict>,
     pub(crate) verdicts_seen: usize,

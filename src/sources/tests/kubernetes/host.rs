@@ -174,7 +174,11 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
         })
         .await;
     observer.until("the local cordon ends", |observer| observer.engine.asked_cordons().is_empty()).await;
-    assert!(observer.objects.keys().all(|key| *key == us), "nothing else is repeated: {:?}", observer.objects.keys());
+    assert!(
+        observer.objects.keys().all(|key| *key == us),
+        "nothing else is repeated: {:?}",
+        observer.objects.keys().collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test(start_paused = true)]

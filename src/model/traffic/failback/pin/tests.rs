@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use proptest::{collection::vec, prelude::*};
 
 use super::*;
@@ -142,10 +144,10 @@ fn a_new_pin_is_later_than_one_from_a_clock_that_is_ahead_and_has_a_plain_id() {
 
 #[test]
 fn a_pin_follows_its_pools_and_keeps_its_tier_without_them() {
-    let present = |tier| BTreeMap::from([("b".into(), tier)]);
+    let present = |tier| SortedMap::from([("b".into(), tier)]);
     assert_eq!(pin("1").tier_among(&present(0), |_| Some(2)), 0);
-    assert_eq!(pin("1").tier_among(&BTreeMap::new(), |_| Some(2)), 2);
-    assert_eq!(pin("1").tier_among(&BTreeMap::new(), |_| None), 1);
+    assert_eq!(pin("1").tier_among(&SortedMap::new(), |_| Some(2)), 2);
+    assert_eq!(pin("1").tier_among(&SortedMap::new(), |_| None), 1);
 }
 
 proptest! {

@@ -2,7 +2,7 @@
 //! clock.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs,
     net::{IpAddr, Ipv4Addr},
 };
@@ -16,7 +16,7 @@ use mcdns_core::{
     records::{Engine, Options},
 };
 use mcdns_engine::Memory;
-use mcdns_model::view::View;
+use mcdns_model::{collections::SortedSet, view::View};
 use mcdns_sources::directory::{self, Directory};
 use tempfile::TempDir;
 
@@ -195,7 +195,7 @@ pub(super) fn answers(files: &Files, name: &str, network: u8) -> String {
     for _ in 0..4000 {
         let answer = match chooser.choose(&snapshot, steered, RecordType::A, Requester::Subnet(&client), |_| ()) {
             Chosen::Addresses(window) => {
-                let octets: BTreeSet<u8> = window.parts.concat().chunks(16).map(|record| record[15]).collect();
+                let octets: SortedSet<u8> = window.parts.concat().chunks(16).map(|record| record[15]).collect();
                 octets.iter().map(u8::to_string).collect::<Vec<_>>().join(" ")
             }
             Chosen::Alias(_) => "alias".to_owned(),

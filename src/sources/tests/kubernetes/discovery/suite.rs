@@ -8,7 +8,6 @@ mod fixtures;
 mod layouts;
 
 use std::{
-    collections::BTreeSet,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -18,6 +17,7 @@ use mcdns_core::{
     dns::OwnerName,
     model::{Object, ObjectKey},
 };
+use mcdns_model::collections::SortedSet;
 use rstest::rstest;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};
@@ -154,7 +154,11 @@ async fn disabled(mut clusters: Clusters) {
     let mut observer = clusters.federation.observe_with_state(known);
     observer.next().await;
     let mut kinds = observer.objects.keys().filter_map(ObjectKey::extension_kind);
-    assert!(!kinds.any(mcdns_core::model::ExtensionKind::is_discovered), "{:?}", observer.objects.keys());
+    assert!(
+        !kinds.any(mcdns_core::model::ExtensionKind::is_discovered),
+        "{:?}",
+        observer.objects.keys().collect::<Vec<_>>()
+    );
     assert!(observer.addresses(&clusters.name("web")).is_empty());
     let report = observer.report("members are watched", |report| report.members.len() == 2).await;
     let watches = report.members.values().chain([&report.host]).flat_map(|cluster| &cluster.kinds);
@@ -219,7 +223,7 @@ async fn each_watch_has_a_name_of_its_own_and_a_disabled_source_makes_no_request
     clusters.federation.discovery.sources.extend(all.map(|fixture| fixture.source));
     let report = clusters.start().await.report("members are watched", |report| report.members.len() == 2).await;
     for cluster in report.members.values().chain([&report.host]) {
-        let names: BTreeSet<&String> = cluster.kinds.iter().map(|kind| &kind.name).collect();
+        let names: SortedSet<&String> = cluster.kinds.iter().map(|kind| &kind.name).collect();
         assert_eq!(names.len(), cluster.kinds.len(), "{:?}", cluster.kinds);
     }
 }

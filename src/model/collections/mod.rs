@@ -1,0 +1,32 @@
+//! Ordered collections and sorting that compile to little code.
+//!
+//! The standard library compiles a B-tree for each pair of key and value types. It also compiles a sort for each call
+//! of `sort_by`, and for each `collect` into a B-tree.
+//!
+//! | Instead of | Use |
+//! |---|---|
+//! | `BTreeMap`, `BTreeSet` | [`SortedMap`], [`SortedSet`] |
+//! | `collect` into a B-tree | [`CollectBTree::collect_btree`] |
+//! | `sort`, `sort_by`, `sort_by_key` | The methods of [`StableSort`] |
+//!
+//! Keep a B-tree where a released signature or an OpenAPI schema has the same type, such as `BTreeSet<OwnerName>`. That
+//! one is compiled anyway, and needs no conversion.
+
+mod btree;
+mod chunks;
+mod entry;
+mod iter;
+mod map;
+mod serialization;
+mod set;
+mod sort;
+
+pub use btree::CollectBTree;
+pub use entry::{Entry, OccupiedEntry, VacantEntry};
+pub use iter::{Iter, IterMut, Keys, Range, Values};
+pub use map::SortedMap;
+pub use set::SortedSet;
+pub use sort::StableSort;
+
+#[cfg(test)]
+mod tests;
