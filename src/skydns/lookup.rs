@@ -340,7 +340,7 @@ mod tests {
         ];
         let mut numbers = numbers();
         let mut number = |below: usize| numbers.next().unwrap_or_default() % below;
-        for round in 0..60_usize {
+        for round in 0..scale::cases(60) {
             let mut keys = Keys::new(Prefix::default());
             // Some rounds have few kinds and groups, so that there is much to skip.
             let (values, groups) = (1 + number(VALUES.len()), number(4));

@@ -162,7 +162,7 @@ fn recovery_succeeds_with_damage_at_any_octet() {
     let mut possible: Vec<Observation> = first;
     possible.extend(second);
     let copy = directory.path().join("copy");
-    for at in 0..content.len() {
+    for at in scale::sample(0..content.len()) {
         let flipped = [0x01, 0x20].map(|bit| {
             let mut damaged = content.clone();
             damaged[at] ^= bit;

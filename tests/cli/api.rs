@@ -154,7 +154,7 @@ fn after_any_changes_the_lists_equal_those_of_a_new_server() {
     let (program, mut random) = (Program::run(&directory), Rng::from_env());
     let clusters = column(&program.api("GET clusters"), "name");
     let mut cordoned = BTreeSet::new();
-    for step in 0..12 {
+    for step in 0..scale::size(5, 12) {
         let cluster = clusters[random.below(clusters.len())].as_str().unwrap();
         let method = if cordoned.insert(cluster) || !cordoned.remove(cluster) { "POST" } else { "DELETE" };
         program.api(&format!("{method} clusters/{cluster}/cordon"));

@@ -18,7 +18,23 @@ pub fn cases(full: u32) -> u32 {
 
 /// The size of a test's input: `full` at full scale and above, and otherwise `small`.
 pub fn size<T>(small: T, full: T) -> T {
-    if percent() < FULL_PERCENT { small } else { full }
+    if is_full() { full } else { small }
+}
+
+/// Whether to run the part of a test that has no smaller form.
+pub fn is_full() -> bool {
+    percent() >= FULL_PERCENT
+}
+
+/// The cases to run of an exhaustive list, such as every offset in a file. They always include the first.
+pub fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    let percent = percent();
+    (0..).zip(all).filter(move |(index, _)| is_sampled(*index, percent)).map(|(_, case)| case)
+}
+
+fn is_sampled(index: u32, percent: u32) -> bool {
+    // The factor makes the gaps uneven. Every tenth case would miss whole columns of a table of combinations.
+    index % FULL_PERCENT * 61 % FULL_PERCENT < percent
 }
 
 fn scaled(full: u32, percent: u32) -> u32 {
@@ -44,6 +60,14 @@ mod tests {
     #[test]
     fn every_scale_runs_at_least_one_case() {
         assert_eq!([1, 10, 100, 1_000].map(|percent| scaled(48, percent)), [1, 5, 48, 480]);
+    }
+
+    #[test]
+    fn a_sample_has_the_first_case_and_its_share_of_the_others() {
+        for (percent, expected) in [(1, 3), (10, 30), (100, 300), (1_000, 300)] {
+            assert!(is_sampled(0, percent));
+            assert_eq!((0..300).filter(|index| is_sampled(*index, percent)).count(), expected);
+        }
     }
 
     #[test]

@@ -62,6 +62,10 @@ impl Subject for InMemory {
     fn calls(&self) -> Option<usize> {
         Some(self.store.calls())
     }
+
+    fn many(&self) -> usize {
+        scale::size(1_000, 10_000)
+    }
 }
 
 #[tokio::test]

@@ -62,17 +62,18 @@ fn leading() -> Arc<dyn Leadership> {
 async fn ten_thousand_names_are_packed_tightly_and_a_later_change_takes_one_call() {
     let fixture = Fixture::new();
     fixture.service.set_quota(100_000);
-    let mut names = many(10_000);
+    let count = scale::size(1_000, 10_000);
+    let mut names = many(count);
     let mut writer = fixture.writer(&json!({}));
     let step = writer.step(&names, Scope::Zone).await;
-    assert_eq!((step.done, step.error), (10_000, None));
+    assert_eq!((step.done, step.error), (count, None));
     let batches = fixture.service.batches(&fixture.zone);
     let changes: Vec<_> = batches.iter().flatten().collect();
     assert!(changes.iter().all(|change| change.action == Action::Create));
     let records: usize = changes.iter().map(|change| change.set.values.len()).sum();
     let characters: usize = changes.iter().flat_map(|change| &change.set.values).map(String::len).sum();
     let least = records.div_ceil(1000).max(characters.div_ceil(32_000));
-    assert_eq!((least, batches.len() * 100 <= least * 105), (20, true), "{} batches", batches.len());
+    assert_eq!((least, batches.len() * 100 <= least * 105), (count / 500, true), "{} batches", batches.len());
 
     let before = fixture.all_calls();
     names.0.extend(desired(&["n77 60 A 192.0.2.77", "new 60 A 192.0.2.1"]).0);

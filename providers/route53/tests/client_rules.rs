@@ -148,7 +148,7 @@ async fn a_client_that_must_stay_never_gets_another_pool() {
     const SPECS: [&str; 5] =
         ["check", "check tiers=c/a", "check weights=a:1+c:1", "check near tiers=a+c weights=a:2+b:1+c:1", "tiers=b"];
     let mut random = Rng::from_env();
-    for _ in 0..12 {
+    for _ in 0..scale::cases(12) {
         let federation = Federation::service(THREE);
         let spec = *random.choose(&SPECS);
         let section = random.choose(&[managed(), json!({})]).clone();

@@ -70,7 +70,7 @@ impl Subject for Route53Subject {
     fn many(&self) -> usize {
         // The default quota is 10,000 sets per zone, and each name also has an ownership record.
         self.0.service.set_quota(100_000);
-        10_000
+        scale::size(1_000, 10_000)
     }
 }
 

@@ -291,7 +291,8 @@ async fn policy_transitions_leave_no_gap_and_no_orphans() {
     let mut writer = fixture.writer(&managed());
     let mut outcomes = BTreeMap::new();
     // Test every transition between two policies. The result must not depend on the earlier policy.
-    for spec in shapes.iter().flat_map(|one| shapes.iter().flat_map(move |other| [one, other])).chain([&""]) {
+    let transitions = shapes.iter().flat_map(|one| shapes.iter().map(move |other| [one, other]));
+    for spec in scale::sample(transitions).flatten().chain(&shapes).chain([&""]) {
         let mut policy = policy(spec);
         policy.health_check = policy.health_check.map(|_| Arc::new(HealthCheck::new(Protocol::Tcp, 80)));
         federation.set_policy((!spec.is_empty()).then_some(policy));

@@ -32,7 +32,7 @@ async fn a_failover_follows_an_outage_of_any_length(
     #[case] new: &str,
     #[values(Cloud::Azure, Cloud::Cloudflare)] cloud: Cloud,
 ) {
-    for outage in (1..18).flat_map(|end| [0..end, 1..end]) {
+    for outage in scale::sample((1..18).flat_map(|end| [0..end, 1..end])) {
         let (provider, mut zone) = start(cloud).await;
         zone.converge(&two_names(old), Scope::Zone, Timestamp(0)).await;
         provider.set_outage(outage.clone());

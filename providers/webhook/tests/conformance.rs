@@ -25,7 +25,7 @@ impl WebhookSubject {
         let apex = OwnerName::parse("example.com").expect("a name");
         // The suite runs with and without adjusted endpoints. To save time, only the run without them uses a large
         // zone.
-        let many = if behaviour.adjusts { 1_000 } else { 10_000 };
+        let many = if behaviour.adjusts { 1_000 } else { scale::size(1_000, 10_000) };
         Self { apex, provider: FakeProvider::start(behaviour).await, many }
     }
 }

@@ -202,7 +202,7 @@ fn data_of_any_type_is_parsed_and_shown_again_as_the_same() {
 #[test]
 fn a_long_file_of_any_word_is_read_in_time() {
     let words = WORDS.iter().copied().chain(["(", "a A 192.0.2.1\n", "\n(", "$ORIGIN a\n", "@ TXT a\n", "a.", "\" "]);
-    for word in words {
+    for word in scale::sample(words) {
         for between in ["", " ", "\n"] {
             let text = format!("{word}{between}");
             let text = text.repeat(LONG_TEXT / text.len());

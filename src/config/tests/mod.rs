@@ -537,7 +537,7 @@ fn yaml_syntax_errors_have_a_location() {
 #[test]
 fn damaged_files_cause_no_panic() {
     // Truncate the file, or delete one byte, at many positions.
-    for at in (0..FULL.len()).step_by(3) {
+    for at in scale::sample((0..FULL.len()).step_by(3)) {
         let _ = plain(&FULL[..at]);
         let _ = plain(&format!("{}{}", &FULL[..at], &FULL[at + 1..]));
     }

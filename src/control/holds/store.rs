@@ -127,10 +127,12 @@ mod tests {
 
     #[test]
     fn ten_thousand_records_fit_and_more_than_a_config_map_is_refused() {
-        let holds = held(10_000);
+        let holds = held(scale::size(1_000, 10_000));
         assert_eq!(holds.checksums().count(), 1);
         assert!(decode(&encode(&holds).expect("they fit")).expect("valid") == holds);
-        assert!(matches!(encode(&held(35_000)), Err(StoreError::TooLarge)));
+        if scale::is_full() {
+            assert!(matches!(encode(&held(35_000)), Err(StoreError::TooLarge)));
+        }
     }
 
     #[test]

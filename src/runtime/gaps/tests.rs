@@ -51,7 +51,7 @@ fn table() -> Vec<(&'static str, &'static str, Vec<&'static str>)> {
 fn every_set_of_gaps_allows_what_the_manual_says() {
     let (all, table) = (all(), table());
     assert!(table.iter().map(|row| row.0).eq(all.iter().map(|(name, _)| *name)), "the table has other rows");
-    for set in 0..1_u32 << all.len() {
+    for set in scale::sample(0..1_u32 << all.len()) {
         let chosen = (0..all.len()).filter(|index| set & (1 << index) != 0);
         let (gaps, rows): (Vec<_>, Vec<_>) = chosen.map(|index| (&all[index].1, &table[index])).unzip();
         let permissions = Permissions::of(gaps.iter().copied());

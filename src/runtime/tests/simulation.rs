@@ -33,7 +33,7 @@ use mcdns_runtime::{
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::FileFailurePersistence};
 use support::federation::{APEX, Federation, Shape};
 
 use crate::generators::{Draw, SOURCES, draw};
@@ -387,7 +387,10 @@ proptest! {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scale::cases(16), failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default()
+        cases: scale::cases(16),
+        failure_persistence: Some(Box::new(FileFailurePersistence::Direct("tests/simulation-seeds.txt"))),
+        max_shrink_iters: 200,
+        ..ProptestConfig::default()
     })]
 
     #[test]

@@ -573,8 +573,9 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
 fn all_servers_agree_and_become_idle_after_any_history() {
     let mut rng = TestRunner::default().new_rng();
     let mut random = |limit: u8| rng.random_range(0..limit);
-    for round in 1..=120 {
-        let is_drain = round > 60;
+    let rounds = scale::cases(120);
+    for round in 1..=rounds {
+        let is_drain = round > rounds / 2;
         let mut servers = if is_drain { drains::sharing_a_drain() } else { linked() };
         let mut backups = ALL.map(|_| SortedMap::new());
         // Without deletions and restores, some copy always applies.

@@ -71,7 +71,7 @@ fn each_name_leaves_a_cluster_without_ready_pods_or_says_why_not(
     #[case] all: Vec<Layout>,
 ) {
     let (mut runner, strategy) = (TestRunner::default(), environments());
-    for layout in all.iter().cycle().take(all.len().max(16)) {
+    for layout in scale::sample(all.iter().cycle().take(all.len().max(16))) {
         check(sources, layout, &strategy.new_tree(&mut runner).expect("a value").current());
     }
 }
