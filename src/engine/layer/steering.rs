@@ -138,7 +138,7 @@ impl Context<'_> {
                 RecordEffect::new(drain.effect, computed.undrained_ttl, names, drain.remaining.clone()),
             )
         });
-        let steered = served.map(|snapshot| self.steered_names(computed, snapshot, recent).into());
+        let steered = served.map(|snapshot| self.steered_names(computed, snapshot, recent));
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
     }
 }

@@ -283,10 +283,10 @@ impl Simulator {
                 }
             }
             let mut record = RecordAnswers {
-                names: answers.into(),
+                names: answers,
                 ttl: computed.ttl,
                 is_idle: evaluation.is_idle(),
-                checked: self.checked(evaluation).into(),
+                checked: self.checked(evaluation),
                 ..RecordAnswers::default()
             };
             if !record.names.is_empty() {
@@ -468,7 +468,7 @@ fn answering_pools(whole: &Evaluation, parts: &[&Evaluation], at: &Coverage) -> 
             answers.extend(pools.map(|pool| ((pool.name.clone(), family.family), is_up(pool) && !family.failed_open)));
         }
     }
-    answers.into()
+    answers
 }
 
 /// Computes every record.
