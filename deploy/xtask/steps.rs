@@ -125,14 +125,10 @@ impl Step {
             Self::Docs => docs::build(workspace_root, &docs::Options::default()),
             Self::Workflows => workflows::lint(workspace_root),
             Self::Clippy => {
-                run(cargo(workspace_root, &["clippy", "--workspace", "--quiet"]).args([
-                    "--all-targets",
-                    "--",
-                    "--deny",
-                    "warnings",
-                ]))?;
-                run(cargo(workspace_root, &["clippy", "--workspace", "--quiet"])
-                    .args(["--test", "peers", "--test", "e2e", "--test", "stress", "--", "--deny", "warnings"]))
+                // `--all-targets` would skip the test binaries with `test = false`. `--benches` selects the unit tests.
+                let targets = ["--lib", "--bins", "--examples", "--benches", "--test", "*"];
+                let mut clippy = cargo(workspace_root, &["clippy", "--workspace", "--quiet"]);
+                run(clippy.args(targets).args(["--", "--deny", "warnings"]))
             }
             Self::Documentation => {
                 run(cargo(workspace_root, &["doc", "--no-deps", "--workspace", "--document-private-items", "--quiet"])
