@@ -101,6 +101,7 @@ impl Connection {
         Err(HandOverError::Foreign { uid: uid.as_raw() })
     }
 
+    #[expect(clippy::disallowed_macros, reason = "Cargo.toml turns debug assertions on for this crate")]
     pub(super) fn send(&mut self, message: &Message, sockets: &[BorrowedFd<'_>]) -> Result<(), HandOverError> {
         let text = message.to_string();
         let length = u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes();
