@@ -402,6 +402,15 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "xtask depends on it and must build quickly",
     },
     CrateRules {
+        directory: "tests/scale",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "tests of every crate use it",
+    },
+    CrateRules {
         directory: "tests/fuzzing",
         may_use: CrateSet::These(&["tests/scale"]),
         tests_may_use: NONE,
