@@ -51,7 +51,8 @@ fn dnspython_reads_every_answer() {
     if fuzzing::is_driven() && answers.is_empty() {
         return;
     }
-    assert!(fuzzing::is_driven() || answers.len() >= 1_000, "only {} of 3,000 requests were answered", answers.len());
+    let least = scale::cases(1_000) as usize;
+    assert!(fuzzing::is_driven() || answers.len() >= least, "only {} requests were answered", answers.len());
     assert_eq!(read_by_dnspython(&answers), format!("read {}", answers.len()));
 }
 
