@@ -79,7 +79,8 @@ pub(crate) fn sets_behind<'a>(group: &'a Group, set: &RecordSet) -> Vec<&'a Reco
 
 /// Splits a group into one group per DNS name, in creation order: the helpers, then the name itself.
 pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
-    let (mut helpers, mut own) = (SortedMap::<u32, Vec<RecordSet>>::new(), Vec::new());
+    let mut helpers = SortedMap::<u32, Vec<RecordSet>>::new();
+    let mut own = Vec::new();
     for set in group.sets().iter().cloned() {
         match helper_of(&set) {
             Some(number) => helpers.entry(number).or_default().push(unfold_set(set)),

@@ -25,7 +25,8 @@ pub struct ClientSettings {
 
 /// Reads everything under `clients`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Clients) -> ClientSettings {
-    let (mut networks, mut prefixes) = (Vec::new(), SortedSet::new());
+    let mut networks = Vec::new();
+    let mut prefixes = SortedSet::new();
     for entry in section.networks.iter() {
         let Some(network) = read_network(layers, entry) else { continue };
         if !prefixes.insert(network.cidr) {

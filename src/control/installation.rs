@@ -17,7 +17,9 @@ const START_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
 
 /// Checks that the CRDs are installed, and not older than this program.
 pub async fn check_crds(client: &Client) -> Check {
-    let (mut check, mut missing, mut versions) = (Check::new("CRDs", ""), Vec::new(), SortedSet::new());
+    let mut check = Check::new("CRDs", "");
+    let mut missing = Vec::new();
+    let mut versions = SortedSet::new();
     let all = crd::crds();
     for name in all.iter().map(|crd| text(&crd["metadata"]["name"])) {
         let path = format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}");

@@ -79,7 +79,8 @@ impl History {
 impl MemberEvents {
     /// Runs until the runtime stops.
     pub async fn run(self) {
-        let (mut histories, is_agent) = (SortedMap::<ClusterName, History>::new(), self.is_agent);
+        let mut histories = SortedMap::<ClusterName, History>::new();
+        let is_agent = self.is_agent;
         loop {
             self.leadership.until(true).await;
             sleep(PERIOD).await;
@@ -184,7 +185,8 @@ mod tests {
     fn an_event_is_repeated_after_half_an_hour_even_if_its_finding_flaps() {
         let subject =
             (WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", "web") }, String::new());
-        let (start, wanted) = (Instant::now(), SortedMap::from([(subject.clone(), String::new())]));
+        let start = Instant::now();
+        let wanted = SortedMap::from([(subject.clone(), String::new())]);
         let mut history = History { written: [(subject, start)].into(), paused_until: None };
         assert_eq!(history.due(SortedMap::new(), start).len(), 0);
         let due = [29, 30].map(|minutes| history.due(wanted.clone(), start + Duration::from_mins(minutes)).len());

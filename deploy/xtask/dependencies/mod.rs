@@ -22,7 +22,7 @@ use crate::{
     process::{cargo, output},
 };
 use graph::{DependencyKind, Package, Workspace};
-use table::{CrateRules, INTERFACE, PURE, Purpose, rules_for};
+use table::{CrateRules, FOR_ALL_TESTS, INTERFACE, PURE, Purpose, rules_for};
 
 /// A rule that a package breaks.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,7 +110,7 @@ fn check_internal_dependency(
     dependency: &graph::Dependency,
     violations: &mut Vec<Violation>,
 ) {
-    if ["features", "scale"].contains(&imported.name.as_str()) && dependency.kind == DependencyKind::Development {
+    if FOR_ALL_TESTS.contains(&imported.name.as_str()) && dependency.kind == DependencyKind::Development {
         return;
     }
     // A package without rules is reported separately.

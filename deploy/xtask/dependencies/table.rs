@@ -49,6 +49,8 @@ pub(super) struct Ban {
 pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
 /// The released interface of the pure crates. Every test may use it, and the program must not.
 pub(super) const INTERFACE: &str = "src/core";
+/// The crates that the tests of every crate may use.
+pub(super) const FOR_ALL_TESTS: [&str; 2] = ["features", "scale"];
 
 const NONE: CrateSet = CrateSet::These(&[]);
 const SUPPORT: CrateSet = CrateSet::These(&["tests/support"]);

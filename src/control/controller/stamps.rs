@@ -83,7 +83,8 @@ impl Writer {
 
     /// Writes the stamps of those `keys` that still need one. Returns the first error that an operator has to fix.
     async fn write_all(&self, keys: &[ObjectKey]) -> Option<String> {
-        let (mut refusal, mut forbidden) = (None, SortedSet::new());
+        let mut refusal = None;
+        let mut forbidden = SortedSet::new();
         for key in keys {
             if forbidden.contains(&(key.kind, &key.namespace)) {
                 continue;

@@ -14,7 +14,9 @@ use super::{Problem, Topic};
 /// `readers` maps each remote cluster to the site that reads it.
 pub(super) fn link(problems: &mut [Problem], readers: &SortedMap<Cause, Cause>) {
     let counted = || problems.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
-    let (mut outages, mut unreadable, mut workloads) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
+    let mut outages = SortedMap::new();
+    let mut unreadable = SortedMap::new();
+    let mut workloads = SortedMap::new();
     for (index, problem) in counted() {
         if let Some((cause, rank)) = problem.cause.as_ref().zip(problem.reason.outage_rank()) {
             let first = outages.entry(cause).or_insert((rank, index));

@@ -161,7 +161,8 @@ fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) ->
     let view = publishing.views().engine(engine, publisher);
     let refused = report.quarantined.iter().map(|one| (&one.owner, SkipReason::Quarantined(one.words.clone())));
     let skipped = report.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Quarantined(_)));
-    let (mut findings, mut groups) = (Vec::new(), SortedMap::new());
+    let mut findings = Vec::new();
+    let mut groups = SortedMap::new();
     for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {
         let record = view.as_ref().and_then(|view| view.owner_of(name));
         let severity = match why {

@@ -126,7 +126,8 @@ impl<'t> Converter<'t> {
     /// Writes the rest of a map.
     fn map(&mut self, depth: usize) -> Result<(), FileError> {
         self.out.json.push('{');
-        let (mut values, mut merged) = (SortedMap::<String, Range<usize>>::new(), Vec::new());
+        let mut values = SortedMap::<String, Range<usize>>::new();
+        let mut merged = Vec::new();
         loop {
             let (event, Span { start: key_start, .. }) = self.next()?;
             let is_merge = matches!(&event, Event::Scalar(key, ScalarStyle::Plain, _, None) if key == "<<");

@@ -76,7 +76,8 @@ pub(super) fn adjust(
     }
     let merge = |(mut first, more): (Endpoint, Vec<String>)| {
         if !more.is_empty() {
-            let (mut merged, mut seen) = (first.clone(), SortedSet::new());
+            let mut merged = first.clone();
+            let mut seen = SortedSet::new();
             merged.targets = first.targets.iter().chain(&more).filter(|one| seen.insert(*one)).cloned().collect();
             // Validate the merged RRset. If it had two CNAME targets, for example, the later `POST /records` would
             // fail.
