@@ -7,6 +7,7 @@
 //! It is built and started by `cargo xtask bench`; the programs that it measures lie beside it.
 
 mod cluster_set;
+mod compare;
 mod compute;
 mod console;
 mod control;
@@ -79,12 +80,14 @@ struct Arguments {
     #[arg(long, hide = true, value_name = "N")]
     instructions: Option<f64>,
     #[command(subcommand)]
-    itself: Option<Itself>,
+    tool: Option<Tool>,
 }
 
-/// What this program is when it starts itself, so that something to be measured has a process of its own.
+/// A task other than the benchmarks. They start the hidden ones, to measure something in a process of its own.
 #[derive(Debug, Subcommand)]
-enum Itself {
+enum Tool {
+    /// Compare the records, explanations and findings of two mcdns binaries on generated directories.
+    Compare(compare::Options),
     /// hickory-server with a zone.
     #[command(hide = true)]
     Hickory(dns::hickory::Setup),
@@ -183,14 +186,15 @@ fn main() -> ExitCode {
     }
 }
 
-/// True if everything could be measured, whatever came out.
+/// True if everything could be measured, whatever came out, or if `compare` found no difference.
 fn run(arguments: Arguments) -> anyhow::Result<bool> {
-    match arguments.itself {
-        Some(Itself::Hickory(setup)) => return dns::hickory::serve(&setup).map(|()| true),
-        Some(Itself::Patched { zone, address, rate }) => {
+    match arguments.tool {
+        Some(Tool::Compare(options)) => return compare::run(&options),
+        Some(Tool::Hickory(setup)) => return dns::hickory::serve(&setup).map(|()| true),
+        Some(Tool::Patched { zone, address, rate }) => {
             return dns::patched::serve(&zone, address, rate).map(|()| true);
         }
-        Some(Itself::SilentLookups { program, divisor }) => {
+        Some(Tool::SilentLookups { program, divisor }) => {
             return neighbours::lookups::measure(&program, divisor).map(|()| true);
         }
         None => {}

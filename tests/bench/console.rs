@@ -237,7 +237,7 @@ fn fetch(admin: SocketAddr, path: &str) -> Result<(f64, f64)> {
 }
 
 /// Returns the body of a page.
-fn get(admin: SocketAddr, path: &str) -> Result<String> {
+pub(crate) fn get(admin: SocketAddr, path: &str) -> Result<String> {
     let mut response = String::new();
     send(admin, path)?.read_to_string(&mut response).with_context(|| format!("cannot read {path}"))?;
     let (head, body) = response.split_once("\r\n\r\n").with_context(|| format!("{path}: incomplete response"))?;
