@@ -229,7 +229,7 @@ impl Generation {
     /// Adopts a state, whose `names` are those that may differ from the adopted generation.
     fn take(&mut self, serial: Serial, state: State) -> Adoption {
         let views: ZoneViews = state.views.iter().map(|zone| Arc::new(zone.with_serial(serial))).collect();
-        let before = self.adopted.as_ref().filter(|_| views.len() == 1).map(|adopted| &adopted.views[0]);
+        let before = if views.len() == 1 { self.adopted.as_ref().map(|adopted| &adopted.views[0]) } else { None };
         let difference = before.map(|before| match state.names {
             Some(names) => {
                 let names = names.into_iter().map(|name| (name, None)).collect_btree();

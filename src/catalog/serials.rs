@@ -65,15 +65,16 @@ impl Catalog {
             // The file or another replica may have given the zone a higher serial than the stored one.
             let raise = |serial| if serial <= soa.serial { self.serials.skip_past(&apex, soa.serial) } else { serial };
             let first = follow(soa.serial, unix);
-            let digest = self.digest_at_start(engine, &apex);
-            let start = || self.serials.serial_at_start(&apex, digest, first.0);
             let file_serial = if !is_behind || is_presigned() { file } else { None };
+            let is_replicated = self.is_replicated(engine, &apex);
+            let has_returned = file_serial.is_none() && !is_replicated && self.gone.remove(&apex);
+            let start = || self.serials.serial_at_start(&apex, self.digest_at_start(engine, &apex), first.0);
             let serial = match file_serial {
                 Some(serial) => Some(serial),
                 // If replicas agree on the zone's serial, it advances only when the leader writes it on the Domain.
-                None if self.is_replicated(engine, &apex) => new.then_some(first),
+                None if is_replicated => new.then_some(first),
                 // The zone was removed and has returned, so its content is not the one of its last serial.
-                None if self.gone.remove(&apex) => Some(raise(self.serials.advance(&apex).unwrap_or_else(start))),
+                None if has_returned => Some(raise(self.serials.advance(&apex).unwrap_or_else(start))),
                 None if new => Some(raise(start())),
                 // A zone of static records that got a Domain has no stored serial.
                 None if changed || is_behind && self.serials.current(&apex) != last => {

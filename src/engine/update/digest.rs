@@ -8,7 +8,7 @@
 //! amounts, so two changes can cancel out. The strong digest passes each hash through `SipHash` first.
 
 use mcdns_answer::{AuthoritativeZone, Entry, Levels, Snapshot};
-use mcdns_dns::{OwnerName, Serial, Soa};
+use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{collections::SortedMap, zone_serial::ZoneDigest};
 use siphasher::sip128::SipHasher13;
 
@@ -70,7 +70,8 @@ impl ZoneDigests {
 
 /// Digest of everything in one zone but the serial. The cost grows with the number of names.
 pub fn zone_digest(zone: &AuthoritativeZone) -> u128 {
-    both_zone_digests(zone).weak
+    let entries = zone.entries().map(|(owner, entry)| entry_hash(&owner, &entry));
+    entries.fold(head_hash(zone.soa(), zone.levels()), u128::wrapping_add)
 }
 
 /// Like [`zone_digest`], with the strong digest too.
@@ -90,13 +91,23 @@ fn add(sum: &mut ZoneDigest, hash: u128, factor: u128) {
     sum.strong = sum.strong.wrapping_add(mixed.wrapping_mul(factor));
 }
 
-/// Hashes what a zone has besides its entries: the SOA without its serial, and the levels.
+/// Hashes what a zone has besides its entries: the SOA without its serial, and the levels. Digests are stored, so the
+/// hashed text must not change.
 fn head_hash(soa: &Soa, levels: &Levels) -> u128 {
+    let Soa { primary, contact, serial: _, refresh, retry, expire, negative_ttl, ttl } = soa;
+    let regions = levels.regions.iter().map(|(region, availability_zones)| {
+        let quoted: Vec<_> = availability_zones.iter().map(|label| format!("\"{label}\"")).collect();
+        format!("\"{region}\": {{{}}}", quoted.join(", "))
+    });
+    let text = format!(
+        "Soa {{ primary: {}, contact: {}, serial: Serial(0), refresh: {refresh}, retry: {retry}, expire: {expire}, \
+         negative_ttl: {negative_ttl}, ttl: {ttl} }}Levels {{ regions: {{{}}} }}",
+        primary.fqdn(),
+        contact.fqdn(),
+        regions.collect::<Vec<_>>().join(", "),
+    );
     let mut hash = Fnv::default();
-    let soa = Soa { serial: Serial(0), ..soa.clone() };
-    for text in [format!("{soa:?}"), format!("{levels:?}")] {
-        hash.add(text.as_bytes());
-    }
+    hash.add(text.as_bytes());
     hash.0
 }
 
@@ -111,7 +122,7 @@ fn entry_hash(owner: &OwnerName, entry: &Entry) -> u128 {
         hash.add(&rrset.record_type.0.to_be_bytes());
         hash.add(&rrset.ttl.to_be_bytes());
         for data in rrset.data() {
-            hash.add(&data.len().to_be_bytes());
+            hash.add(&(data.len() as u64).to_be_bytes());
             hash.add(data);
         }
     }
@@ -137,7 +148,7 @@ impl Fnv {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_dns::{RecordType, Rrset};
+    use mcdns_dns::{RecordType, Rrset, Serial};
 
     use super::*;
 
@@ -157,6 +168,15 @@ mod tests {
             digests.record(&Update { changes: vec![one.clone()], ..Update::default() });
         }
         digests.entries.into_values().next().expect("one zone")
+    }
+
+    #[test]
+    fn the_hash_of_the_soa_and_the_levels_is_the_stored_one() {
+        let [primary, contact] = ["ns.test", "admin.test"].map(|name| OwnerName::parse(name).expect("a name"));
+        let soa = Soa { primary, contact, serial: Serial(7), refresh: 1, retry: 2, expire: 3, negative_ttl: 4, ttl: 5 };
+        let levels =
+            Levels { regions: [("eu".into(), [].into()), ("us".into(), ["a".into(), "b".into()].into())].into() };
+        assert_eq!(head_hash(&soa, &levels), 0x3ac3_db2e_9c8e_cac2_0022_0d87_1971_6477);
     }
 
     #[test]
