@@ -33,6 +33,7 @@ pub mod compat;
 mod condition;
 mod engine;
 mod facts;
+mod grace;
 mod guard;
 mod inspect;
 mod layer;

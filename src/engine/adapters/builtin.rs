@@ -22,6 +22,7 @@ use mcdns_model::{
 };
 
 use super::{annotations::with_targets, backends::Backends, view::View};
+use crate::grace::keep_addresses;
 
 /// The annotations that apply to an Ingress.
 const INGRESS_KEYS: &[&str] = &["hostname", "target", "ttl", "controller", "ingress-hostname-source"];
@@ -157,8 +158,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
 
 /// Keeps the addresses of an Ingress whose status has become empty.
 pub(super) fn carry_over(new: &Ingress, previous: &Ingress, now: Timestamp) -> Option<Ingress> {
-    (new.fact.load_balancer.is_empty() && !previous.fact.load_balancer.is_empty()).then(|| Ingress {
-        fact: IngressFact { load_balancer: previous.fact.load_balancer.clone(), ..(*new.fact).clone() }.into(),
+    let mut fact = (*new.fact).clone();
+    keep_addresses(&mut fact.load_balancer, &previous.fact.load_balancer).then(|| Ingress {
+        fact: fact.into(),
         backends: new.backends.clone(),
         status_lost: previous.status_lost.or(Some(now)),
     })

@@ -165,12 +165,9 @@ impl<'a> View<'a> {
 
     /// Whether the grace period that began at `since` still runs. Without a clock, it is over.
     pub(super) fn is_in_grace(&mut self, since: Timestamp) -> bool {
-        let end = since.plus_seconds(self.engine_options.grace_seconds);
-        let is_running = self.now.is_some_and(|now| now < end);
-        if is_running {
-            self.output.deadline = Some(self.output.deadline.map_or(end, |other| other.min(end)));
-        }
-        is_running
+        let end = self.engine_options.grace_end(since, self.now);
+        self.output.deadline = self.output.deadline.into_iter().chain(end).min();
+        end.is_some()
     }
 
     /// Contributes to the global, region and availability-zone names of a workload.

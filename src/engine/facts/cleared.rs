@@ -17,7 +17,7 @@ use mcdns_model::{
 };
 
 use super::Facts;
-use crate::adapters::status_cleared;
+use crate::{adapters::status_cleared, grace::keep_addresses};
 
 /// The new versions of objects that wait for the grace period to end, each with the time when its status became empty.
 pub(super) type ClearedStatuses = SortedMap<ObjectKey, (Timestamp, Observation)>;
@@ -35,9 +35,7 @@ impl Facts {
                 observation.object = Some(Arc::new(object.with_resource(resource)));
             }
         }
-        let now = self.now;
-        let grace = self.options.grace_seconds;
-        let due = self.cleared.remove_if(|_, (since, _)| now.is_none_or(|now| since.plus_seconds(grace) <= now));
+        let due = self.cleared.remove_if(|_, (since, _)| self.options.grace_end(*since, self.now).is_none());
         accepted.extend(due.map(|(_, (_, observation))| observation));
     }
 
@@ -55,7 +53,7 @@ impl Facts {
             {
                 let Resource::Service(before) = stored()? else { return None };
                 let mut merged = service.clone();
-                Arc::make_mut(&mut merged).fact.load_balancer.clone_from(&before.load_balancer);
+                keep_addresses(&mut Arc::make_mut(&mut merged).fact.load_balancer, &before.load_balancer);
                 (merged != *service).then_some(Resource::Service(merged))
             }
             Resource::Router(object) if matches!(&object.fact, RouterFact::IstioService(one) if !one.is_internal && one.addresses.is_empty()) =>
@@ -65,7 +63,7 @@ impl Facts {
                 if let (RouterFact::IstioService(service), RouterFact::IstioService(before)) =
                     (&mut Arc::make_mut(&mut merged).fact, &before.fact)
                 {
-                    service.addresses.clone_from(&before.addresses);
+                    keep_addresses(&mut service.addresses, &before.addresses);
                 }
                 (merged != *object).then_some(Resource::Router(merged))
             }
@@ -77,10 +75,8 @@ impl Facts {
                 let KarmadaFact::Binding(before) = &**before else { return None };
                 let mut merged = binding.clone();
                 for (cluster, status) in &mut merged.statuses {
-                    if let Some((status, before)) = status.as_mut().zip(before.status(cluster))
-                        && status.addresses.is_empty()
-                    {
-                        status.addresses.clone_from(&before.addresses);
+                    if let Some((status, before)) = status.as_mut().zip(before.status(cluster)) {
+                        keep_addresses(&mut status.addresses, &before.addresses);
                     }
                 }
                 (merged != *binding).then(|| Resource::Karmada(KarmadaFact::Binding(merged).into()))

@@ -106,7 +106,7 @@ impl LayerScope {
             let previous = were_kept.iter().find(|one| one.cluster == *cluster).map(|one| (&one.items, one.grace_end));
             let previous = previous.or_else(|| {
                 let (_, items) = worked.as_ref()?.iter().find(|(name, _)| name == cluster)?;
-                Some((items, Some(facts.now()?.plus_seconds(facts.options().grace_seconds))))
+                Some((items, facts.options().grace_end(facts.now()?, facts.now())))
             });
             if let Some((items, end)) = previous.filter(|(items, _)| model.has_any(cluster, items) == Some(true)) {
                 let grace_end = end.filter(|end| facts.now().is_some_and(|now| now < *end));

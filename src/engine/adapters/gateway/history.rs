@@ -9,6 +9,8 @@ use mcdns_model::{
     discovery::{EarlierAttachment, Gateway, GatewayFact, GatewayObject, ListenerSet, ParentRef, Route, RouteRules},
 };
 
+use crate::grace::keep_addresses;
+
 pub(in crate::adapters) fn carry_over(
     new: &GatewayObject,
     previous: &GatewayObject,
@@ -42,8 +44,7 @@ fn gateway(new: &Gateway, previous: &Gateway, now: Option<Timestamp>) -> Gateway
     if new.is_behind {
         merged.listeners.clone_from(&previous.listeners);
     }
-    if new.addresses.is_empty() && !previous.addresses.is_empty() && now.is_some() {
-        merged.addresses.clone_from(&previous.addresses);
+    if now.is_some() && keep_addresses(&mut merged.addresses, &previous.addresses) {
         merged.addresses_lost = previous.addresses_lost.or(now);
     }
     merged
