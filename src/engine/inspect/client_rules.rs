@@ -12,7 +12,7 @@ use mcdns_model::{
 };
 
 use super::{Inspector, StepExplanation, failback::list};
-use crate::traffic::{Coverage, Evaluation, RuleEvaluation, RuleFault};
+use crate::traffic::{AudienceResult, Coverage, Evaluation, RuleFault};
 
 impl Inspector<'_> {
     /// Returns the findings about the client rules of a policy, each with the reason of its condition.
@@ -115,17 +115,26 @@ fn severity_if_lost(rule: &ClientRule) -> Severity {
 }
 
 impl Evaluation {
+    /// Returns the result that applies to a client at a name. The policy of its cluster applies only at the global name.
+    pub(super) fn audience_of(&self, coverage: &Coverage, map: &ClientMap, client: Option<IpAddr>) -> &AudienceResult {
+        let cluster = client.and_then(|address| map.cluster_of(address.to_canonical()).0);
+        match cluster.and_then(|cluster| self.by_cluster.get(cluster)) {
+            Some(of_cluster) if *coverage == Coverage::Global => of_cluster,
+            _ => self.rule_of(coverage, map, client).map_or(&self.general, |(_, of_rule)| of_rule),
+        }
+    }
+
     /// Returns the rule whose pools a client gets at a name.
     pub(super) fn rule_of(
         &self,
         coverage: &Coverage,
         map: &ClientMap,
         client: Option<IpAddr>,
-    ) -> Option<(&ClientRule, &RuleEvaluation)> {
+    ) -> Option<(&ClientRule, &AudienceResult)> {
         if self.by_rule.is_empty() || matches!(coverage, Coverage::Level { .. }) {
             return None;
         }
-        let index = map.rule_of(&self.policy.client_rules, client?, |rule| !self.by_rule[rule].is_left())?;
+        let index = map.rule_of(&self.general.policy.client_rules, client?, |rule| !self.by_rule[rule].is_left())?;
         self.client_rules().nth(index)
     }
 
@@ -151,7 +160,7 @@ impl Evaluation {
         };
         let mut removed = BTreeMap::new();
         if let Some((rule, one)) = self.rule_of(coverage, map, client) {
-            let others = self.pools.iter().filter(|pool| one.narrowed.pools.iter().all(|own| own.name != pool.name));
+            let others = self.general.pools.iter().filter(|pool| one.pools.iter().all(|own| own.name != pool.name));
             removed.extend(others.map(|pool| (pool.name.clone(), format!("rule {} does not select it", rule.name))));
         }
         Some(StepExplanation { step: "clients".to_owned(), summary, removed })
@@ -160,12 +169,12 @@ impl Evaluation {
     fn describe_client(&self, coverage: &Coverage, map: &ClientMap, client: IpAddr) -> String {
         let place = match map.country_of(client) {
             Some(country) => format!(" (country {}, continent {})", country.code(), country.continent().code()),
-            None if self.policy.client_rules.iter().any(|rule| rule.clients.needs_database()) => {
+            None if self.general.policy.client_rules.iter().any(|rule| rule.clients.needs_database()) => {
                 " (country unknown)".to_owned()
             }
             None => String::new(),
         };
-        let matching = map.rule_of(&self.policy.client_rules, client, |_| true);
+        let matching = map.rule_of(&self.general.policy.client_rules, client, |_| true);
         let Some((matching, evaluation)) = matching.and_then(|index| self.client_rules().nth(index)) else {
             return format!("{client}{place} matches no rule, and gets all pools");
         };
@@ -178,9 +187,9 @@ impl Evaluation {
     }
 }
 
-fn describe_rule(rule: &ClientRule, evaluation: &RuleEvaluation) -> String {
+fn describe_rule(rule: &ClientRule, evaluation: &AudienceResult) -> String {
     let name = &rule.name;
-    let pools = &evaluation.narrowed.health.active_pools;
+    let pools = &evaluation.active_pools();
     match evaluation.leaving_percent {
         100 => format!("the clients of rule {name} have left it, because its pools are down, drained or of weight 0"),
         0 if pools.is_empty() && !evaluation.has_all_pools => format!("rule {name} waits for a cluster to be read"),

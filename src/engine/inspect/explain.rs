@@ -6,7 +6,11 @@ use std::collections::BTreeMap;
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_model::{
-    RecordId, ResourceKind, collections::SortedMap, health::Health, steering::Choice, traffic::Location,
+    RecordId, ResourceKind,
+    collections::SortedMap,
+    health::Health,
+    steering::Choice,
+    traffic::{Exclusion, Location},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,7 +20,6 @@ use crate::{
     adapters::{NameTemplate, Workload},
     layer::{Claimant, ComputedRecord, WantedContent, Winner},
     options::EmptyLevels,
-    store::UnusedAddresses,
     traffic::{ClusterResult, Coverage},
 };
 
@@ -335,11 +338,12 @@ impl Inspector<'_> {
         let state = self.layer.records().get(&key);
         // If a policy or a drain chooses this server's answers for each query, describe those and not the plain
         // records.
-        let is_steered = !traffic.is_plain() && self.steered_answers(name, &coverage, &computed).is_some();
+        let is_steered = !traffic.general.is_plain && self.steered_answers(name, &coverage, &computed).is_some();
         let holds = match state.and_then(|state| state.wanted(name)) {
             _ if is_steered => {
-                let answering = traffic.answering(&coverage);
+                let answering = traffic.general.answering(&coverage);
                 let located = traffic
+                    .general
                     .pools
                     .iter()
                     .filter(|pool| coverage.includes(pool) || answering.contains(&pool.name))
@@ -422,13 +426,21 @@ impl Inspector<'_> {
         computed: &ComputedRecord,
         is_inferred: bool,
     ) -> ClusterExplanation {
-        let traffic = &computed.traffic;
+        let traffic = &computed.traffic.general;
         let is_at_level = coverage.includes(&one.pool);
         let is_used_elsewhere = one.choice.is_used() && !is_at_level;
         let mut used = one.choice.is_used() && is_at_level;
         let choice = one.choice.describe(computed.traffic.terms);
         let workload = self.layer.model().workload(key);
         let mut reason = match self.facts.clusters().states.get(one.name()) {
+            _ if one.pool.exclusion == Some(Exclusion::Private) => {
+                "its addresses are private, and the host is public".to_owned()
+            }
+            _ if one.pool.exclusion == Some(Exclusion::NotSupplied)
+                && let Some(host) = workload.and_then(Workload::shared_host) =>
+            {
+                format!("namespace {} owns the host, and supplies no address in this cluster", host.namespace)
+            }
             _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
                 "its load balancer has no address yet".to_owned()
             }
@@ -438,7 +450,7 @@ impl Inspector<'_> {
             Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
             _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
         };
-        if one.choice == Choice::Absent {
+        if one.pool.exclusion == Some(Exclusion::Absent) {
             let expected = workload.and_then(|it| it.expected_object(one.name()));
             reason.extend(expected.map(|object| format!(" ({object})")));
         }
@@ -452,7 +464,7 @@ impl Inspector<'_> {
             reason = format!("{reason}, but it is not at this level");
         }
         if is_at_level && let Some(index) = traffic.pools.iter().position(|pool| pool.name == *one.name()) {
-            let removal = traffic.removal(index, coverage).map(|(_, why)| why);
+            let removal = traffic.removal(index, coverage, computed.traffic.terms).map(|(_, why)| why);
             reason = match &removal {
                 None if !used && (traffic.pools[index].backends.are_down() || traffic.own().failed_open()) => {
                     format!("{reason}, but no cluster is in a better state")
@@ -464,15 +476,6 @@ impl Inspector<'_> {
                 _ => reason,
             };
             used = removal.is_none();
-        }
-        if let Some(shared) = workload.and_then(Workload::shared_host)
-            && let Some(why) = shared.members.values().find_map(|unused| unused.get(one.name()))
-            && !shared.pooled.clusters.contains_key(one.name())
-        {
-            reason = match why {
-                UnusedAddresses::Private => "its addresses are private, and the host is public".to_owned(),
-                _ => format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace),
-            };
         }
         if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
             reason = self.why_excluded(key, one.name()).unwrap_or(reason);

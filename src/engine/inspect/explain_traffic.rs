@@ -10,6 +10,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, RecordId,
     collections::{CollectBTree as _, SortedSet},
+    steering::Terms,
     traffic::{
         AddressVerdict, Affinity, Decision, DrainEffect, Failback, Family, FamilyDecision, Pool, Protocol, Removal,
         SteeredName, Vote, Weights,
@@ -22,7 +23,7 @@ use utoipa::ToSchema;
 use super::{Inspector, failback::describe_pin};
 use crate::{
     layer::ComputedRecord,
-    traffic::{Coverage, Evaluation, RecordHealthState},
+    traffic::{AudienceResult, Coverage, Evaluation, RecordHealthState, probes_of},
 };
 
 /// How a TrafficPolicy and drains shape the answers at a name.
@@ -109,11 +110,9 @@ pub struct TrafficCounts {
 /// An evaluation as it applies to one name.
 struct EvaluationAtName<'a> {
     inspector: &'a Inspector<'a>,
-    /// The evaluation for the requested client. It is narrowed to the pools of the client's rule, or follows the
-    /// policy of the client's cluster, if there is such a rule or policy.
     evaluation: &'a Evaluation,
-    /// The evaluation for clients that match no rule and whose cluster has no policy.
-    general: &'a Evaluation,
+    /// The part of it that is for the requested client.
+    audience: &'a AudienceResult,
     coverage: &'a Coverage,
     shares: Vec<PoolShare>,
 }
@@ -186,27 +185,17 @@ impl Inspector<'_> {
         let steered = self.steered_answers(&name, &coverage, &computed);
         let evaluation = computed.traffic;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
-        let own = if coverage == Coverage::Global {
-            cluster.and_then(|cluster| evaluation.clients.get(cluster))
-        } else {
-            None
+        let steered = match evaluation.rule_of(&coverage, clients, client) {
+            Some((_, rule)) => rule.steered(&coverage, computed.ttl, false).map(Arc::new),
+            None => steered.map(|all| cluster.and_then(|one| all.by_cluster.get(one)).cloned().unwrap_or(all)),
         };
-        let steered = steered.map(|all| cluster.and_then(|one| all.by_cluster.get(one)).cloned().unwrap_or(all));
-        let (own, steered) = match evaluation.rule_of(&coverage, clients, client) {
-            Some((_, rule)) => {
-                (Some(&rule.narrowed), rule.narrowed.steered(&coverage, computed.ttl, false).map(Arc::new))
-            }
-            None => (own, steered),
-        };
-        let shares = steered.map(|steered| explain_steering(&steered, clients, client)).unwrap_or_default();
-        let general = EvaluationAtName {
+        let subject = EvaluationAtName {
             inspector: self,
             evaluation: &evaluation,
-            general: &evaluation,
+            audience: evaluation.audience_of(&coverage, clients, client),
             coverage: &coverage,
-            shares: Vec::new(),
+            shares: steered.map(|steered| explain_steering(&steered, clients, client)).unwrap_or_default(),
         };
-        let subject = EvaluationAtName { evaluation: own.unwrap_or(&evaluation), shares, ..general };
         let client_step = evaluation.rule_step(&coverage, clients, client).or_else(|| subject.client_step(&key));
         Some(TrafficExplanation {
             policy: evaluation.source.as_ref().map(ToString::to_string),
@@ -216,14 +205,14 @@ impl Inspector<'_> {
                 .and_then(|name| Some(self.facts.policy_object(name)?.site()?.to_string())),
             steps: client_step.into_iter().chain(subject.steps(&key, clients, client)).collect(),
             pools: subject.pools().map(|(_, pool)| subject.explain_pool(pool)).collect(),
-            differences: general.differences(),
+            differences: subject.differences(),
         })
     }
 }
 
-impl Evaluation {
+impl AudienceResult {
     /// Returns the step that keeps a pool out of all answers at a name, with the reason.
-    pub(super) fn removal(&self, index: usize, coverage: &Coverage) -> Option<(&'static str, String)> {
+    pub(super) fn removal(&self, index: usize, coverage: &Coverage, terms: Terms) -> Option<(&'static str, String)> {
         if self.answering(coverage).contains(&self.pools[index].name) {
             return None;
         }
@@ -245,21 +234,21 @@ impl Evaluation {
         };
         let is_manual = *removal == Removal::Recovering && self.policy.failover.failback == Failback::Manual;
         let shown = if is_manual { &Removal::Pinned } else { removal };
-        Some((step, shown.describe(self.terms)))
+        Some((step, shown.describe(terms)))
     }
 }
 
 impl EvaluationAtName<'_> {
     /// Returns the pools that are located at the name or answer there, each with its index in the evaluation.
     fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
-        let all = self.evaluation.pools.iter().enumerate();
-        let answering = self.evaluation.answering(self.coverage);
+        let all = self.audience.pools.iter().enumerate();
+        let answering = self.audience.answering(self.coverage);
         all.filter(move |(_, pool)| self.coverage.includes(pool) || answering.contains(&pool.name))
     }
 
     /// Describes each address family, or both at once if their descriptions are the same.
     fn by_family(&self, describe: impl Fn(&FamilyDecision) -> String) -> String {
-        let mut texts: Vec<String> = self.evaluation.own().families.iter().map(describe).collect();
+        let mut texts: Vec<String> = self.audience.own().families.iter().map(describe).collect();
         match &texts[..] {
             [ipv4, ipv6] if ipv4 != ipv6 => format!("IPv4: {ipv4}; IPv6: {ipv6}"),
             _ => texts.pop().unwrap_or_default(),
@@ -274,7 +263,7 @@ impl EvaluationAtName<'_> {
         if all.is_empty() {
             return None;
         }
-        let summary = match &self.evaluation.client_policy {
+        let summary = match &self.audience.client_policy {
             Some(policy) => format!("{} applies to this client", policy.source),
             None if self.evaluation.source.is_some() => format!("the TrafficPolicy takes precedence over {all}"),
             None if *self.coverage != Coverage::Global => format!("only the global name follows {all}"),
@@ -284,7 +273,7 @@ impl EvaluationAtName<'_> {
     }
 
     fn steps(&self, record: &RecordId, clients: &ClientMap, client: Option<IpAddr>) -> Vec<StepExplanation> {
-        let policy = &self.evaluation.policy;
+        let policy = &self.audience.policy;
         let or_skipped = |is_configured: bool, summary: String| match (is_configured, self.coverage) {
             (false, _) => "not configured".to_owned(),
             (_, Coverage::Level { .. }) => "skipped at region and availability-zone names".to_owned(),
@@ -317,7 +306,7 @@ impl EvaluationAtName<'_> {
     }
 
     fn removal(&self, index: usize, pool: &Pool) -> Option<(&'static str, String)> {
-        self.evaluation.removal(index, self.coverage).or_else(|| {
+        self.audience.removal(index, self.coverage, self.evaluation.terms).or_else(|| {
             let mut shares = self.shares.iter().filter(|share| share.pool == pool.name);
             let proximity = shares.clone().next()?.proximity.as_ref()?;
             shares.all(|share| share.is_too_far).then(|| ("proximity", format!("another pool is nearer ({proximity})")))
@@ -326,17 +315,16 @@ impl EvaluationAtName<'_> {
 
     fn eligibility(&self) -> String {
         let summary = format!("candidates: {}", list(self.pools().map(|(_, pool)| &pool.name)));
-        let own = self.evaluation.own();
-        let lost =
-            own.families.iter().find(|one| *self.evaluation.source_of(own, one, self.coverage) != *self.coverage);
+        let own = self.audience.own();
+        let lost = own.families.iter().find(|one| *self.audience.source_of(own, one, self.coverage) != *self.coverage);
         match self.coverage {
             _ if let Some(lost) = lost => {
                 format!("{summary}; no {} address is left at this level, so the level above supplies them", lost.family)
             }
-            Coverage::Level { .. } if self.evaluation.answering(self.coverage).is_empty() => {
+            Coverage::Level { .. } if self.audience.answering(self.coverage).is_empty() => {
                 format!("{summary}; no pool is left at this level")
             }
-            _ if self.general.is_idle() => format!("{summary}; none has a ready endpoint, so the name is kept"),
+            _ if self.evaluation.is_idle() => format!("{summary}; none has a ready endpoint, so the name is kept"),
             _ => summary,
         }
     }
@@ -344,18 +332,18 @@ impl EvaluationAtName<'_> {
     fn health(&self) -> String {
         let Some(check) = &self.evaluation.check else { return "not configured".to_owned() };
         let path = if matches!(check.protocol, Protocol::Http | Protocol::Https) { &*check.path } else { "" };
-        let is_probed =
-            self.evaluation.probes().iter().any(|probe| self.inspector.traffic.probes().result(probe).is_some());
-        let state = match (is_probed, self.evaluation.health.addresses.values().any(|verdict| verdict.is_decided())) {
+        let probes = probes_of(Some(check), &self.audience.pools);
+        let is_probed = probes.iter().any(|probe| self.inspector.traffic.probes().result(probe).is_some());
+        let state = match (is_probed, self.audience.health.addresses.values().any(|verdict| verdict.is_decided())) {
             (true, _) => "",
             (false, true) => "; nothing was probed here, so the verdicts are the last known ones",
             (false, false) => "; nothing was probed, so no address is removed",
         };
-        let own = self.evaluation.own();
+        let own = self.audience.own();
         let open = if own.failed_open() {
-            let scope = if self.evaluation.pinned_tier > 0 {
+            let scope = if self.audience.pinned_tier > 0 {
                 " that the pin allows"
-            } else if self.evaluation.pools.len() < self.general.pools.len() {
+            } else if self.audience.pools.len() < self.evaluation.general.pools.len() {
                 " for this client"
             } else {
                 ""
@@ -372,7 +360,7 @@ impl EvaluationAtName<'_> {
     fn drains(&self, record: &RecordId) -> String {
         let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
-            let result = self.general.drains.iter().find(|one| one.name == drain.name)?;
+            let result = self.evaluation.drains.iter().find(|one| one.name == drain.name)?;
             let name = &drain.name;
             let cluster = &drain.spec.cluster;
             Some(match (drain.phase(), result.effect) {
@@ -386,7 +374,7 @@ impl EvaluationAtName<'_> {
                         "drain {name} has no healthy destination in rule {rule}, so {cluster} stays for its clients"
                     )
                 }
-                _ if self.evaluation.own().families.len() > 1 => {
+                _ if self.audience.own().families.len() > 1 => {
                     format!("drain {name} needs a healthy destination for each address family, so {cluster} stays")
                 }
                 _ => format!("drain {name} has no healthy destination, so {cluster} stays"),
@@ -398,11 +386,10 @@ impl EvaluationAtName<'_> {
 
     fn failover(&self, record: &RecordId) -> String {
         let active = self.active_tiers();
-        let state = self.inspector.traffic.failbacks().of(&record.without_host());
-        let pin = state.and_then(|state| state.pins.in_force());
-        let end = self.evaluation.health.all_tiers().flat_map(|tiers| tiers.recovering.values()).max();
-        match (pin, end, self.evaluation.policy.failover.failback) {
-            (Some(pin), ..) if self.evaluation.pinned_tier > 0 => {
+        let pin = self.inspector.traffic.failbacks().pin_in_force(record);
+        let end = self.audience.health.all_tiers().flat_map(|tiers| tiers.recovering.values()).max();
+        match (pin, end, self.audience.policy.failover.failback) {
+            (Some(pin), ..) if self.audience.pinned_tier > 0 => {
                 format!("{active}; the failback is waiting: the workload {}", describe_pin(pin))
             }
             (_, Some(end), Failback::Automatic) => format!("{active}; the failback is waiting until {}", end.to_utc()),
@@ -422,13 +409,13 @@ impl EvaluationAtName<'_> {
     }
 
     fn weights(&self, client: Option<IpAddr>) -> String {
-        let by = match (&self.evaluation.policy.weights, self.evaluation.policy.affinity) {
+        let by = match (&self.audience.policy.weights, self.audience.policy.affinity) {
             (None, Affinity::None) => return "not configured".to_owned(),
             (None, _) => "equal weights",
             (Some(Weights::Static(_)), _) => "static weights",
             (Some(Weights::ReadyEndpoints), _) => "ready endpoints",
         };
-        match (self.evaluation.policy.affinity, client) {
+        match (self.audience.policy.affinity, client) {
             (Affinity::None, _) => format!("one pool per answer, by {by}"),
             (Affinity::ClientSubnet, None) => format!("one pool per client subnet, by {by}"),
             (Affinity::ClientSubnet, Some(client)) => format!("one pool for the subnet of {client}, by {by}"),
@@ -436,13 +423,13 @@ impl EvaluationAtName<'_> {
     }
 
     fn explain_pool(&self, pool: &Pool) -> PoolExplanation {
-        let Evaluation { policy, ready, .. } = self.evaluation;
+        let AudienceResult { policy, ready, .. } = self.audience;
         let shares = self.shares.iter().filter(|share| share.pool == pool.name && share.percent > 0.0);
         let shares = shares.filter(|share| share.record_type != RecordType::CNAME);
         PoolExplanation {
             name: pool.name.clone(),
             tier: (!policy.failover.tiers.is_empty()).then_some(pool.tier + 1),
-            weight: policy.weights.as_ref().map(|_| self.evaluation.weight(pool, self.coverage.host(), ready)),
+            weight: policy.weights.as_ref().map(|_| self.audience.weight(pool, self.coverage.host(), ready)),
             shares: shares.map(|share| (share.record_type.to_string(), share.percent)).collect_btree(),
             addresses: pool.addresses().into_iter().map(|address| self.explain_address(pool, address)).collect(),
         }
@@ -452,14 +439,14 @@ impl EvaluationAtName<'_> {
         let unchecked = AddressExplanation { address, verdict: None, reason: String::new(), votes: Vec::new() };
         let Some(probe) = self.evaluation.probe(address) else { return unchecked };
         let traffic = self.inspector.traffic;
-        let verdict = if pool.is_probed() { self.evaluation.health.verdict(address) } else { AddressVerdict::Unknown };
+        let verdict = if pool.is_probed() { self.audience.health.verdict(address) } else { AddressVerdict::Unknown };
         let (reason, votes) =
             match (traffic.options().limits.refusal(probe.socket_address()), traffic.probes().result(&probe)) {
                 (Some(refusal), _) => (refusal.to_owned(), Vec::new()),
                 (_, Some(result)) if verdict == AddressVerdict::Passing && traffic.probes().is_held_down(&probe) => {
                     ("held down after flapping, but no other address passes".to_owned(), result.votes.clone())
                 }
-                (_, Some(result)) if !self.general.kept_failing.contains_key(&address) => {
+                (_, Some(result)) if !self.evaluation.kept_failing.contains_key(&address) => {
                     (result.reason.clone(), result.votes.clone())
                 }
                 _ if verdict.is_decided() => ("last known verdict".to_owned(), Vec::new()),
@@ -471,13 +458,14 @@ impl EvaluationAtName<'_> {
     /// Lists the addresses that this server answers with but does not publish, and the reverse.
     fn differences(&self) -> Vec<String> {
         let addresses = |decision: &Decision| -> SortedSet<(&ClusterName, IpAddr)> {
-            let remaining = self.evaluation.pools_at(decision, self.coverage).into_iter();
+            let remaining = self.evaluation.general.pools_at(decision, self.coverage).into_iter();
             remaining
                 .flat_map(|one| one.decided.addresses.iter().map(move |address| (one.index, *address)))
-                .map(|(index, address)| (&self.evaluation.pools[index].name, address))
+                .map(|(index, address)| (&self.evaluation.general.pools[index].name, address))
                 .collect()
         };
-        let own: SortedSet<_> = self.evaluation.stages.iter().flat_map(|(_, decision)| addresses(decision)).collect();
+        let own: SortedSet<_> =
+            self.evaluation.general.stages.iter().flat_map(|(_, decision)| addresses(decision)).collect();
         let published = addresses(&self.evaluation.published);
         let added = own
             .difference(&published)

@@ -47,10 +47,9 @@ impl Inspector<'_> {
         let may_serve = || exports.iter().filter(|one| one.endpoints.is_none_or(|count| count.ready > 0));
         let mut kept = exports.iter().filter_map(|export| {
             let why = why_kept(workload, export).or_else(|| inner.hidden_failure(key, export))?;
-            if self.is_checked_otherwise(key, export) {
-                return None;
-            }
-            may_serve().any(|other| other.addresses != export.addresses).then_some((&*export.cluster, why))
+            let has_other =
+                may_serve().any(|other| other.cluster != export.cluster && other.addresses != export.addresses);
+            (has_other && !self.is_checked_otherwise(key, export)).then_some((&*export.cluster, why))
         });
         let (first, why) = kept.next()?;
         // Only a record that owns a name with addresses is reported.
@@ -77,8 +76,9 @@ impl Inspector<'_> {
         let own_targets = self.layer.model().own_targets;
         check.is_some_and(|check| !has_proxy || check.protocol != Protocol::Tcp)
             || export.addresses.iter().all(is_blocked)
-            || host_names(export.addresses)
-                .any(|host| own_targets.get(&host).is_some_and(|one| !one.clusters.is_empty()))
+            || !own_targets.is_empty()
+                && host_names(export.addresses)
+                    .any(|host| own_targets.get(&host).is_some_and(|one| !one.clusters.is_empty()))
     }
 }
 

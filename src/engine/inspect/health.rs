@@ -143,20 +143,19 @@ impl Inspector<'_> {
             let down = faulty.filter(|pool| match pool.fault {
                 // Each failing address has its own finding.
                 Some(PoolFault::CheckFailing) => false,
-                Some(PoolFault::Absent) => policy.is_some_and(|policy| is_named(policy, &pool.name)),
+                _ if pool.is_absent() => policy.is_some_and(|policy| is_named(policy, &pool.name)),
                 _ => true,
             });
             (Reason::PoolDown, "not every pool is available".to_owned(), down.collect())
         };
-        causes.stable_sort_by_key(|pool| (pool.fault == Some(PoolFault::Absent), &pool.name));
+        causes.stable_sort_by_key(|pool| (pool.is_absent(), &pool.name));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
         if worst == PoolFault::AwaitsFailback {
             // The pin has its own finding.
             return None;
         }
         let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
-        let why =
-            causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, self.shown_fault(key, pool)?.describe())));
+        let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
         let finding = Diagnostic::new(reason, format!("{what}: {}", list(why, "; "))).with_severity(Severity::Warning);
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
     }
@@ -186,12 +185,6 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the fault of a pool as users are told of it, which tells a private load balancer from a missing object.
-    pub(super) fn shown_fault(&self, key: &RecordId, pool: &PoolUsage) -> Option<PoolFault> {
-        let is_private = self.layer.model().shared_host_of(key).is_some_and(|host| host.is_private_in(&pool.name));
-        if is_private && pool.fault == Some(PoolFault::Absent) { Some(PoolFault::Private) } else { pool.fault }
-    }
-
     /// Returns the clusters that a policy relies on, but that are not among the pools of the record.
     pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
         let workload = self.layer.model().workload(key);
@@ -204,8 +197,9 @@ impl Inspector<'_> {
             if tier == tiers && tiers != 1 && !is_named(policy, name) {
                 return None;
             }
+            let left_out = state.usage.left_out.iter().find(|(pool, _)| pool == name).map(|(_, fault)| *fault);
             let fault = match workload?.export_in(name) {
-                Lookup::Absent if !self.facts.may_lack_targets(key) => Some(PoolFault::Absent),
+                Lookup::Absent if !self.facts.may_lack_targets(key) => left_out.or(Some(PoolFault::Absent)),
                 Lookup::Found(_) => return None,
                 _ => self.is_lost(name).then_some(PoolFault::ClusterLost),
             };

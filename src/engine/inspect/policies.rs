@@ -100,9 +100,7 @@ impl Inspector<'_> {
                 RecordHealthState::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
                 RecordHealthState::FailedOpen => {
                     let address = Family::address_noun(tracked.failed_family);
-                    let state = self.traffic.failbacks().of(&key.without_host());
-                    let is_pinned = state.is_some_and(|state| state.pins.in_force().is_some());
-                    let scope = if is_pinned { " that the pin allows" } else { "" };
+                    let scope = if tracked.is_pinned { " that the pin allows" } else { "" };
                     ("FailedOpen", format!("no {address}{scope} passes, so the check is ignored"))
                 }
                 RecordHealthState::RuleDown => ("RuleDown", "a client rule has no healthy pool".to_owned()),

@@ -88,10 +88,10 @@ impl<'a> Inspector<'a> {
             pools.extend(self.missing_pools(key, state, policy));
         }
         let active_tier = pools.iter().filter(|pool| pool.parts > 0).map(|pool| pool.tier).max();
-        pools.retain(|pool| pool.fault != Some(PoolFault::Absent) || is_failed_over && Some(pool.tier) < active_tier);
+        pools.retain(|pool| !pool.is_absent() || is_failed_over && Some(pool.tier) < active_tier);
         let describe = |pool: PoolUsage| {
             let is_cordoned_or_drained = pool.parts == 0 && self.is_cordoned_or_drained(key, &pool.name);
-            let fault = match self.shown_fault(key, &pool) {
+            let fault = match pool.fault {
                 _ if self.is_cordoned(&pool.name) => Some(PoolFault::Cordoned),
                 Some(fault) if is_cordoned_or_drained && fault != PoolFault::ClusterLost => None,
                 fault => fault,

@@ -111,7 +111,7 @@ impl<'a> Inspector<'a> {
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
-        let minimum = min_endpoints(&computed.traffic.policy);
+        let minimum = min_endpoints(&computed.traffic.general.policy);
         let mut served = Vec::new();
         if computed.traffic.clusters.iter().any(|one| one.pool.backends != Backends::Enough) {
             served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
@@ -120,6 +120,7 @@ impl<'a> Inspector<'a> {
         let pools = computed
             .traffic
             .into_inner()
+            .general
             .pools
             .into_iter()
             .filter(|pool| !pool.is_external && !pool.targets.is_empty());

@@ -61,11 +61,7 @@ impl Inspector<'_> {
         let computed = self.layer.context().compute(&key, false)?;
         let evaluation = &computed.traffic;
         let client = client.map(|address| address.to_canonical());
-        // The policy of the client's cluster applies only at the global name.
-        let cluster =
-            if coverage == Coverage::Global { client.and_then(|address| clients.cluster_of(address).0) } else { None };
-        let of_rule = evaluation.rule_of(&coverage, clients, client).map(|(_, rule)| &rule.narrowed);
-        let own = of_rule.or_else(|| evaluation.clients.get(cluster?)).unwrap_or(evaluation);
+        let own = evaluation.audience_of(&coverage, clients, client);
         let position = client.map(|address| clients.locate(address));
         let shares = own.wanted_shares(&coverage, position.as_ref());
         let shares = shares.into_iter().zip(own.actual_shares(&coverage, position.as_ref()));
@@ -81,7 +77,7 @@ impl Inspector<'_> {
 
     fn levels_of(&self, computed: &ComputedRecord, global: Option<&OwnerName>) -> Vec<LevelRouting> {
         let Some((global, names)) = computed.levels().find(|(one, _)| Some(*one) == global) else { return Vec::new() };
-        let evaluation = &computed.traffic;
+        let evaluation = &computed.traffic.general;
         let level = |name: OwnerName, coverage: Coverage| {
             let answering: Vec<String> = evaluation.answering(&coverage).into_iter().map(ToString::to_string).collect();
             let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && pool.is_present());

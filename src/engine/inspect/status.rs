@@ -11,7 +11,7 @@ use mcdns_model::{
     collections::SortedSet,
     health::Health,
     steering::{Choice, TargetProblem},
-    traffic::{Family, Removal},
+    traffic::{Exclusion, Family, Removal},
 };
 
 use super::Inspector;
@@ -152,7 +152,7 @@ impl Inspector<'_> {
             None if let Some(message) = self.unavailable_pools(workload) => {
                 condition("Degraded", true, "PoolDown", message)
             }
-            None if let Some(message) = private_clusters(workload) => {
+            None if let Some(message) = private_clusters(computed) => {
                 condition("Degraded", true, "PrivateAddresses", message)
             }
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
@@ -266,13 +266,10 @@ impl Inspector<'_> {
 }
 
 /// Describes the clusters that a public host leaves out, because they have only private addresses.
-fn private_clusters(workload: Workload<'_>) -> Option<String> {
-    let host = workload.shared_host()?;
-    let clusters: SortedSet<_> = host.members.values().flat_map(|unused| unused.keys()).collect();
-    let left_out =
-        clusters.into_iter().filter(|one| host.is_private_in(one) && !host.pooled.clusters.contains_key(*one));
+fn private_clusters(computed: &ComputedRecord) -> Option<String> {
+    let private = computed.traffic.left_out.iter().filter(|pool| pool.exclusion == Some(Exclusion::Private));
     let messages: Vec<_> =
-        left_out.map(|one| format!("{one} has only private addresses, and the host is public")).collect();
+        private.map(|pool| format!("{} has only private addresses, and the host is public", pool.name)).collect();
     (!messages.is_empty()).then(|| messages.join("; "))
 }
 
@@ -322,7 +319,7 @@ fn target_problems(computed: &ComputedRecord, unresolved: bool) -> Vec<String> {
 
 /// Messages about the pools that traffic management has removed from the zone's content for a matching reason.
 fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
-    let pools = computed.traffic.pools.iter().zip(&computed.traffic.published.pools);
+    let pools = computed.traffic.published_pools();
     let removed =
         pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
     removed

@@ -118,8 +118,6 @@ pub(crate) struct ComputedRecord {
     /// Names that the namespace may not claim or their zone cannot have.
     removed: BTreeSet<OwnerName>,
     pub(crate) presence: Presence,
-    /// The clusters in which a public host leaves out private addresses.
-    pub(super) private_clusters: Vec<ClusterName>,
     /// The record's pools, and which of them are in the answer.
     pub(crate) traffic: Shared<Evaluation>,
 }
@@ -143,7 +141,7 @@ impl ComputedRecord {
     pub(super) fn has_backends(&self) -> bool {
         let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
         self.traffic.clusters.iter().any(|one| !is_empty(one.choice))
-            || self.traffic.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
+            || self.traffic.general.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
     }
 
     /// Whether the record keeps its addresses although no endpoint is ready.
@@ -163,7 +161,7 @@ impl ComputedRecord {
 
     /// Returns the clusters and external targets in use at any name, each with its addresses.
     pub(crate) fn used_pools(&self) -> Vec<(&ClusterName, &BTreeSet<IpAddr>)> {
-        let pools = self.traffic.pools.iter().zip(&self.traffic.published.pools);
+        let pools = self.traffic.published_pools();
         let used =
             pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
         used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
@@ -178,7 +176,7 @@ impl ComputedRecord {
     /// Sets the TTL to the lower of the record's and the policy's. 0 means unset. A record whose TTL is out of range is
     /// refused.
     fn set_ttl(&mut self, written: i64, default: Ttl) {
-        let of_policy = self.traffic.policy.ttl;
+        let of_policy = self.traffic.general.policy.ttl;
         self.ttl = match Ttl::try_from(written) {
             Ok(0) => of_policy.unwrap_or(default),
             Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
@@ -246,10 +244,6 @@ impl Context<'_> {
     ) -> ComputedRecord {
         let mut computed = ComputedRecord { traffic, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
-        if let Some(host) = workload.shared_host() {
-            let clusters = computed.traffic.clusters.iter().map(|one| one.name().clone());
-            computed.private_clusters = clusters.filter(|cluster| host.is_private_in(cluster)).collect();
-        }
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
             Names::Hosts(hosts) => self.compute_hosts(claim, hosts, computed),
@@ -414,11 +408,12 @@ impl Context<'_> {
                 computed.claims.push(Claim { name, family: false });
             }
         }
-        let addresses = self.addresses_by_name(&computed);
-        let ttl = computed.ttl;
-        computed.wanted.extend(
-            addresses.into_iter().map(|(name, all)| (name, WantedContent::Addresses(address_rrsets(&all, ttl).into()))),
-        );
+        for (name, host) in self.coverage(&computed) {
+            let rrsets = computed.traffic.host_rrsets(&host, computed.ttl);
+            if !rrsets.is_empty() {
+                computed.wanted.insert(name, WantedContent::Addresses(rrsets));
+            }
+        }
         self.admit_names(claim, &mut computed);
         computed
     }

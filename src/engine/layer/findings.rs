@@ -7,6 +7,7 @@ use mcdns_model::{
     collections::StableSort as _,
     discovery::SourceKind,
     steering::{Choice, TargetProblem, Terms},
+    traffic::Exclusion,
 };
 
 use super::{
@@ -263,7 +264,7 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
     let mut reasons: Vec<String> = Vec::new();
     for cluster in clusters.iter().filter(|one| one.choice != Choice::NotPlaced) {
         let reason = match cluster.choice {
-            Choice::Absent if computed.private_clusters.contains(cluster.name()) => {
+            _ if cluster.pool.exclusion == Some(Exclusion::Private) => {
                 "the host is public, and leaves out private addresses".to_owned()
             }
             Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),

@@ -67,7 +67,7 @@ impl KnownTargets {
             if computed.has_levels {
                 names.extend(traffic.clusters.iter().flat_map(|one| context.names_of(computed, one.name())));
             }
-            for (pool, decided) in traffic.pools.iter().zip(&traffic.published.pools) {
+            for (pool, decided) in traffic.published_pools() {
                 if decided.removal != Some(Removal::Pending) {
                     seen.extend(pool.targets.iter().cloned().flat_map(with_addresses));
                 }
@@ -77,7 +77,7 @@ impl KnownTargets {
             }
             // Standby clusters that wait for an unread primary have no pools yet. Their targets are in no answer, but
             // must not count as failed.
-            if traffic.pools.is_empty() {
+            if traffic.general.pools.is_empty() {
                 for one in &traffic.clusters {
                     let targets = if one.choice.is_used() { &mut waiting } else { &mut seen };
                     targets.extend(one.pool.targets.iter().cloned().flat_map(with_addresses));

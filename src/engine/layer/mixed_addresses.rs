@@ -4,8 +4,6 @@
 //! service and those of a record object: clusters also use them to find each other, and nothing shows whether their
 //! clients can reach both kinds. The operator decides with a view.
 
-use std::net::IpAddr;
-
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     traffic::Pool,
@@ -22,11 +20,14 @@ impl Context<'_> {
         }
         let name = &computed.claims.first()?.name;
         // External targets do not count, because a user has chosen them.
-        let clusters = computed.traffic.pools.iter().filter(|pool| !pool.is_external);
+        let clusters = computed.traffic.general.pools.iter().filter(|pool| !pool.is_external);
+        if !clusters.clone().any(has_private) {
+            return None;
+        }
         let public: Vec<&str> =
-            clusters.clone().filter(|pool| is_public(addresses(pool))).map(|pool| &*pool.name).collect();
+            clusters.clone().filter(|pool| is_public(pool.each_address())).map(|pool| &*pool.name).collect();
         let private: Vec<&str> = clusters.filter(|pool| has_private(pool)).map(|pool| &*pool.name).collect();
-        if public.is_empty() || private.is_empty() {
+        if public.is_empty() {
             return None;
         }
         let message =
@@ -47,12 +48,8 @@ impl Context<'_> {
     }
 }
 
-fn addresses(pool: &Pool) -> impl Iterator<Item = IpAddr> {
-    pool.targets.iter().flat_map(|target| &target.addresses).copied()
-}
-
 fn has_private(pool: &Pool) -> bool {
-    addresses(pool).any(is_private)
+    pool.each_address().any(is_private)
 }
 
 fn has_only_private_clients(view: &View) -> bool {

@@ -193,7 +193,7 @@ fn local_part(
     let fails = |address| computed.traffic.published_health.verdict(address) == AddressVerdict::Failing;
     let passing: Vec<_> =
         one.load_balancer.addresses.iter().filter(|address| !fails(**address)).map(ToString::to_string).collect();
-    let mut pools = computed.traffic.pools.iter().zip(&computed.traffic.published.pools);
+    let mut pools = computed.traffic.published_pools();
     let is_drained =
         pools.any(|(pool, decided)| pool.name == *one.name() && matches!(decided.removal, Some(Removal::Drained(_))));
     let is_down = is_drained

@@ -42,7 +42,7 @@ impl<'a> Context<'a> {
                 Choice::NoReadyEndpoint { .. } => is_inside(one.name()),
                 _ => !one.load_balancer.addresses.is_empty(),
             })
-            || computed.traffic.pools.iter().any(|pool| !pool.targets.is_empty())
+            || computed.traffic.general.pools.iter().any(|pool| !pool.targets.is_empty())
         {
             Presence::Present
         } else if clusters.iter().flat_map(|one| &one.load_balancer.targets).any(|target| self.model.is_unread(target))

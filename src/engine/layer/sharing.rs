@@ -70,7 +70,7 @@ struct Host<'h, 'a> {
 
 /// The objects from which the members of a host are chosen.
 #[derive(Clone, Copy)]
-struct Choice<'h, 'a> {
+struct HostCandidates<'h, 'a> {
     host: &'h Host<'h, 'a>,
     candidates: &'h [Candidate<'a>],
     /// Whether the host is public although its public addresses have not been read.
@@ -210,7 +210,7 @@ impl Context<'_> {
     }
 
     /// Serves the host with `first`, or with its successor if it has one.
-    fn serve_or_succeed<'c>(&self, choice: Choice<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
+    fn serve_or_succeed<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
         let shared = self.serve(choice, first);
         match self.successor(choice.candidates, first, &shared) {
             Some(successor) => self.serve(choice, successor),
@@ -219,8 +219,8 @@ impl Context<'_> {
     }
 
     /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
-    fn serve<'c>(&self, choice: Choice<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
-        let Choice { host, candidates, has_unread_supplier } = choice;
+    fn serve<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
+        let HostCandidates { host, candidates, has_unread_supplier } = choice;
         let suppliers = Suppliers::new(candidates, first, has_unread_supplier || first.was_public());
         let load_balancers = suppliers.choose_load_balancers(self.model);
         let backends = Backends::new(candidates, first, &load_balancers);

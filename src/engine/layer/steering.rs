@@ -50,7 +50,9 @@ impl Context<'_> {
         levels: &LevelNames<'_>,
     ) -> SortedMap<OwnerName, Coverage> {
         let mut names = SortedMap::from([(global.clone(), Coverage::Global)]);
-        for location in evaluation.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location) {
+        for location in
+            evaluation.general.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location)
+        {
             // Only clusters create region and availability-zone names. An external target appears in those that exist.
             let known =
                 location.region.as_ref().and_then(|region| self.facts.clusters().levels.regions.get_key_value(region));

@@ -76,7 +76,7 @@ impl TargetHistory {
 
     /// Returns the targets that the record no longer has in any cluster or pool.
     pub(crate) fn former(&self, key: &RecordId, computed: &ComputedRecord) -> BTreeSet<Target> {
-        let pools = computed.traffic.pools.iter();
+        let pools = computed.traffic.general.pools.iter();
         let mut current = offered(computed);
         current.extend(pools.flat_map(|pool| &pool.targets).cloned().flat_map(with_addresses));
         self.without(key, &current).cloned().collect_btree()

@@ -39,6 +39,8 @@ pub struct RecordUsage {
     pub state: NameState,
     /// Its pools, in use or not.
     pub pools: Box<[PoolUsage]>,
+    /// The pools that a shared host name leaves out, each with its reason.
+    pub(crate) left_out: Box<[(ClusterName, PoolFault)]>,
 }
 
 /// One pool of a record.
@@ -104,10 +106,10 @@ impl PoolFault {
     }
 
     fn of_pool(traffic: &Evaluation, index: usize) -> Option<Self> {
-        let pool = &traffic.pools[index];
-        let mut families = traffic.own().families.iter().filter_map(|family| family.pool(index));
+        let pool = &traffic.general.pools[index];
+        let mut families = traffic.general.own().families.iter().filter_map(|family| family.pool(index));
         let is_waiting = families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned)));
-        let wait = match traffic.policy.failover.failback {
+        let wait = match traffic.general.policy.failover.failback {
             Failback::Automatic => Self::Recovering,
             Failback::Manual => Self::AwaitsFailback,
         };
@@ -136,9 +138,14 @@ impl PoolFault {
 }
 
 impl PoolUsage {
+    /// Whether the cluster lacks the object, or counts as if it did.
+    pub(crate) fn is_absent(&self) -> bool {
+        matches!(self.fault, Some(PoolFault::Absent | PoolFault::Private))
+    }
+
     fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {
-        let pool = &traffic.pools[index];
-        let decided = &traffic.own().pools[index];
+        let pool = &traffic.general.pools[index];
+        let decided = &traffic.general.own().pools[index];
         let is_down = match pool.backends {
             Backends::Enough => is_down(traffic.choice(index)) || has_failing_address(traffic, pool),
             // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
@@ -158,8 +165,8 @@ impl PoolUsage {
 
 fn has_failing_address(traffic: &Evaluation, pool: &Pool) -> bool {
     let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
-    // Without a health check there are no verdicts, and collecting the addresses would be wasted.
-    !traffic.health.addresses.is_empty() && pool.addresses().into_iter().any(fails)
+    // Without a health check there are no verdicts.
+    !traffic.health.addresses.is_empty() && pool.each_address().any(fails)
 }
 
 /// Whether the cluster, its backends or its load balancer has failed.
@@ -174,13 +181,13 @@ impl RecordUsage {
 
     pub(super) fn of(computed: &ComputedRecord) -> Self {
         let traffic = &computed.traffic;
-        let mut pools = Vec::with_capacity(traffic.pools.len());
-        for (index, percent) in traffic.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
-            let pool = &traffic.pools[index];
+        let mut pools = Vec::with_capacity(traffic.general.pools.len());
+        for (index, percent) in traffic.general.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
+            let pool = &traffic.general.pools[index];
             // Without a policy, a cluster that lacks the workload is not expected to serve it, and is omitted.
             let is_expected =
                 pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
-            if is_expected || !traffic.is_plain() {
+            if is_expected || !traffic.general.is_plain {
                 pools.push(PoolUsage::of(traffic, index, percent));
             }
         }
@@ -189,18 +196,22 @@ impl RecordUsage {
             NameState::NoAddresses
         } else if traffic.is_idle() {
             NameState::NoReadyEndpoints
-        } else if traffic.own().failed_open() {
+        } else if traffic.general.own().failed_open() {
             NameState::FailedOpen
         } else if traffic.is_all_down() && !has_passing {
             NameState::AllUnready
-        } else if traffic.is_failed_over() {
+        } else if traffic.general.is_failed_over() {
             NameState::FailedOver
         } else if pools.iter().any(|pool| pool.is_down) {
             NameState::Degraded
         } else {
             NameState::Healthy
         };
-        Self { state, pools: pools.into() }
+        let left_out = traffic.left_out.iter().map(|pool| match pool.exclusion {
+            Some(Exclusion::Private) => (pool.name.clone(), PoolFault::Private),
+            _ => (pool.name.clone(), PoolFault::Absent),
+        });
+        Self { state, pools: pools.into(), left_out: left_out.collect() }
     }
 }
 

@@ -22,7 +22,7 @@ use mcdns_plan::WantedName;
 use super::ServedView;
 use crate::{
     store::{IfDown, Lookup},
-    traffic::{Coverage, DrainState, Evaluation, RecordDrains, RuleEvaluation, leaves, merge_addresses},
+    traffic::{AudienceResult, Coverage, DrainState, Evaluation, RecordDrains, leaves, merge_addresses},
 };
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
@@ -94,7 +94,7 @@ pub struct DrainedNames {
     pub has_host_names: bool,
 }
 
-impl Evaluation {
+impl AudienceResult {
     /// Returns the active pools at a name, all with rank 0. If `with_standbys` is set, returns every pool that may
     /// answer there, each with its real rank.
     fn routed_pools(
@@ -147,12 +147,13 @@ impl ServedView<'_> {
         for (record, owners) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
-            let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
+            let ready = self.layer.tracked().get(record).map_or(&evaluation.general.ready, |tracked| &tracked.damped);
             let published = &evaluation.published;
             let unchecked_decision = self.unchecked_decision(record, &evaluation);
-            let convert = || Arc::new(TrafficPolicy::from(&*evaluation.policy));
+            let convert = || Arc::new(TrafficPolicy::from(&*evaluation.general.policy));
             // The records of a policy share one spec, unless their sources add weights to it.
-            let is_as_written = self.facts.policy(source).is_some_and(|one| Arc::ptr_eq(one, &evaluation.policy));
+            let is_as_written =
+                self.facts.policy(source).is_some_and(|one| Arc::ptr_eq(one, &evaluation.general.policy));
             let spec =
                 if is_as_written { specs.entry(source.clone()).or_insert_with(convert).clone() } else { convert() };
             let check = evaluation.check.as_deref().map(|check| Arc::new(HealthCheck::from(check)));
@@ -162,9 +163,9 @@ impl ServedView<'_> {
                     spec: spec.clone(),
                     check: check.clone(),
                     is_level: matches!(coverage, Coverage::Level { .. }),
-                    active: evaluation.routed_pools(published, coverage, ready, false),
-                    healthy: evaluation.routed_pools(published, coverage, ready, true),
-                    candidates: evaluation.routed_pools(&unchecked_decision, coverage, ready, true),
+                    active: evaluation.general.routed_pools(published, coverage, ready, false),
+                    healthy: evaluation.general.routed_pools(published, coverage, ready, true),
+                    candidates: evaluation.general.routed_pools(&unchecked_decision, coverage, ready, true),
                 };
                 policies.insert(owner.clone(), policy);
             }
@@ -184,7 +185,7 @@ impl ServedView<'_> {
         let mut all = SortedMap::<OwnerName, Vec<RoutedRule>>::new();
         for (record, names) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
-            let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
+            let ready = self.layer.tracked().get(record).map_or(&evaluation.general.ready, |tracked| &tracked.damped);
             let withdrawn = self.withdrawn_drains(record, &evaluation);
             let general = PublishedDecisions {
                 checked: evaluation.published.clone(),
@@ -194,10 +195,10 @@ impl ServedView<'_> {
                 let own = PublishedDecisions::within(rule, one, &evaluation.published_health, &withdrawn);
                 for (name, coverage) in names.iter().filter_map(|name| coverages.get_key_value(name)) {
                     let pools = |own: &Decision, general: &Decision, with_standbys| {
-                        if leaves(rule, &one.narrowed.pools, own, general) {
+                        if leaves(rule, &one.pools, own, general) {
                             return Vec::new();
                         }
-                        one.narrowed.routed_pools(own, coverage, ready, with_standbys)
+                        one.routed_pools(own, coverage, ready, with_standbys)
                     };
                     all.entry(name.clone()).or_default().push(RoutedRule {
                         rule: rule.clone(),
@@ -249,7 +250,7 @@ impl ServedView<'_> {
             };
             failed.extend(down.addresses.into_iter().map(Target::Address).chain(down.targets));
         }
-        for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {
+        for one in traffic.general.pools.iter().flat_map(|pool| &pool.targets) {
             let addresses = one.addresses.iter().copied();
             let failing =
                 addresses.filter(|address| traffic.published_health.verdict(*address) == AddressVerdict::Failing);
@@ -268,7 +269,7 @@ impl ServedView<'_> {
         let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect_btree();
         let mut withdrawn = BTreeSet::new();
         for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
-            let removed = evaluation.pools.iter().zip(&evaluation.published.pools).filter(|(_, decided)| {
+            let removed = evaluation.published_pools().filter(|(_, decided)| {
                 decided.is_reserve()
                     || matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
             });
@@ -289,7 +290,7 @@ impl ServedView<'_> {
         let wait = |record| self.layer.records().get(record)?.unresolved.as_ref();
         for (record, _) in records.iter().filter(|(record, _)| wait(record).is_none_or(|wait| !wait.is_negative)) {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
-            let mut targets = evaluation.pools.iter().flat_map(|pool| &pool.targets);
+            let mut targets = evaluation.general.pools.iter().flat_map(|pool| &pool.targets);
             drained.has_host_names |= targets.any(|one| matches!(one.target, Target::HostName(_)));
             for name in coverages.into_keys().filter(|name| self.owner_of(name).is_none_or(|owner| owner == *record)) {
                 if let Some(zone) = self.layer.zones().zone_of(&name) {
@@ -311,23 +312,20 @@ impl ServedView<'_> {
     /// Returns the drains whose clusters have left the zone's content.
     fn withdrawn_drains(&self, record: &RecordId, evaluation: &Evaluation) -> Vec<&Drain> {
         let applying = self.traffic.drains().applying(record, self.layer.model());
-        RecordDrains::new(&applying, &evaluation.pools).withdrawn()
+        RecordDrains::new(&applying, &evaluation.general.pools).withdrawn()
     }
 
     fn unchecked_decision(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
-        let decider =
-            Decider { pinned_tier: evaluation.pinned_tier, ..Decider::new(&evaluation.pools, &evaluation.policy) };
         let withdrawn = self.withdrawn_drains(record, evaluation);
-        decide_unchecked(decider, &evaluation.published_health, &evaluation.published, &withdrawn)
+        decide_unchecked(evaluation.general.decider(), &evaluation.published_health, &evaluation.published, &withdrawn)
     }
 }
 
 impl PublishedDecisions {
     /// Decides among the pools of a client rule. `health` is the health of the whole record according to the leader.
-    fn within(rule: &ClientRule, evaluation: &RuleEvaluation, health: &HealthView, withdrawn: &[&Drain]) -> Self {
+    fn within(rule: &ClientRule, evaluation: &AudienceResult, health: &HealthView, withdrawn: &[&Drain]) -> Self {
         let decider = evaluation.decider();
-        let mut health = health.within(&rule.name);
-        health.drop_reordered_delays(decider.pools);
+        let health = health.within(Some(&rule.name), decider.pools);
         let checked = decider.decide(&health, withdrawn);
         Self { unchecked: decide_unchecked(decider, &health, &checked, withdrawn), checked }
     }

@@ -29,7 +29,7 @@ use crate::{
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
-    traffic::{Coverage, DrainScope, Evaluation, RemainingAddress, remaining_addresses},
+    traffic::{AudienceResult, Coverage, DrainScope, Evaluation, RemainingAddress, remaining_addresses},
 };
 
 /// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
@@ -206,7 +206,7 @@ impl Simulator {
 
     /// Returns the pools of a record, each with whether it is up. The verdicts of checks override readiness.
     fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
-        let Evaluation { pools, health, .. } = evaluation;
+        let AudienceResult { pools, health, .. } = evaluation.general;
         pools.into_iter().map(move |pool| {
             let is_ready =
                 self.0.facts().clusters().states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
@@ -277,7 +277,7 @@ impl Simulator {
                 if matches!(at, Coverage::Level { .. }) {
                     continue;
                 }
-                for (index, rule) in evaluation.policy.client_rules.iter().enumerate() {
+                for (index, rule) in evaluation.general.policy.client_rules.iter().enumerate() {
                     let pools = answering_pools(evaluation, &evaluation.destinations(index), at);
                     answers.insert((name.clone(), Some(rule.name.clone())), pools);
                 }
@@ -291,7 +291,9 @@ impl Simulator {
             };
             if !record.names.is_empty() {
                 record.remaining =
-                    remaining_addresses(key, &evaluation.pools, evaluation.own(), |pool| removed.contains(pool));
+                    remaining_addresses(key, &evaluation.general.pools, evaluation.general.own(), |pool| {
+                        removed.contains(pool)
+                    });
             }
             for one in &evaluation.clusters {
                 record.unresolved.extend(one.load_balancer.problems.iter().filter_map(|problem| match problem {
@@ -311,7 +313,7 @@ impl Simulator {
         let Some(check) = &evaluation.check else { return SortedMap::new() };
         let time = check.detection_time();
         let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
-        let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
+        let pools = evaluation.general.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
         pools.map(|pool| (pool.name.clone(), time)).collect()
     }
 
@@ -340,7 +342,7 @@ impl Simulator {
         names: &SortedMap<OwnerName, Coverage>,
         at: &Coverage,
     ) -> AnsweringPools {
-        let answers = answering_pools(evaluation, &[evaluation], at);
+        let answers = answering_pools(evaluation, &[&evaluation.general], at);
         match at {
             Coverage::Level { above, .. }
                 if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>
@@ -455,9 +457,9 @@ impl Simulator {
 }
 
 /// Returns the pools that answer at a name according to any of `parts`, which are `whole` or its client rules.
-fn answering_pools(whole: &Evaluation, parts: &[&Evaluation], at: &Coverage) -> AnsweringPools {
+fn answering_pools(whole: &Evaluation, parts: &[&AudienceResult], at: &Coverage) -> AnsweringPools {
     let is_up = |pool: &Pool| {
-        let index = whole.pools.iter().position(|other| other.name == pool.name);
+        let index = whole.general.pools.iter().position(|other| other.name == pool.name);
         let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
         index.is_some_and(|index| whole.choice(index) == Choice::Ready) || pool.addresses().iter().any(passes)
     };

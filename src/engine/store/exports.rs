@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, collections::SortedMap, export::Export,
+    traffic::Exclusion,
 };
 
 /// An export with the object that it was derived from.
@@ -61,9 +62,13 @@ pub(crate) enum UnusedAddresses {
 }
 
 impl SharedHost {
-    /// Whether the host leaves out private addresses in a cluster.
-    pub(crate) fn is_private_in(&self, cluster: &ClusterName) -> bool {
-        self.members.values().any(|unused| unused.get(cluster) == Some(&UnusedAddresses::Private))
+    /// Returns why the host has no export in a cluster.
+    pub(crate) fn exclusion_of(&self, cluster: &ClusterName) -> Exclusion {
+        let mut reasons = self.members.values().filter_map(|unused| unused.get(cluster));
+        if reasons.clone().any(|reason| *reason == UnusedAddresses::Private) {
+            return Exclusion::Private;
+        }
+        if reasons.next().is_some() { Exclusion::NotSupplied } else { Exclusion::Absent }
     }
 }
 

@@ -1,40 +1,19 @@
 //! A client rule (`spec.clientRules` of a TrafficPolicy) gives certain clients, such as those of one country, a subset
-//! of the pools. This file repeats the decision about which pools answer for each rule, among the rule's pools.
-//!
-//! While a drain is under way, the answers are divided into *stages*: at 30 %, one stage has the 30 % of answers
-//! without the drained cluster, and another has the rest.
+//! of the pools. This file says when these clients fall back, and what they are answered.
 
-use std::{iter::repeat, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::repeat,
+};
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
+    ClusterName,
     collections::CollectBTree as _,
-    steering::Terms,
-    traffic::{
-        ClientRule, Decider, Decision, DrainEffect, FamilyDecision, HealthView, Pool, RuleAnswer, RuleAnswers, Weights,
-    },
+    traffic::{ClientRule, Decision, FamilyDecision, HealthView, Pool, RuleAnswer, RuleAnswers, Weights},
 };
 
-use super::{
-    Coverage, Evaluator,
-    drains::RecordDrains,
-    evaluate::{Rules, own_decisions},
-    evaluation::{DrainResult, Evaluation},
-    health::OwnHealth,
-    pools::Candidates,
-};
-
-/// What the clients of one rule get.
-#[derive(Debug, Clone)]
-pub(crate) struct RuleEvaluation {
-    /// The rule's pools and this server's decisions among them. Its fields `published` and `clusters` are empty.
-    pub(crate) narrowed: Evaluation,
-    /// The percentage of answers in which the clients *leave* the rule: they fall back to the next less specific rule
-    /// that matches them. It is 0 or 100, except while a drain empties the rule.
-    pub(crate) leaving_percent: u8,
-    /// False while a member that has never been read may have a further pool for the rule.
-    pub(crate) has_all_pools: bool,
-}
+use super::{AudienceResult, Coverage, evaluation::Evaluation};
 
 /// Why a client rule cannot serve its clients as configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,52 +28,27 @@ pub(crate) enum RuleFault {
     Down,
 }
 
-/// The parts of a record's general evaluation (for clients that match no rule) that the client rules build on.
-#[derive(Clone, Copy)]
-pub(super) struct General<'a> {
-    pub(super) candidates: &'a Candidates,
-    pub(super) health: &'a OwnHealth,
-    pub(super) drains: &'a RecordDrains<'a>,
-    pub(super) stages: &'a [(u8, Decision)],
-    pub(super) terms: Terms,
+/// Returns the percentage of answers in which the clients of a rule fall back, given the stages among its `pools`.
+pub(super) fn leaving_percent(
+    rule: &ClientRule,
+    pools: &[Pool],
+    stages: &[(u8, Decision)],
+    all: &AudienceResult,
+) -> u8 {
+    // A client must not return to a pool as its drain advances. So if the clients of one stage leave the rule, those of
+    // all more drained stages, which come first, leave it too.
+    let mut pairs = stages.iter().zip(&all.stages);
+    let last_leaving = pairs.rposition(|((_, own), (_, all))| leaves(rule, pools, own, all));
+    last_leaving.map_or(0, |last| stages[..=last].iter().map(|(percent, _)| percent).sum())
 }
 
-impl Evaluator<'_> {
-    /// Evaluates each client rule of a record's policy.
-    pub(super) fn evaluate_client_rules(&self, rules: &Rules<'_>, general: General<'_>) -> Vec<RuleEvaluation> {
-        rules.policy.client_rules.iter().map(|rule| self.evaluate_client_rule(rules, rule, general)).collect()
-    }
-
-    fn evaluate_client_rule(&self, rules: &Rules<'_>, rule: &ClientRule, general: General<'_>) -> RuleEvaluation {
-        let candidates = self.narrow(general.candidates, rules, rule);
-        let decider = candidates.decider();
-        let (health, deadline) = self.health_within(rules, rule, decider, general.health);
-        let stages = own_decisions(decider, &health, general.drains);
-        // A client must not return to a pool as its drain advances. So if the clients of one stage leave the rule,
-        // those of all more drained stages, which come first, leave it too.
-        let mut pairs = stages.iter().zip(general.stages);
-        let last_leaving = pairs.rposition(|((_, own), (_, all))| leaves(rule, &candidates.pools, own, all));
-        let leaving = last_leaving.map_or(&[][..], |last| &stages[..=last]);
-        let leaving_percent = leaving.iter().map(|(percent, _)| percent).sum();
-        let drains = if rule.is_strict() { general.drains.results(rules.key, decider, &health) } else { Vec::new() };
-        let mut narrowed = Evaluation {
-            policy: candidates.policy,
-            pools: candidates.pools,
-            ready: candidates.ready,
-            best_cluster: candidates.best_cluster,
-            check: rules.check.clone(),
-            terms: general.terms,
-            health,
-            stages,
-            drains,
-            deadline,
-            ..Evaluation::default()
-        };
-        if leaving_percent < 100 {
-            narrowed.health.active_pools = narrowed.answering(&Coverage::Global).into_iter().cloned().collect_btree();
-        }
-        RuleEvaluation { narrowed, leaving_percent, has_all_pools: candidates.has_all_pools }
-    }
+/// Returns the health of a whole record, which also has the tiers and active pools of each rule.
+pub(super) fn health_with_rules(general: &AudienceResult, by_rule: &[AudienceResult]) -> HealthView {
+    let rules = general.policy.client_rules.iter().zip(by_rule).map(|(rule, one)| {
+        let view = HealthView { addresses: BTreeMap::new(), active_pools: one.active_pools(), ..one.health.clone() };
+        (rule.name.clone(), view)
+    });
+    HealthView { rules: rules.collect(), ..general.health.clone() }
 }
 
 /// Whether the clients of a rule fall back to the next less specific rule. `own` is the decision among the rule's
@@ -105,9 +59,7 @@ pub(crate) fn leaves(rule: &ClientRule, pools: &[Pool], own: &Decision, general:
     if rule.is_strict() {
         return false;
     }
-    let keeps_drained_pool =
-        own.drains.iter().zip(&general.drains).any(|(own, general)| own.is_blocked() && *general == DrainEffect::Moved);
-    if keeps_drained_pool || !own.families.iter().any(FamilyDecision::has_answer) {
+    if own.blocks_drain_of(general) || !own.families.iter().any(FamilyDecision::has_answer) {
         return true;
     }
     let can_serve = |family: &FamilyDecision| {
@@ -122,30 +74,13 @@ pub(crate) fn leaves(rule: &ClientRule, pools: &[Pool], own: &Decision, general:
     lost.any(|lost| general.families.iter().any(|other| other.family == lost.family && serves_elsewhere(other)))
 }
 
-/// Lets the rules with `whenDown: Stay` block the drains that would leave their clients without a healthy pool.
-pub(super) fn add_drain_effects(results: &mut [DrainResult], rules: &[ClientRule], evaluations: &[RuleEvaluation]) {
-    for (rule, evaluation) in rules.iter().zip(evaluations) {
-        for (result, within) in results.iter_mut().zip(&evaluation.narrowed.drains) {
-            if within.effect.is_blocked() && !result.effect.is_blocked() {
-                result.effect = within.effect;
-                result.blocking_rule = Some(Arc::clone(&rule.name));
-            } else if result.effect == DrainEffect::Idle {
-                result.effect = within.effect;
-            }
+impl AudienceResult {
+    /// Returns the pools that these clients get at the global name; none if they have left their rule.
+    pub(crate) fn active_pools(&self) -> BTreeSet<ClusterName> {
+        if self.is_left() {
+            return BTreeSet::new();
         }
-    }
-}
-
-impl RuleEvaluation {
-    /// Returns the rule's tiers and active pools, which the record's `HealthView` stores for each rule.
-    pub(super) fn tiers(&self) -> HealthView {
-        let HealthView { tiers, ipv6, active_pools, .. } = &self.narrowed.health;
-        HealthView {
-            tiers: tiers.clone(),
-            ipv6: ipv6.clone(),
-            active_pools: active_pools.clone(),
-            ..HealthView::default()
-        }
+        self.answering(&Coverage::Global).into_iter().cloned().collect_btree()
     }
 
     /// Whether all clients of the rule fall back to the next less specific rule.
@@ -153,25 +88,16 @@ impl RuleEvaluation {
         self.leaving_percent == 100
     }
 
-    /// Returns a decider for the pools of the rule.
-    pub(crate) fn decider(&self) -> Decider<'_> {
-        Decider {
-            has_all_pools: self.has_all_pools,
-            best_other_cluster: self.narrowed.best_cluster,
-            ..Decider::new(&self.narrowed.pools, &self.narrowed.policy)
-        }
-    }
-
     fn fault(&self, rule: &ClientRule) -> Option<RuleFault> {
-        let decision = self.narrowed.own();
+        let decision = self.own();
         let is_down = |family: &FamilyDecision| !family.pools().any(|(_, decided)| decided.is_serving());
         if !self.has_all_pools {
             None
-        } else if self.narrowed.pools.is_empty() {
+        } else if self.pools.is_empty() {
             Some(RuleFault::NoPool)
         } else if !rule.is_strict() {
-            let has_fixed_weights = self.narrowed.policy.weights != Some(Weights::ReadyEndpoints);
-            let lacks_weight = has_fixed_weights && self.narrowed.pools.iter().all(|pool| pool.weight == 0);
+            let has_fixed_weights = self.policy.weights != Some(Weights::ReadyEndpoints);
+            let lacks_weight = has_fixed_weights && self.pools.iter().all(|pool| pool.weight == 0);
             lacks_weight.then_some(RuleFault::NoWeight)
         } else if !decision.families.iter().any(FamilyDecision::has_answer) {
             Some(RuleFault::NoAddress)
@@ -183,8 +109,8 @@ impl RuleEvaluation {
 
 impl Evaluation {
     /// Returns each client rule with its evaluation.
-    pub(crate) fn client_rules(&self) -> impl Iterator<Item = (&ClientRule, &RuleEvaluation)> {
-        self.policy.client_rules.iter().zip(&self.by_rule)
+    pub(crate) fn client_rules(&self) -> impl Iterator<Item = (&ClientRule, &AudienceResult)> {
+        self.general.policy.client_rules.iter().zip(&self.by_rule)
     }
 
     /// Returns the answers for the clients of each rule at a name; `None` if no rule applies there.
@@ -192,18 +118,18 @@ impl Evaluation {
         if self.by_rule.is_empty() || matches!(coverage, Coverage::Level { .. }) {
             return None;
         }
-        let answer = |one: &RuleEvaluation| {
+        let answer = |one: &AudienceResult| {
             if one.is_left() {
                 return RuleAnswer::Leave;
             }
-            match one.narrowed.steered(coverage, ttl, false) {
+            match one.steered(coverage, ttl, false) {
                 Some(answers) => RuleAnswer::Pools { answers: answers.into(), leaving_percent: one.leaving_percent },
                 None if one.has_all_pools => RuleAnswer::NoData,
                 None => RuleAnswer::Unread,
             }
         };
         Some(RuleAnswers {
-            rules: self.policy.client_rules.clone(),
+            rules: self.general.policy.client_rules.clone(),
             answers: self.by_rule.iter().map(answer).collect(),
         })
     }
@@ -213,29 +139,29 @@ impl Evaluation {
     ///
     /// Only the geolocation database knows where a network is. So the clients of a network without an enclosing rule
     /// may reach any rule that matches by location, or the general evaluation.
-    pub(crate) fn destinations(&self, index: usize) -> Vec<&Self> {
+    pub(crate) fn destinations(&self, index: usize) -> Vec<&AudienceResult> {
         if !self.by_rule[index].is_left() {
-            return vec![&self.by_rule[index].narrowed];
+            return vec![&self.by_rule[index]];
         }
-        let clients = &self.policy.client_rules[index].clients;
+        let clients = &self.general.policy.client_rules[index].clients;
         let serving = || self.client_rules().filter(|(_, one)| !one.is_left());
         let mut destinations = Vec::new();
         for country in &clients.countries {
             let of_continent = serving().find(|(rule, _)| rule.clients.continents.contains(&country.continent()));
-            destinations.push(of_continent.map_or(self, |(_, one)| &one.narrowed));
+            destinations.push(of_continent.map_or(&self.general, |(_, one)| one));
         }
         for network in &clients.networks {
             let networks = serving().flat_map(|(rule, one)| rule.clients.networks.iter().zip(repeat(one)));
             let enclosing = networks.filter(|(outer, _)| outer.contains(network));
             if let Some((_, one)) = enclosing.max_by_key(|(outer, _)| outer.prefix_len()) {
-                destinations.push(&one.narrowed);
+                destinations.push(one);
             } else {
                 let by_location = serving().filter(|(rule, _)| rule.clients.needs_database());
-                destinations.extend(by_location.map(|(_, one)| &one.narrowed).chain([self]));
+                destinations.extend(by_location.map(|(_, one)| one).chain([&self.general]));
             }
         }
         if !clients.continents.is_empty() {
-            destinations.push(self);
+            destinations.push(&self.general);
         }
         destinations.dedup_by(|one, other| std::ptr::eq(*one, *other));
         destinations
@@ -243,7 +169,8 @@ impl Evaluation {
 
     /// Returns the rules that fail their clients, by index. If no pool serves at all, other findings report that.
     pub(super) fn rule_faults(&self) -> Vec<(usize, RuleFault)> {
-        if !self.own().families.iter().flat_map(FamilyDecision::pools).any(|(_, decided)| decided.is_serving()) {
+        if !self.general.own().families.iter().flat_map(FamilyDecision::pools).any(|(_, decided)| decided.is_serving())
+        {
             return Vec::new();
         }
         self.client_rules().enumerate().filter_map(|(index, (rule, one))| Some((index, one.fault(rule)?))).collect()

@@ -7,31 +7,27 @@
 use std::{
     collections::BTreeSet,
     net::IpAddr,
-    sync::{Arc, LazyLock},
+    sync::{Arc, LazyLock, OnceLock},
 };
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
     collections::{CollectBTree as _, SortedMap},
-    traffic::{
-        AddressVerdict, CheckPolicy, Decider, Decision, Drain, FamilyDecision, HealthView, Policy, Pool, Probe,
-        Protocol,
-    },
+    traffic::{AddressVerdict, CheckPolicy, Decision, FamilyDecision, HealthView, Policy, Pool, Probe, Protocol},
 };
 
 use super::{
     Evaluator,
-    client_rules::{General, add_drain_effects},
+    audience::{Audience, AudienceResult},
+    client_rules::health_with_rules,
     clusters::ClusterResult,
     drains::{DrainState, RecordDrains},
     evaluation::Evaluation,
     policies::GoverningPolicy,
+    pools::ClusterPool,
 };
-use crate::{
-    adapters::{NameClaim, Names, Workload},
-    options::EmptyLevels,
-};
+use crate::adapters::{NameClaim, Names, Workload};
 
 /// The policy of a record that has none.
 static NO_POLICY: LazyLock<Arc<Policy>> = LazyLock::new(Arc::default);
@@ -48,12 +44,12 @@ pub(super) struct Rules<'a> {
     /// clusters, without a TrafficPolicy.
     pub(super) is_implied: bool,
     drains: Vec<&'a DrainState>,
-    is_steered: bool,
+    pub(super) is_steered: bool,
 }
 
 impl<'a> Evaluator<'a> {
     /// Decides which pools of a record answer. Every record passes through here, with or without a policy.
-    /// [`Decider::decide`] has the steps of one decision, and `names.rs` turns the result into answers.
+    /// `names.rs` turns the result into answers.
     ///
     /// With `lists_all`, [`Evaluation::clusters`] also has the clusters without objects of the workload.
     pub(crate) fn evaluate(
@@ -66,60 +62,43 @@ impl<'a> Evaluator<'a> {
         let rules = self.rules(key, workload, claim);
         let clusters = self.cluster_pools(workload, &rules, lists_all);
         let candidates = self.candidates(workload, &rules, &clusters);
-        let mut health = self.own_health(&rules, candidates.decider());
+        let verdicts = self.own_health(&rules, candidates.decider());
         let drains = RecordDrains::new(&rules.drains, &candidates.pools);
-        let decider = candidates.decider();
-        let stages = own_decisions(decider, &health.view, &drains);
-        let general = General {
-            candidates: &candidates,
-            health: &health,
-            drains: &drains,
-            stages: &stages,
-            terms: claim.rules.terms,
+
+        let decide =
+            |audience: Audience<'_>, among| self.evaluate_audience(audience, among, &rules, &verdicts, &drains);
+        let general = decide(Audience::All, candidates);
+        let for_rule = |rule| decide(Audience::Rule(rule, &general), self.narrow(&general, &rules, rule));
+        let by_rule: Vec<_> = rules.policy.client_rules.iter().map(for_rule).collect();
+        let for_cluster = |policy| decide(Audience::Cluster(policy, &general), general.candidates_under(policy));
+        let by_cluster = match rules.governing {
+            Some(_) => SortedMap::new(),
+            None => self.client_policies(key).map(|(cluster, policy)| (cluster.clone(), for_cluster(policy))).collect(),
         };
-        let by_rule = self.evaluate_client_rules(&rules, general);
-        let client_rules = &rules.policy.client_rules;
-        health.view.rules =
-            client_rules.iter().zip(&by_rule).map(|(rule, one)| (rule.name.clone(), one.tiers())).collect();
-        let mut drain_results = drains.results(key, decider, &health.view);
-        add_drain_effects(&mut drain_results, client_rules, &by_rule);
-        let rule_deadlines = by_rule.iter().filter_map(|one| one.narrowed.deadline);
-        let (published, published_health) = self.published_decision(&rules, decider, &health.view, &drains.withdrawn());
-        let least_drained = if rules.policy.failover.delays_failback() { stages.last() } else { None };
-        let failback = least_drained.map(|(_, decision)| {
-            let mut failback = self.record_failback(&rules, &candidates, &health, decision, &drains.complete());
-            failback.add_client_rules(client_rules, &by_rule, &health);
-            Box::new(failback)
-        });
-        let mut evaluation = Evaluation {
-            clusters: ClusterResult::all(clusters, candidates.best_cluster, &candidates.pools, &published),
-            drains: drain_results,
-            drain_ttl: drains.ttl_limit(),
-            deadline: health.deadline().into_iter().chain(candidates.next_expiry).chain(rule_deadlines).min(),
+
+        let health = health_with_rules(&general, &by_rule);
+        let of_leader = self.decision_of_leader(&rules, &general, &health, verdicts.published, &drains);
+        let (published, published_health) =
+            of_leader.unwrap_or_else(|| (drains.decide_content(&general), health.clone()));
+        Evaluation {
             terms: claim.rules.terms,
-            climbs: self.facts.options().empty_levels == EmptyLevels::Climb,
             is_steered: rules.is_steered,
             source: rules.governing.as_ref().map(|governing| governing.name.clone()),
             check: rules.check.clone(),
-            policy: candidates.policy,
-            pools: candidates.pools,
-            ready: candidates.ready,
-            backends: candidates.backends,
-            is_partial: candidates.is_partial,
-            pinned_tier: candidates.pinned_tier,
-            failback,
-            best_cluster: candidates.best_cluster,
-            health: health.view,
-            kept_failing: health.kept_failing,
-            stages,
+            failback: self.record_failback(&rules, &general, &by_rule, &verdicts.unprobed, &drains),
+            kept_failing: verdicts.kept_failing,
+            drains: drains.results(key, &general, &by_rule),
+            drain_ttl: drains.ttl_limit(),
+            left_out: clusters.iter().filter_map(ClusterPool::left_out).collect(),
+            clusters: ClusterResult::all(clusters, general.best_cluster, &general.pools, &published),
+            general,
+            by_rule,
+            by_cluster,
+            health,
             published,
             published_health,
-            by_rule,
-            clients: SortedMap::new(),
-            client_policy: None,
-        };
-        evaluation.clients = self.evaluate_clients(&rules, &evaluation, &drains);
-        evaluation
+            host_rrsets: OnceLock::new(),
+        }
     }
 
     /// Whether a policy, a drain or the weights of a source apply to a record.
@@ -143,23 +122,22 @@ impl<'a> Evaluator<'a> {
         Rules { key, governing, policy, check, is_implied, drains, is_steered }
     }
 
-    /// Returns the decision for the zone's content, and the health that the decision is based on. This is normally the
-    /// health in the policy's status, so that all replicas have the same content.
-    fn published_decision(
+    /// Returns the decision for the zone's content by the health in the policy's status, and that health. All replicas
+    /// then have the same content. Returns `None` if this server's own health decides.
+    fn decision_of_leader(
         &self,
         rules: &Rules<'_>,
-        decider: Decider<'_>,
+        general: &AudienceResult,
         own: &HealthView,
-        drains: &[&Drain],
-    ) -> (Decision, HealthView) {
-        let of_leader = match &rules.governing {
-            Some(governing) if governing.has_status && !self.traffic.is_simulated => {
-                governing.published_view(decider.pools).unwrap_or_default()
-            }
-            _ => return (decider.decide(own, drains), own.clone()),
-        };
-        let decision = decider.decide(&of_leader, drains);
-        let Some(check) = &rules.check else { return (decision, of_leader) };
+        of_leader: Option<HealthView>,
+        drains: &RecordDrains<'_>,
+    ) -> Option<(Decision, HealthView)> {
+        if !rules.governing.as_ref()?.has_status || self.traffic.is_simulated {
+            return None;
+        }
+        let of_leader = of_leader.unwrap_or_default();
+        let decision = general.decider().decide(&of_leader, &drains.withdrawn());
+        let Some(check) = &rules.check else { return Some((decision, of_leader)) };
 
         // The leader's verdicts are not updated while the host cluster is down. So this server uses its own verdicts if
         // the leader's select an address that fails here, and leave out one that passes here.
@@ -169,9 +147,9 @@ impl<'a> Evaluator<'a> {
         };
         let published = live_addresses(&decision);
         if published.iter().any(|address| has(AddressVerdict::Failing, address)) {
-            let own_decision = decider.decide(own, drains);
+            let own_decision = drains.decide_content(general);
             if live_addresses(&own_decision).difference(&published).any(|one| has(AddressVerdict::Passing, one)) {
-                return (own_decision, own.clone());
+                return None;
             }
         }
         // This server also uses its own verdicts if a pool fails here, and is active for a client rule only according
@@ -179,24 +157,11 @@ impl<'a> Evaluator<'a> {
         let fails = |pool: &&Pool| pool.addresses().iter().any(|address| has(AddressVerdict::Failing, address));
         let is_outdated = |(rule, theirs): (&Arc<str>, &HealthView)| {
             let mut failing =
-                decider.pools.iter().filter(|pool| theirs.active_pools.contains(&pool.name)).filter(fails);
+                general.pools.iter().filter(|pool| theirs.active_pools.contains(&pool.name)).filter(fails);
             failing.any(|pool| own.rules.get(rule).is_some_and(|ours| !ours.active_pools.contains(&pool.name)))
         };
-        if of_leader.rules.iter().any(is_outdated) {
-            return (decider.decide(own, drains), own.clone());
-        }
-        (decision, of_leader)
+        if of_leader.rules.iter().any(is_outdated) { None } else { Some((decision, of_leader)) }
     }
-}
-
-/// Returns this server's decision for each share of the answers, with its percentage. For example, a drain at 30 %
-/// gives one decision without its cluster for 30 %, and one with it for 70 %.
-pub(super) fn own_decisions(
-    decider: Decider<'_>,
-    health: &HealthView,
-    drains: &RecordDrains<'_>,
-) -> Vec<(u8, Decision)> {
-    drains.stages().into_iter().map(|(percent, drains)| (percent, decider.decide(health, &drains))).collect()
 }
 
 fn live_addresses(decision: &Decision) -> BTreeSet<IpAddr> {

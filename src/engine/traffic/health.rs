@@ -16,12 +16,13 @@ use mcdns_model::{
     traffic::{AddressVerdict, CheckPolicy, ClientRule, Decider, HealthView, Pool, Probe, after},
 };
 
-use super::{Evaluator, evaluate::Rules};
+use super::{Evaluator, audience::Audience, evaluate::Rules};
 
 /// The health of a record at this server.
 #[derive(Default)]
 pub(super) struct OwnHealth {
-    pub(super) view: HealthView,
+    /// The current verdicts, with the tiers of the previous evaluation.
+    view: HealthView,
     /// See [`Evaluator::kept_failing`].
     pub(super) kept_failing: SortedMap<IpAddr, Timestamp>,
     /// The addresses that await their first probe, and have no earlier verdict.
@@ -29,34 +30,24 @@ pub(super) struct OwnHealth {
     /// The addresses that fail only because they have flapped.
     held_down: Vec<IpAddr>,
     /// The record's health as the leader has written it to the policy's status.
-    published: Option<HealthView>,
-    /// When the next failback delay ends.
-    next_failback: Option<Timestamp>,
-}
-
-impl OwnHealth {
-    /// Returns the next time at which the health changes although no input does.
-    pub(super) fn deadline(&self) -> Option<Timestamp> {
-        self.kept_failing.values().copied().chain(self.next_failback).min()
-    }
+    pub(super) published: Option<HealthView>,
 }
 
 /// Returns the probes that a check asks for, including those that the settings forbid.
-pub(super) fn probes_of(check: Option<&Arc<CheckPolicy>>, pools: &[Pool]) -> BTreeSet<Probe> {
+pub(crate) fn probes_of(check: Option<&Arc<CheckPolicy>>, pools: &[Pool]) -> BTreeSet<Probe> {
     let Some(check) = check else { return BTreeSet::new() };
     let addresses = pools.iter().filter(|pool| pool.is_probed()).flat_map(Pool::addresses);
     addresses.map(|address| Probe { address, check: Arc::clone(check) }).collect_btree()
 }
 
 impl Evaluator<'_> {
-    /// Computes this server's verdicts and active tiers from the previous ones. A record without a policy has neither.
+    /// Computes this server's verdicts from the previous ones. A record without a policy has none.
     pub(super) fn own_health(&self, rules: &Rules<'_>, decider: Decider<'_>) -> OwnHealth {
         let Some(governing) = &rules.governing else { return OwnHealth::default() };
         let pools = decider.pools;
         let published = governing.published_view(pools);
         let tracked = self.layer.tracked.get(rules.key).map(|tracked| &tracked.health);
         let mut view = tracked.or(published.as_ref()).cloned().unwrap_or_default();
-        view.drop_reordered_delays(pools);
         let kept_failing = self.kept_failing(rules);
         let mut verdicts = BTreeMap::new();
         let mut held_down = Vec::new();
@@ -80,33 +71,30 @@ impl Evaluator<'_> {
             }
         }
         view.addresses = verdicts;
-        view.active_pools.clear();
         view.lift_hold_downs(decider, &held_down);
-        let shared = |family| self.shared_tiers(rules, None, pools, published.as_ref(), family);
-        let next_failback = view.advance_tiers(decider, shared, self.time_of_delays());
-        OwnHealth { view, kept_failing, unprobed, held_down, published, next_failback }
+        OwnHealth { view, kept_failing, unprobed, held_down, published }
     }
 
-    /// Computes the active tiers among the pools of a client rule. Also returns when its next failback delay ends.
-    pub(super) fn health_within(
+    /// Computes the active tiers among the pools of an audience. Also returns when its next failback delay ends.
+    pub(super) fn advance_tiers(
         &self,
         rules: &Rules<'_>,
-        rule: &ClientRule,
+        audience: Audience<'_>,
         decider: Decider<'_>,
         whole: &OwnHealth,
     ) -> (HealthView, Option<Timestamp>) {
-        let pools = decider.pools;
-        let mut published = whole.published.as_ref().and_then(|view| view.rules.get(&rule.name)).cloned();
-        let mut view = whole.view.within(&rule.name);
-        for view in published.iter_mut().chain([&mut view]) {
-            view.drop_reordered_delays(pools);
+        if rules.governing.is_none() {
+            return (HealthView::default(), None);
         }
-        view.active_pools.clear();
+        let rule = if let Audience::Rule(rule, _) = audience { Some(rule) } else { None };
+        let name = rule.map(|rule| &*rule.name);
+        let published = whole.published.as_ref().map(|view| view.within(name, decider.pools));
+        let mut view = whole.view.within(name, decider.pools);
         // The clients of a rule without `whenDown: Stay` can fall back to another rule, so its hold-downs remain.
-        if rule.is_strict() {
+        if rule.is_some_and(ClientRule::is_strict) {
             view.lift_hold_downs(decider, &whole.held_down);
         }
-        let shared = |family| self.shared_tiers(rules, Some(&rule.name), pools, published.as_ref(), family);
+        let shared = |family| self.shared_tiers(rules, name, decider.pools, published.as_ref(), family);
         let next_failback = view.advance_tiers(decider, shared, self.time_of_delays());
         (view, next_failback)
     }

@@ -9,12 +9,12 @@ use std::{net::IpAddr, sync::Arc};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     check::{Diagnostic, Reason},
-    collections::{CollectBTree as _, SortedMap},
+    collections::CollectBTree as _,
     export::{ClientPolicy, Export},
-    traffic::{Backends, Decider, DrainEffect, Exclusion, ExternalTarget, Policy, Pool, Removal, Weights},
+    traffic::{Backends, BestCluster, Exclusion, ExternalTarget, Policy, Pool, Removal, Weights},
 };
 
-use super::{Evaluator, drains::RecordDrains, evaluate::Rules, evaluation::Evaluation, pools::Candidates};
+use super::{AudienceResult, Evaluator, pools::Candidates};
 use crate::{adapters::Workload, store::Lookup};
 
 /// The value of [`Export::weight`] that equals one ready endpoint.
@@ -90,25 +90,11 @@ impl<'a> Evaluator<'a> {
         };
         addresses.filter(|address| self.loopback().usable(*address).is_none()).map(finding).collect()
     }
-
-    /// Evaluates a record for the clients of each cluster that has a policy. A TrafficPolicy takes precedence.
-    pub(super) fn evaluate_clients(
-        &self,
-        rules: &Rules<'_>,
-        general: &Evaluation,
-        drains: &RecordDrains<'_>,
-    ) -> SortedMap<ClusterName, Evaluation> {
-        if rules.governing.is_some() {
-            return SortedMap::new();
-        }
-        let policies = self.client_policies(rules.key);
-        policies.map(|(cluster, policy)| (cluster.clone(), general.for_clients(policy, drains))).collect()
-    }
 }
 
-impl Evaluation {
-    /// Evaluates the record's pools again under the policy for the clients of one cluster.
-    fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &RecordDrains<'_>) -> Self {
+impl AudienceResult {
+    /// Returns these pools as the policy for the clients of one cluster ranks them.
+    pub(super) fn candidates_under(&self, implied: &ClientPolicy) -> Candidates {
         let policy = Arc::clone(&implied.policy);
         let mut pools = self.pools.clone();
         for (pool, general) in pools.iter_mut().zip(&self.own().pools) {
@@ -124,25 +110,13 @@ impl Evaluation {
                 pool.targets.clear();
             }
         }
-        // `Decider::new` assumes that no unread cluster has a further pool. Only health checks depend on that, and
-        // these policies have none.
-        let decider = Decider::new(&pools, &policy);
-        let mut stages = Vec::new();
-        for ((percent, general), (_, drains)) in self.stages.iter().zip(drains.stages()) {
-            let own = decider.decide(&self.health, &drains);
-            // A drain must move these clients too, even if their policy allows no other pool.
-            let mut effects = own.drains.iter().zip(&general.drains);
-            let is_blocked = effects.any(|(own, general)| own.is_blocked() && *general == DrainEffect::Moved);
-            stages.push((*percent, if is_blocked { general.clone() } else { own }));
-        }
-        Self {
+        // Unread clusters matter only to health checks, and these policies have none.
+        Candidates {
             policy,
+            best_cluster: BestCluster::of(&pools),
             pools,
-            stages,
-            drains: self.drains.clone(),
-            client_policy: Some(Arc::clone(implied)),
-            terms: self.terms,
-            ..Self::default()
+            has_all_pools: true,
+            ..Candidates::default()
         }
     }
 }

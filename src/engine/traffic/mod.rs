@@ -11,7 +11,7 @@
 //! | `drains/` | which drains apply, and their progress |
 //! | `evaluate.rs` | the steps from the exports of a record to the decision among its pools |
 //! | `pools.rs`, `implied.rs` | the pools of a record, with their tiers and weights |
-//! | `client_rules.rs` | the same decision among the pools of each client rule |
+//! | `audience.rs`, `client_rules.rs` | the decision for all clients, for a client rule, or for one cluster |
 //! | `health.rs` | the verdicts and active tiers at this server |
 //! | `failback/` | the delays and pins that keep traffic on a later tier |
 //! | `evaluation.rs`, `clusters.rs` | the result, and what statuses say about each cluster |
@@ -20,6 +20,7 @@
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
 
+mod audience;
 mod client_rules;
 mod clusters;
 mod drains;
@@ -50,10 +51,12 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
-    client_rules::{RuleEvaluation, RuleFault, leaves},
+    audience::AudienceResult,
+    client_rules::{RuleFault, leaves},
     clusters::ClusterResult,
     drains::{DrainInputs, DrainScope, DrainState, RecordDrains, RecordEffect},
     evaluation::Evaluation,
+    health::probes_of,
     names::{Coverage, merge_addresses},
     pools::min_endpoints,
     remaining::remaining_addresses,

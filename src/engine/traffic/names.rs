@@ -4,14 +4,9 @@
 //! The *zone's content* is the plain records that transfers and publishers get. A *steered* answer is one that the
 //! server chooses for each query, by a policy or a drain. A *family* is IPv4 or IPv6.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{borrow::Cow, collections::BTreeSet, net::IpAddr, sync::Arc};
 
-use mcdns_dns::{OwnerName, Ttl};
+use mcdns_dns::{OwnerName, Rrset, Ttl};
 use mcdns_model::{
     ClusterName,
     collections::{CollectBTree as _, SortedMap, SortedSet},
@@ -19,7 +14,7 @@ use mcdns_model::{
     traffic::{AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Stage, SteeredName},
 };
 
-use super::evaluation::Evaluation;
+use super::{AudienceResult, evaluation::Evaluation};
 use crate::wire::{address_rrsets, alias_rrset};
 
 /// Which pools belong at a name.
@@ -63,6 +58,49 @@ impl Coverage {
 }
 
 impl Evaluation {
+    /// Returns the addresses in the zone's content at a name.
+    pub(crate) fn published_addresses(&self, coverage: &Coverage) -> BTreeSet<IpAddr> {
+        let pools = self.general.pools_at(&self.published, coverage).into_iter();
+        pools.flat_map(|one| &one.decided.addresses).copied().collect_btree()
+    }
+
+    /// Returns the zone's content at a host name. Without steering, all host names that share the evaluation share it.
+    pub(crate) fn host_rrsets(&self, host: &Coverage, ttl: Ttl) -> Arc<[Rrset]> {
+        let build = || address_rrsets(&self.published_addresses(host), ttl).into();
+        if self.is_steered {
+            return build();
+        }
+        let (known_ttl, known) = self.host_rrsets.get_or_init(|| (ttl, build()));
+        if *known_ttl == ttl { Arc::clone(known) } else { build() }
+    }
+
+    /// Returns the targets in the zone's content at a name, sorted.
+    pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
+        let remaining = merge_addresses(
+            self.general.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)),
+        );
+        let targets: SortedSet<_> =
+            remaining.iter().flat_map(|(index, kept)| self.general.pools[*index].targets_with(kept)).collect();
+        targets.into_iter().collect()
+    }
+
+    /// Returns the zone's content at a name in the form of [`Evaluation::steered`].
+    pub(crate) fn steered_as_published(&self, coverage: &Coverage, ttl: Ttl) -> Option<SteeredName> {
+        self.general.steered_by(&[(100, self.published.clone())], coverage, ttl, false)
+    }
+
+    /// Like [`AudienceResult::steered`], with the answers for the clients of single clusters.
+    pub(crate) fn steered(&self, coverage: &Coverage, ttl: Ttl, is_published: bool) -> Option<SteeredName> {
+        let mut steered = self.general.steered(coverage, ttl, is_published)?;
+        if *coverage == Coverage::Global {
+            let answers = |one: &AudienceResult| Arc::new(one.steered(coverage, ttl, false).unwrap_or_default());
+            steered.by_cluster.extend(self.by_cluster.iter().map(|(cluster, one)| (cluster.clone(), answers(one))));
+        }
+        Some(steered)
+    }
+}
+
+impl AudienceResult {
     /// Returns the pools that answer at a name, once for each family.
     pub(crate) fn pools_at<'a>(&self, decision: &'a Decision, coverage: &Coverage) -> Vec<PoolAtName<'a>> {
         decision.families.iter().flat_map(|family| self.family_at(decision, family, coverage)).collect()
@@ -92,7 +130,7 @@ impl Evaluation {
         };
         // Without a policy or a drain, the levels of a record with a ready cluster have only their own addresses.
         let is_lost = self.climbs
-            && !self.is_plain()
+            && !self.is_plain
             && decision.families.iter().any(|other| other.family != family.family && has_remaining(other, coverage))
             && !has_remaining(family, coverage)
             && self
@@ -136,7 +174,7 @@ impl Evaluation {
         all.map(|index| &self.pools[index]).filter(|pool| coverage.includes(pool))
     }
 
-    /// Returns the total weight of [`Evaluation::merged`].
+    /// Returns the total weight of [`AudienceResult::merged`].
     pub(crate) fn merged_weight(
         &self,
         decided: &PoolDecision,
@@ -154,29 +192,9 @@ impl Evaluation {
         remaining.map(|one| &self.pools[one.index].name).collect()
     }
 
-    /// Returns the addresses in the zone's content at a name.
-    pub(crate) fn published_addresses(&self, coverage: &Coverage) -> BTreeSet<IpAddr> {
-        let pools = self.pools_at(&self.published, coverage).into_iter();
-        pools.flat_map(|one| &one.decided.addresses).copied().collect_btree()
-    }
-
-    /// Returns the targets in the zone's content at a name, sorted.
-    pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
-        let remaining =
-            merge_addresses(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
-        let targets: SortedSet<_> =
-            remaining.iter().flat_map(|(index, kept)| self.pools[*index].targets_with(kept)).collect();
-        targets.into_iter().collect()
-    }
-
     /// Returns this server's answers at a name; `None` if the zone's content answers.
     pub(crate) fn steered(&self, coverage: &Coverage, ttl: Ttl, is_published: bool) -> Option<SteeredName> {
         self.steered_by(&self.stages, coverage, ttl, is_published)
-    }
-
-    /// Returns the zone's content at a name in the form of [`Evaluation::steered`].
-    pub(crate) fn steered_as_published(&self, coverage: &Coverage, ttl: Ttl) -> Option<SteeredName> {
-        self.steered_by(&[(100, self.published.clone())], coverage, ttl, false)
     }
 
     fn steered_by(
@@ -219,10 +237,7 @@ impl Evaluation {
             earlier.percent += if is_same { later.percent } else { 0 };
             is_same
         });
-        let own = |evaluation: &Self| Arc::new(evaluation.steered(coverage, ttl, false).unwrap_or_default());
-        let clients = self.clients.iter().map(|(cluster, evaluation)| (cluster.clone(), own(evaluation)));
-        let by_cluster = if *coverage == Coverage::Global { clients.collect_btree() } else { BTreeMap::new() };
-        stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages, by_cluster })
+        stages.iter().all(|stage| !stage.pools.is_empty()).then(|| SteeredName::new(selection, stages))
     }
 }
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, net::IpAddr, num::NonZeroU32, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, ServiceRecordFact, Timestamp,
-    collections::{CollectBTree as _, SortedMap},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
     export::{EndpointCount, Export},
     health::Participation,
@@ -21,7 +21,7 @@ use mcdns_model::{
     },
 };
 
-use super::{Evaluator, evaluate::Rules};
+use super::{AudienceResult, Evaluator, evaluate::Rules};
 use crate::{
     adapters::Workload,
     facts::ClusterState,
@@ -50,8 +50,6 @@ pub(super) struct Candidates {
     /// The Services whose endpoints are counted for an ingress record.
     pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
-    /// The best state among all candidates, if a client rule has narrowed them.
-    best_other_cluster: BestCluster,
     /// False while a member that has never been read may have a further pool.
     pub(super) has_all_pools: bool,
     /// The first tier that a pin allows; 0 without one.
@@ -62,15 +60,17 @@ pub(super) struct Candidates {
     pub(super) next_expiry: Option<Timestamp>,
 }
 
+impl ClusterPool {
+    /// Returns the pool if a shared host name leaves it out.
+    pub(super) fn left_out(&self) -> Option<Pool> {
+        matches!(self.pool.exclusion, Some(Exclusion::Private | Exclusion::NotSupplied)).then(|| self.pool.clone())
+    }
+}
+
 impl Candidates {
     pub(super) fn decider(&self) -> Decider<'_> {
-        Decider {
-            pools: &self.pools,
-            policy: &self.policy,
-            has_all_pools: self.has_all_pools,
-            pinned_tier: self.pinned_tier,
-            best_other_cluster: self.best_other_cluster,
-        }
+        let Self { has_all_pools, pinned_tier, best_cluster, .. } = *self;
+        Decider { pools: &self.pools, policy: &self.policy, has_all_pools, pinned_tier, best_cluster }
     }
 }
 
@@ -87,7 +87,9 @@ impl<'a> Evaluator<'a> {
         let clusters: Vec<_> = if lists_all || follows_placement {
             states.iter().collect()
         } else {
-            own.iter().filter_map(|name| states.get_key_value(*name)).collect()
+            let unused = workload.shared_host().into_iter().flat_map(|host| host.members.values().flatten());
+            let names: SortedSet<_> = own.iter().copied().chain(unused.map(|(name, _)| name)).collect();
+            names.into_iter().filter_map(|name| states.get_key_value(name)).collect()
         };
         let mut pools = Vec::with_capacity(clusters.len());
         for (name, state) in clusters {
@@ -205,18 +207,16 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns the candidates that a client rule selects.
-    pub(super) fn narrow(&self, all: &Candidates, rules: &Rules<'_>, rule: &ClientRule) -> Candidates {
+    pub(super) fn narrow(&self, all: &AudienceResult, rules: &Rules<'_>, rule: &ClientRule) -> Candidates {
         let is_selected = |pool: &&Pool| {
             let cluster = if pool.is_external { None } else { self.facts.clusters().states.get(&pool.name) };
             rule.to.includes(&pool.name, pool.location.region.as_deref(), cluster.map(|state| &state.fact().labels))
         };
-        let best_cluster = BestCluster::of(&all.pools);
         let mut narrowed = Candidates {
             pools: all.pools.iter().filter(is_selected).cloned().collect(),
             policy: Arc::clone(&all.policy),
             ready: all.ready.clone(),
-            best_cluster,
-            best_other_cluster: best_cluster,
+            best_cluster: all.best_cluster,
             ..Candidates::default()
         };
         self.await_unknown_pools(&mut narrowed, rules, Some(&rule.to));
@@ -372,7 +372,7 @@ fn export_in<'a>(
 ) -> Result<Export<&'a [LoadBalancerItem]>, Exclusion> {
     match workload.export_in(cluster) {
         Lookup::Found(export) => Ok(export),
-        Lookup::Absent => Err(Exclusion::Absent),
+        Lookup::Absent => Err(workload.shared_host().map_or(Exclusion::Absent, |host| host.exclusion_of(cluster))),
         Lookup::Unread => export_from_status(workload, reported, cluster).ok_or(Exclusion::Unobserved),
     }
 }

@@ -141,7 +141,7 @@ impl Evaluator<'_> {
             let mut probes = pool.addresses().into_iter().filter_map(|address| evaluation.probe(address));
             pool.is_probed() && probes.any(|probe| self.traffic.probes.is_redirected(&probe))
         };
-        let pools: Vec<&str> = evaluation.pools.iter().filter(is_redirected).map(|pool| &*pool.name).collect();
+        let pools: Vec<&str> = evaluation.general.pools.iter().filter(is_redirected).map(|pool| &*pool.name).collect();
         if pools.is_empty() {
             return None;
         }

@@ -10,7 +10,7 @@ use mcdns_model::{
 };
 
 use super::{
-    evaluation::Evaluation,
+    AudienceResult,
     names::{Coverage, PoolAtName},
 };
 
@@ -23,7 +23,7 @@ struct ShareCandidate<'a> {
     addresses: usize,
 }
 
-impl Evaluation {
+impl AudienceResult {
     /// Returns the percentage of each pool in this server's answers.
     pub(crate) fn actual_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
         let mut shares = vec![0.0; self.pools.len()];

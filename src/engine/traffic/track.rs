@@ -20,7 +20,7 @@ use mcdns_model::{
 };
 
 use super::{
-    Coverage, Evaluator, LayerId, RuleFault, Traffic, drains::RecordEffect, evaluation::Evaluation,
+    AudienceResult, Evaluator, LayerId, RuleFault, Traffic, drains::RecordEffect, evaluation::Evaluation,
     failback::RecordFailback,
 };
 
@@ -60,6 +60,8 @@ pub(crate) struct TrackedHealth {
     pub(crate) failed_family: Option<Family>,
     /// The client rules that fail their clients, by index.
     pub(crate) rule_faults: Vec<(usize, RuleFault)>,
+    /// Whether a pin removes a tier.
+    pub(crate) is_pinned: bool,
     failed_over: bool,
     is_idle: bool,
     /// Whether a server that restarted without this state would answer differently.
@@ -143,7 +145,7 @@ impl TrackedHealth {
     }
 }
 
-impl Evaluation {
+impl AudienceResult {
     /// Whether each pool's current share differs by less than [`DAMPING_PERCENT`] from its share with the ready
     /// endpoints in `other`.
     fn is_close_to(&self, other: &SortedMap<ClusterName, ReadyEndpoints>) -> bool {
@@ -161,17 +163,19 @@ impl Evaluation {
         self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<SortedSet<_>>().into_iter().all(is_close)
     }
 
-    fn must_persist(&self) -> bool {
-        let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
-        self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
-            || self.health.has_delays()
-            || self.check.is_some() && (0..self.pools.len()).any(|index| is_stale(self.choice(index)))
-    }
-
     /// The regions of the pools that have addresses, including standbys; none without proximity.
     fn proximity_regions(&self) -> BTreeSet<Box<str>> {
         let pools = self.pools.iter().filter(|pool| self.policy.proximity && !pool.targets.is_empty());
         pools.filter_map(|pool| pool.location.region.clone()).collect_btree()
+    }
+}
+
+impl Evaluation {
+    fn must_persist(&self) -> bool {
+        let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
+        self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
+            || self.health.has_delays()
+            || self.check.is_some() && (0..self.general.pools.len()).any(|index| is_stale(self.choice(index)))
     }
 }
 
@@ -255,6 +259,7 @@ impl Evaluator<'_> {
         steered: SortedMap<OwnerName, NameAnswers>,
         effects: Vec<(Arc<str>, RecordEffect)>,
     ) -> RecordTraffic {
+        let general = &evaluation.general;
         let mut probes = Vec::new();
         let mut refused = Vec::new();
         for probe in evaluation.probes() {
@@ -264,31 +269,31 @@ impl Evaluator<'_> {
             }
         }
         let damped =
-            self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
-        let active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect_btree();
+            self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| general.is_close_to(damped));
         let tracked = TrackedHealth {
-            health: HealthView { active_pools, ..evaluation.health.clone() },
+            health: HealthView { active_pools: general.active_pools(), ..evaluation.health.clone() },
             retry_interval: evaluation.check.as_ref().and_then(|check| check.retry_interval),
             kept_failing: evaluation.kept_failing.clone(),
             failback: evaluation.failback.clone(),
-            failed_open: evaluation.own().failed_open(),
-            failed_family: evaluation.own().only_failed_family(),
+            failed_open: general.own().failed_open(),
+            failed_family: general.own().only_failed_family(),
             rule_faults: evaluation.rule_faults(),
-            failed_over: evaluation.is_failed_over(),
+            is_pinned: general.pinned_tier > 0,
+            failed_over: general.is_failed_over(),
             is_idle: evaluation.is_idle(),
             must_persist: evaluation.must_persist(),
-            damped: damped.unwrap_or(&evaluation.ready).clone(),
+            damped: damped.unwrap_or(&general.ready).clone(),
         };
         RecordTraffic {
             steered,
-            proximity_regions: evaluation.proximity_regions(),
+            proximity_regions: general.proximity_regions(),
             refused,
             policy: evaluation.source.clone(),
             tracked: evaluation.source.is_some().then(|| Box::new(tracked)),
             probes,
             effects,
-            backends: evaluation.backends.clone(),
-            deadline: evaluation.deadline,
+            backends: general.backends.clone(),
+            deadline: evaluation.deadline(),
         }
     }
 
@@ -296,7 +301,7 @@ impl Evaluator<'_> {
     pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
         let Some(check) = &evaluation.check else { return Vec::new() };
         let mut findings = Vec::new();
-        for pool in evaluation.pools.iter().filter(|pool| pool.is_probed()) {
+        for pool in evaluation.general.pools.iter().filter(|pool| pool.is_probed()) {
             for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
                 let reason = result.map(|result| format!(": {}", result.reason));
@@ -325,9 +330,9 @@ impl Evaluator<'_> {
                 findings.push(finding.with_severity(Severity::Warning).help(help));
             }
         }
-        if evaluation.own().failed_open() {
-            let address = Family::address_noun(evaluation.own().only_failed_family());
-            let (scope, help) = if evaluation.pinned_tier > 0 {
+        if evaluation.general.own().failed_open() {
+            let address = Family::address_noun(evaluation.general.own().only_failed_family());
+            let (scope, help) = if evaluation.general.pinned_tier > 0 {
                 (
                     " that the pin allows",
                     "repair the backends, or end the pin if an earlier tier has the current data".into(),

@@ -31,8 +31,8 @@ pub struct Decider<'a> {
     pub has_all_pools: bool,
     /// The first tier that a [pin](super::failback::Pin) allows; 0 without one.
     pub pinned_tier: usize,
-    /// The best state among the record's clusters that a client rule has left out of `pools`.
-    pub best_other_cluster: BestCluster,
+    /// The best state among the record's clusters, including those that a client rule has left out of `pools`.
+    pub best_cluster: BestCluster,
 }
 
 /// What happens to each pool of a record.
@@ -117,7 +117,7 @@ pub enum DrainEffect {
 impl<'a> Decider<'a> {
     /// Decides among all pools of a record, without a pin.
     pub fn new(pools: &'a [Pool], policy: &'a Policy) -> Self {
-        Self { pools, policy, has_all_pools: true, pinned_tier: 0, best_other_cluster: BestCluster::None }
+        Self { pools, policy, has_all_pools: true, pinned_tier: 0, best_cluster: BestCluster::of(pools) }
     }
 
     /// Decides which pools answer, given a server's view of their health and the drains that apply.
@@ -171,6 +171,11 @@ impl Decision {
         };
         let pools = (0..usize::MAX).map_while(summary).collect();
         Self { families, pools, drains }
+    }
+
+    /// Whether traffic stays here that the same drain moves in `other`.
+    pub fn blocks_drain_of(&self, other: &Self) -> bool {
+        self.drains.iter().zip(&other.drains).any(|(own, other)| own.is_blocked() && *other == DrainEffect::Moved)
     }
 
     /// Whether the check is ignored for any family.
@@ -264,8 +269,7 @@ fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
         _ if pool.is_expired => return Check::Expired,
         _ => return Check::None,
     };
-    let addresses = pool.targets.iter().flat_map(|target| &target.addresses);
-    let verdicts = addresses.map(|address| (family.contains(*address), view.verdict(*address)));
+    let verdicts = pool.each_address().map(|address| (family.contains(address), view.verdict(address)));
     let own = |verdict| verdicts.clone().any(|one| one == (true, verdict));
     // If this server cannot probe the family, the verdicts of the pool's other family count too.
     let follows = own(AddressVerdict::Unknown) && !own(AddressVerdict::Failing);
@@ -311,7 +315,7 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
 
 impl FamilyDecision {
     fn new(family: Family, decider: &Decider<'_>, view: Option<&HealthView>) -> Self {
-        let best = BestCluster::of(decider.pools).min(decider.best_other_cluster);
+        let best = decider.best_cluster;
         let pools = decider.pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
         Self { family, failed_open: false, active_tiers: None, pools }
     }
@@ -366,7 +370,7 @@ impl FamilyDecision {
             };
             self.failed_open |=
                 matches!(decided.removal.take(), Some(Removal::Failing | Removal::Pending | Removal::Expired));
-            decided.addresses.extend(pools[index].addresses().into_iter().filter(|one| self.family.contains(*one)));
+            decided.addresses.extend(pools[index].each_address().filter(|one| self.family.contains(*one)));
         }
     }
 
@@ -457,8 +461,7 @@ impl PoolDecision {
         let may_serve = |address| {
             view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
         };
-        let addresses =
-            pool.addresses().into_iter().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
+        let addresses = pool.each_address().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
         Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), class })
     }
 

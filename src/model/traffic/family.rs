@@ -31,7 +31,7 @@ impl Family {
 
     /// Whether a pool has an address of this family.
     pub fn is_in(self, pool: &Pool) -> bool {
-        pool.targets.iter().flat_map(|target| &target.addresses).any(|address| self.contains(*address))
+        pool.each_address().any(|address| self.contains(address))
     }
 
     /// Like [`Family::is_in`], but also true for a pool without addresses or backends, which fails in both families.

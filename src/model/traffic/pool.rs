@@ -61,6 +61,10 @@ pub enum Exclusion {
     Unobserved,
     /// The member has no such object.
     Absent,
+    /// Its addresses are private, and the host name is public. It counts as absent.
+    Private,
+    /// The namespace that holds the host name supplies no address there. It counts as absent.
+    NotSupplied,
     /// No backend is ready.
     NoReadyEndpoint {
         /// How many endpoints there are.
@@ -157,7 +161,12 @@ impl Pool {
 
     /// Returns the addresses of all its targets.
     pub fn addresses(&self) -> BTreeSet<IpAddr> {
-        self.targets.iter().flat_map(|target| &target.addresses).copied().collect_btree()
+        self.each_address().collect_btree()
+    }
+
+    /// Like [`Pool::addresses`], but unsorted, and an address that two targets have is repeated.
+    pub fn each_address(&self) -> impl Iterator<Item = IpAddr> + Clone {
+        self.targets.iter().flat_map(|target| &target.addresses).copied()
     }
 
     /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once. A
@@ -172,7 +181,7 @@ impl From<Exclusion> for Choice {
         match exclusion {
             Exclusion::NotPlaced => Self::NotPlaced,
             Exclusion::Unobserved => Self::Unobserved,
-            Exclusion::Absent => Self::Absent,
+            Exclusion::Absent | Exclusion::Private | Exclusion::NotSupplied => Self::Absent,
             Exclusion::NoReadyEndpoint { endpoints } => Self::NoReadyEndpoint { endpoints },
             Exclusion::NoLoadBalancer => Self::NoLoadBalancer,
             Exclusion::NoAddress => Self::NoAddress,

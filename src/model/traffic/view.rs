@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{AddressVerdict, Family, TierState};
+use super::{AddressVerdict, Family, Pool, TierState};
 use crate::{ClusterName, Timestamp, collections::SortedMap};
 
 /// Everything beside the objects that a [`Decision`](super::Decision) depends on. Servers with equal views decide alike.
@@ -44,10 +44,12 @@ struct StoredView {
 }
 
 impl HealthView {
-    /// Returns the view of a client rule: its own tiers, with the verdicts of the whole record.
+    /// Returns the verdicts, and the tiers of a client rule or else of all clients, as they apply to their `pools`.
     #[must_use]
-    pub fn within(&self, rule: &str) -> Self {
-        Self { addresses: self.addresses.clone(), ..self.rules.get(rule).cloned().unwrap_or_default() }
+    pub fn within(&self, rule: Option<&str>, pools: &[Pool]) -> Self {
+        let mut view = rule.map_or(Some(self), |rule| self.rules.get(rule)).cloned().unwrap_or_default();
+        view.drop_reordered_delays(pools);
+        Self { addresses: self.addresses.clone(), tiers: view.tiers, ipv6: view.ipv6, ..Self::default() }
     }
 
     /// Whether any tier has a failback delay, also within a client rule.

@@ -6,7 +6,7 @@
 use mcdns_model::holders::MixedHost;
 
 use super::{
-    Choice, Host,
+    Host, HostCandidates,
     addresses::Suppliers,
     first_supplier,
     history::{Observed, Past},
@@ -58,7 +58,7 @@ impl Context<'_> {
         public_supplier::mark(&mut candidates, &known);
         let unread = self.unread_supplier(&candidates, host.holder(), &known);
         let first = first_supplier(&candidates, host.holder())?;
-        let choice = Choice { host, candidates: &candidates, has_unread_supplier: unread.is_some() };
+        let choice = HostCandidates { host, candidates: &candidates, has_unread_supplier: unread.is_some() };
         let mut shared = self.serve_or_succeed(choice, first);
         if public_supplier::has_lost_addresses(&candidates, first) {
             shared.lost_public_supplier = Some(first.id.clone());
@@ -74,7 +74,7 @@ impl Context<'_> {
     fn serve_both_kinds(&self, host: &Host<'_, '_>) -> Option<SharedHost> {
         let candidates = self.candidates(host, false);
         let first = first_supplier(&candidates, host.holder())?;
-        let choice = Choice { host, candidates: &candidates, has_unread_supplier: false };
+        let choice = HostCandidates { host, candidates: &candidates, has_unread_supplier: false };
         Some(self.serve_or_succeed(choice, first))
     }
 }

@@ -5,13 +5,13 @@
 
 use mcdns_dns::Ttl;
 use mcdns_model::{
-    RecordId,
+    ClusterName, RecordId,
     collections::SortedSet,
-    traffic::{Decider, Drain, DrainPhase, HealthView, Pool},
+    traffic::{Decision, Drain, DrainEffect, DrainPhase, Pool},
 };
 
 use super::DrainState;
-use crate::traffic::{evaluation::DrainResult, remaining::remaining_addresses};
+use crate::traffic::{AudienceResult, evaluation::DrainResult, remaining::remaining_addresses};
 
 /// The drains that apply to a record and name one of its pools, in the order in which they take effect.
 pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
@@ -49,19 +49,42 @@ impl<'a> RecordDrains<'a> {
         self.specs(|drain| drain.phase().is_some_and(DrainPhase::is_withdrawn))
     }
 
-    /// Returns what each drain would do if all were complete.
-    pub(crate) fn results(&self, key: &RecordId, decider: Decider<'_>, health: &HealthView) -> Vec<DrainResult> {
+    /// Decides the zone's content by this server's verdicts.
+    pub(crate) fn decide_content(&self, general: &AudienceResult) -> Decision {
+        if self.0.is_empty() {
+            return general.own().clone();
+        }
+        general.decider().decide(&general.health, &self.withdrawn())
+    }
+
+    /// Returns what each drain would do if all were complete. A rule with `whenDown: Stay` blocks a drain that would
+    /// leave its clients without a healthy pool.
+    pub(crate) fn results(
+        &self,
+        key: &RecordId,
+        general: &AudienceResult,
+        by_rule: &[AudienceResult],
+    ) -> Vec<DrainResult> {
         if self.0.is_empty() {
             return Vec::new();
         }
-        let complete = decider.decide(health, &self.specs(|_| true));
-        let result = |(drain, effect): (&&DrainState, &_)| DrainResult {
-            name: drain.name.clone(),
-            effect: *effect,
-            blocking_rule: None,
-            remaining: remaining_addresses(key, decider.pools, &complete, |pool| *pool == drain.spec.cluster),
+        let decide = |audience: &AudienceResult| audience.decider().decide(&audience.health, &self.specs(|_| true));
+        let strict = general.policy.client_rules.iter().zip(by_rule).filter(|(rule, _)| rule.is_strict());
+        let mut decisions = vec![(None, decide(general))];
+        decisions.extend(strict.map(|(rule, one)| (Some(&rule.name), decide(one))));
+        let result = |(index, drain): (usize, &&DrainState)| {
+            let mut effects = decisions.iter().map(|(rule, decision)| (*rule, decision.drains[index]));
+            let blocked = effects.clone().find(|(_, effect)| effect.is_blocked());
+            let decisive = blocked.or_else(|| effects.find(|(_, effect)| *effect == DrainEffect::Moved));
+            let is_drained = |pool: &ClusterName| *pool == drain.spec.cluster;
+            DrainResult {
+                name: drain.name.clone(),
+                effect: decisive.map_or(DrainEffect::Idle, |(_, effect)| effect),
+                blocking_rule: blocked.and_then(|(rule, _)| rule.cloned()),
+                remaining: remaining_addresses(key, &general.pools, &decisions[0].1, is_drained),
+            }
         };
-        self.0.iter().zip(&complete.drains).map(result).collect()
+        self.0.iter().enumerate().map(result).collect()
     }
 
     /// Returns the limit that running drains put on the TTL.

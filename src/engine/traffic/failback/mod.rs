@@ -80,6 +80,11 @@ impl Failbacks {
         self.workloads.get(workload)
     }
 
+    /// Returns the pin of a record's workload, unless it has ended.
+    pub(crate) fn pin_in_force(&self, record: &RecordId) -> Option<&Pin> {
+        self.of(&record.without_host())?.pins.in_force()
+    }
+
     pub(crate) fn sites(&self) -> &SiteContacts {
         &self.sites
     }

@@ -4,13 +4,13 @@
 //! This file applies pins and reports to one record, and builds this server's report about it. A *family* is IPv4 or
 //! IPv6; each has its own active tier.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     collections::{CollectBTree as _, SortedMap},
     traffic::{
-        ClientRule, Decider, Decision, Drain, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
+        Decider, Decision, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
         failback::{Delays, Failover, FamilyReport, LeaderDelays, Pin, RecordReport, SharedTiers},
     },
 };
@@ -18,7 +18,7 @@ use mcdns_model::{
 use super::FailbackRole;
 use crate::{
     facts::Facts,
-    traffic::{Evaluator, RuleEvaluation, evaluate::Rules, health::OwnHealth, pools::Candidates},
+    traffic::{AudienceResult, Evaluator, RecordDrains, evaluate::Rules, pools::Candidates},
 };
 
 /// What a record whose policy delays failbacks serves at this server.
@@ -40,29 +40,12 @@ impl RecordFailback {
     pub(super) fn has_pool_before(&self, tier: usize) -> bool {
         self.tiers.values().any(|other| *other < tier)
     }
-
-    /// Adds what the clients of each rule are served.
-    pub(in crate::traffic) fn add_client_rules(
-        &mut self,
-        rules: &[ClientRule],
-        evaluations: &[RuleEvaluation],
-        health: &OwnHealth,
-    ) {
-        for (rule, RuleEvaluation { narrowed, .. }) in rules.iter().zip(evaluations) {
-            for family in Family::ALL {
-                let serving = serving_pools(narrowed.own(), family, &narrowed.pools, health);
-                let report = family_report(&serving, &narrowed.pools, &narrowed.health.tiers_of(family).delays());
-                if report != FamilyReport::default() {
-                    self.report[family as usize].rules.insert(rule.name.clone(), report);
-                }
-            }
-        }
-    }
 }
 
-fn family_report(serving: &[&Pool], pools: &[Pool], delays: &Delays) -> FamilyReport {
-    let delayed = pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
-    let serving = serving.iter().map(|pool| pool.name.clone()).collect_btree();
+fn family_report(audience: &AudienceResult, family: Family, unprobed: &BTreeSet<IpAddr>) -> FamilyReport {
+    let delays = audience.health.tiers_of(family).delays();
+    let delayed = audience.pools.iter().filter_map(|pool| Some((pool.name.clone(), *delays.get(&pool.tier)?)));
+    let serving = serving_pools(audience.own(), family, &audience.pools, unprobed);
     FamilyReport { serving, delayed: delayed.collect(), rules: SortedMap::new() }
 }
 
@@ -104,8 +87,7 @@ impl Evaluator<'_> {
         if rules.policy.failover.failback != Failback::Manual {
             return 0;
         }
-        let state = self.traffic.failbacks.of(&rules.key.without_host());
-        let Some(pin) = state.and_then(|state| state.pins.in_force()) else { return 0 };
+        let Some(pin) = self.traffic.failbacks.pin_in_force(rules.key) else { return 0 };
         let tiers = tiers_of(&candidates.pools);
         let pinned = tier_of_pin(self.facts, &rules.policy, pin, &tiers);
         let has_remaining = !candidates.has_all_pools || tiers.values().any(|tier| *tier >= pinned);
@@ -165,25 +147,31 @@ impl Evaluator<'_> {
         reports.collect()
     }
 
-    /// Describes what a record serves in `decision`, which applies the complete `drains`.
+    /// Describes what a record serves, if its policy delays failbacks.
     pub(in crate::traffic) fn record_failback(
         &self,
         rules: &Rules<'_>,
-        candidates: &Candidates,
-        health: &OwnHealth,
-        decision: &Decision,
-        drains: &[&Drain],
-    ) -> RecordFailback {
-        let pools = &candidates.pools;
-        let mut record = RecordFailback { tiers: tiers_of(pools), ..RecordFailback::default() };
+        general: &AudienceResult,
+        by_rule: &[AudienceResult],
+        unprobed: &BTreeSet<IpAddr>,
+        drains: &RecordDrains<'_>,
+    ) -> Option<Box<RecordFailback>> {
+        if !rules.policy.failover.delays_failback() {
+            return None;
+        }
+        let pools = &general.pools;
+        let report = Family::ALL.map(|family| {
+            let names = rules.policy.client_rules.iter().map(|rule| rule.name.clone());
+            let reports = names.zip(by_rule.iter().map(|one| family_report(one, family, unprobed)));
+            let rules = reports.filter(|(_, report)| *report != FamilyReport::default()).collect();
+            FamilyReport { rules, ..family_report(general, family, unprobed) }
+        });
+        let mut record = RecordFailback { report, tiers: tiers_of(pools), ..RecordFailback::default() };
         for family in Family::ALL {
-            let serving = serving_pools(decision, family, pools, health);
-            record.report[family as usize] = family_report(&serving, pools, &health.view.tiers_of(family).delays());
-
-            let Some(tier) = serving.iter().map(|pool| pool.tier).min() else { continue };
+            let Some(tier) = serving_tiers(&record.report[family as usize], pools).pop_first() else { continue };
             record.serving_tier = record.serving_tier.into_iter().chain([tier]).min();
             // Tiers that have no pool in a view have not failed there.
-            let is_missing_in_view = candidates.is_partial && !record.has_pool_before(tier);
+            let is_missing_in_view = general.is_partial && !record.has_pool_before(tier);
             if !family.has_left_first_tier(tier, pools) || is_missing_in_view {
                 continue;
             }
@@ -192,20 +180,29 @@ impl Evaluator<'_> {
             let failover = Failover { tier, pools: record.report[family as usize].serving.clone(), is_contradicted };
             record.failover = record.failover.take().into_iter().chain([failover]).reduce(Failover::merge);
         }
-        let unpinned = (candidates.pinned_tier > 0)
-            .then(|| Decider { pinned_tier: 0, ..candidates.decider() }.decide(&health.view, drains));
+        let unpinned = (general.pinned_tier > 0)
+            .then(|| Decider { pinned_tier: 0, ..general.decider() }.decide(&general.health, &drains.complete()));
         for family in Family::ALL {
-            let next = serving_pools(unpinned.as_ref().unwrap_or(decision), family, pools, health);
-            record.next_pools.extend(next.into_iter().map(|pool| pool.name.clone()));
+            record.next_pools.extend(serving_pools(
+                unpinned.as_ref().unwrap_or(general.own()),
+                family,
+                pools,
+                unprobed,
+            ));
         }
-        record
+        Some(Box::new(record))
     }
 }
 
 /// Returns the pools that serve a family. A pool whose addresses all await their first probe is left out, because it is
 /// only assumed to be healthy.
-fn serving_pools<'a>(decision: &Decision, family: Family, pools: &'a [Pool], health: &OwnHealth) -> Vec<&'a Pool> {
+fn serving_pools(
+    decision: &Decision,
+    family: Family,
+    pools: &[Pool],
+    unprobed: &BTreeSet<IpAddr>,
+) -> BTreeSet<ClusterName> {
     let decided = decision.families.iter().filter(|one| one.family == family).flat_map(FamilyDecision::pools);
-    let serving = decided.filter(|(_, pool)| pool.is_serving() && !pool.addresses.is_subset(&health.unprobed));
-    serving.map(|(index, _)| &pools[index]).collect()
+    let serving = decided.filter(|(_, pool)| pool.is_serving() && !pool.addresses.is_subset(unprobed));
+    serving.map(|(index, _)| pools[index].name.clone()).collect_btree()
 }
