@@ -43,20 +43,19 @@ pub struct ZoneDifference {
 impl ZoneDifference {
     /// The difference between any two generations of one zone. The cost grows with the number of names in both.
     pub fn between(old: &AuthoritativeZone, new: &AuthoritativeZone) -> Self {
-        let mut difference = Self::none(old, new);
+        let mut comparison = Comparison::new(old, new);
         old.for_each_shown(|key, before| {
             let after = new.shown_at(key);
             if !before.is_same(&after) {
-                difference.compare(old, new, key, before, after);
+                comparison.add(key);
             }
         });
-        new.for_each_shown(|key, after| {
+        new.for_each_shown(|key, _| {
             if matches!(old.shown_at(key), Shown::Nothing) {
-                difference.compare(old, new, key, Shown::Nothing, after);
+                comparison.add(key);
             }
         });
-        difference.sort();
-        difference
+        comparison.finish()
     }
 
     /// The difference between `old` and `new`, where `new` is `old` with only `patch` applied. The cost is usually
@@ -83,16 +82,11 @@ impl ZoneDifference {
                 }
             }
         }
-        let mut difference = Self::none(old, new);
+        let mut comparison = Comparison::new(old, new);
         for key in &touched {
-            let before = old.shown_at(key);
-            let after = new.shown_at(key);
-            if !before.is_same(&after) {
-                difference.compare(old, new, key, before, after);
-            }
+            comparison.add(key);
         }
-        difference.sort();
-        difference
+        comparison.finish()
     }
 
     /// Drops the records. They are not needed if the serial has not increased, because such a difference is never sent.
@@ -116,46 +110,75 @@ impl ZoneDifference {
         });
         soa(&self.from) + soa(&self.to) + records.sum::<usize>()
     }
+}
 
-    fn none(old: &AuthoritativeZone, new: &AuthoritativeZone) -> Self {
-        let from = old.soa().clone();
-        let to = new.soa().clone();
-        Self { apex: new.apex().clone(), from, to, removed: Vec::new(), added: Vec::new() }
+/// Collects the difference between two generations, name by name.
+struct Comparison<'a> {
+    old: &'a AuthoritativeZone,
+    new: &'a AuthoritativeZone,
+    removed: Vec<(OwnerName, Rrset)>,
+    added: Vec<(OwnerName, Rrset)>,
+    /// The last distinct changes, newest first. The host names of one object usually get the same change, which is then
+    /// computed and stored once.
+    recent: Vec<Change<'a>>,
+}
+
+struct Change<'a> {
+    nodes: [Option<Node<'a>>; 2],
+    removed: Vec<Rrset>,
+    added: Vec<Rrset>,
+}
+
+/// Returns the records of `these` that `those` lack.
+fn lacking(these: &[Rrset], those: &[Rrset]) -> Vec<Rrset> {
+    let lacking = these.iter().filter_map(|rrset| {
+        let same = |other: &&Rrset| other.record_type == rrset.record_type && other.ttl == rrset.ttl;
+        let there = those.iter().find(same).map_or(&[][..], Rrset::data);
+        let data: Vec<_> = rrset.data().iter().filter(|data| there.binary_search(data).is_err()).cloned().collect();
+        (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
+    });
+    lacking.collect()
+}
+
+impl<'a> Comparison<'a> {
+    const MAX_RECENT: usize = 8;
+
+    fn new(old: &'a AuthoritativeZone, new: &'a AuthoritativeZone) -> Self {
+        Self { old, new, removed: Vec::new(), added: Vec::new(), recent: Vec::new() }
     }
 
-    fn compare(
-        &mut self,
-        old: &AuthoritativeZone,
-        new: &AuthoritativeZone,
-        key: &[u8],
-        before: Shown<'_>,
-        after: Shown<'_>,
-    ) {
-        let Some(owner) = new.owner(key) else { return };
-        let before = before.to_rrsets(old);
-        let after = after.to_rrsets(new);
-        let lacks = |these: &[Rrset], those: &[Rrset], out: &mut Vec<(OwnerName, Rrset)>| {
-            for rrset in these {
-                let same = |other: &&Rrset| other.record_type == rrset.record_type && other.ttl == rrset.ttl;
-                let there = those.iter().find(same).map_or(&[][..], Rrset::data);
-                let data: Vec<_> =
-                    rrset.data().iter().filter(|data| there.binary_search(data).is_err()).cloned().collect();
-                if !data.is_empty() {
-                    let new = Rrset::new(rrset.record_type, rrset.ttl, data);
-                    // The host names of one Ingress or route usually get the same change. A recent equal RRset is
-                    // therefore cloned, which shares its data and saves memory.
-                    let recent = out.iter().rev().take(8).map(|(_, other)| other).find(|other| **other == new).cloned();
-                    out.push((owner.clone(), recent.unwrap_or(new)));
-                }
-            }
+    fn add(&mut self, key: &[u8]) {
+        let shown = [self.old.shown_at(key), self.new.shown_at(key)];
+        if shown[0].is_same(&shown[1]) {
+            return;
+        }
+        let Some(owner) = self.new.owner(key) else { return };
+        let is_known = |change: &Change<'_>| {
+            let known = change.nodes.map(|node| node.map_or(Shown::Nothing, Shown::Records));
+            known[0].is_same(&shown[0]) && known[1].is_same(&shown[1])
         };
-        lacks(&before, &after, &mut self.removed);
-        lacks(&after, &before, &mut self.added);
+        let change = if let Some(index) = self.recent.iter().position(is_known) {
+            self.recent.remove(index)
+        } else {
+            let before = shown[0].to_rrsets(self.old);
+            let after = shown[1].to_rrsets(self.new);
+            let nodes = [self.old.node(key), self.new.node(key)];
+            Change { nodes, removed: lacking(&before, &after), added: lacking(&after, &before) }
+        };
+        self.removed.extend(change.removed.iter().map(|rrset| (owner.clone(), rrset.clone())));
+        self.added.extend(change.added.iter().map(|rrset| (owner.clone(), rrset.clone())));
+        // A fallback to the level above follows from the name, and not from its node.
+        if !shown.iter().any(|one| matches!(one, Shown::Climb(..))) {
+            self.recent.insert(0, change);
+            self.recent.truncate(Self::MAX_RECENT);
+        }
     }
 
-    fn sort(&mut self) {
-        for list in [&mut self.removed, &mut self.added] {
+    fn finish(self) -> ZoneDifference {
+        let Self { old, new, mut removed, mut added, .. } = self;
+        for list in [&mut removed, &mut added] {
             list.sort_by(|(a, first), (b, second)| (a, first.record_type).cmp(&(b, second.record_type)));
         }
+        ZoneDifference { apex: new.apex().clone(), from: old.soa().clone(), to: new.soa().clone(), removed, added }
     }
 }
