@@ -9,7 +9,6 @@
 pub(crate) mod store;
 
 use std::{
-    collections::BTreeSet,
     convert::Infallible,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -20,12 +19,12 @@ use std::{
 
 use mcdns_api::report::{KIND, SiteReportSpec};
 use mcdns_config::Settings;
-use mcdns_model::{ObjectKey, collections::SortedSet, report::SiteReport, site::StatementKey};
+use mcdns_model::report::SiteReport;
 use mcdns_publish::Leadership;
 use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State, error_chain,
-    internal::{Change, Commit, Input, SourceEvent, Subscriber},
+    internal::{Change, ChangedItems, Commit, Input, SourceEvent, Subscriber},
     now, sleep_until,
 };
 use mcdns_sites::{SiteEvent, operations::Event};
@@ -76,9 +75,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Pending {
-    exporters: BTreeSet<ObjectKey>,
-    statements: SortedSet<StatementKey>,
-    clusters: bool,
+    items: ChangedItems,
     is_unusable: bool,
 }
 
@@ -135,12 +132,7 @@ impl Subscriber for ReportWriter {
         if !state.role().leads || !has_changes {
             return;
         }
-        let mut pending = self.changes.lock();
-        pending.statements.extend(commit.statements.iter().cloned());
-        for update in &commit.updates {
-            pending.exporters.extend(update.exporters.iter().cloned());
-            pending.clusters |= update.all_records;
-        }
+        self.changes.lock().items.note(commit);
         self.changes.0.wake.notify_one();
     }
 }
@@ -235,7 +227,7 @@ impl Writer {
                 let pending = std::mem::take(&mut *changes.lock());
                 let is_valid =
                     !pending.is_unusable && is_reporting(state) && state.sites().roster.is_linked() == is_linked;
-                update(&mut planner, state, pending, is_first);
+                pending.items.apply(&mut planner, state, is_first);
                 is_valid.then(|| (planner, last_read(state)))
             });
             let (updated, report) = updated.await.flatten().ok_or(WriteError::Changed)?;
@@ -282,29 +274,4 @@ fn is_reporting(state: &State) -> bool {
 /// Returns this site's report as this replica last read it, or an empty report.
 fn last_read(state: &State) -> Arc<SiteReport> {
     state.sites().roster.own_report().cloned().unwrap_or_default()
-}
-
-/// Passes the changed items of the report, or `all` of them, to the planner, which computes the objects to write.
-fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
-    let engine = state.engine();
-    let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));
-    planner.set_lists(Arc::clone(engine.facts().discovery_domain()), lists);
-    planner.set_list_versions(state.report_dates());
-    if all || pending.clusters {
-        planner.set_clusters(engine.facts().report_clusters());
-    }
-    for key in if all { engine.facts().exporters() } else { pending.exporters } {
-        let entry = engine.facts().report_entry(&key);
-        planner.set(key, entry);
-    }
-    let sites = state.sites();
-    planner.set_role(sites.roster.own_link().map_or(sites.roster.options().role, |link| link.role));
-    planner.set_header(sites.header(engine));
-    if let Some(is_supported) = sites.readers_support_compact_form() {
-        planner.allow_compact_form(is_supported);
-    }
-    for key in if all { sites.statement_keys().collect() } else { pending.statements } {
-        let statement = sites.statement(&key);
-        planner.set_statement(key, statement);
-    }
 }

@@ -14,6 +14,21 @@ use crate::{
     turns::in_turns,
 };
 
+/// What a server remembers about names, and shares with its replicas and with linked sites.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NameMemory {
+    /// The namespace that keeps each contested name.
+    #[serde(skip_serializing_if = "NameHolders::is_empty")]
+    pub holders: NameHolders,
+    /// The namespaces that have recently lost a name, and get it back if they ask for it again.
+    #[serde(skip_serializing_if = "NameHolders::is_empty")]
+    pub former_holders: FormerNameHolders,
+    /// Whether each host with both kinds of load balancers is public or internal.
+    #[serde(skip_serializing_if = "NameHolders::is_empty")]
+    pub mixed_hosts: MixedHosts,
+}
+
 /// The namespace that keeps each name in one view.
 pub type ViewHolders = SortedMap<OwnerName, Arc<str>>;
 

@@ -23,6 +23,7 @@ mod commit;
 #[cfg_attr(clippy, deprecated = "the program uses only their replacements")]
 mod compat;
 mod event_loop;
+mod exchange;
 pub mod faults;
 mod gaps;
 mod handle;
@@ -73,6 +74,7 @@ pub mod internal {
         agent::run_agent,
         commit::{Commit, Subscriber},
         event_loop::Components,
+        exchange::{ChangedItems, HoldsExchange},
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
         problem_log::ProblemLog,

@@ -302,6 +302,7 @@ impl Sites {
             Resource::Cluster(fact) if fact.is_host => fact.region.clone(),
             _ => None,
         });
+        let names = engine.name_memory();
         Some(SiteHeader {
             name,
             epoch,
@@ -317,9 +318,9 @@ impl Sites {
             unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,
             cordons: self.operations.cordon_edits().clone(),
-            holders: if self.roster.is_server() { engine.holders().clone() } else { NameHolders::default() },
-            former_holders: self.roster.is_server().then(|| engine.former_holders().clone()),
-            mixed_hosts: engine.mixed_hosts().clone(),
+            holders: if self.roster.is_server() { names.holders.clone() } else { NameHolders::default() },
+            former_holders: self.roster.is_server().then(|| names.former_holders.clone()),
+            mixed_hosts: names.mixed_hosts.clone(),
             is_name_server_broken: self.self_check.is_name_server_broken,
             tiers: self.self_check.tiers.clone(),
             policy_schema: Some(Policy::SCHEMA),

@@ -154,6 +154,18 @@ fn settings_are_read_from_the_host_only_if_a_flag_names_it() {
 }
 
 #[test]
+fn a_command_says_that_it_may_not_read_the_shared_holds() {
+    let site = Site::new();
+    let host = host(&[]);
+    host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
+    site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));
+    let has_note = || site.run("records --context up").expect_code(0).stderr.contains("cannot read held deletions");
+    assert!(!has_note());
+    host.fail("/configmaps", Fault::Status(403));
+    assert!(has_note());
+}
+
+#[test]
 fn status_advises_permissions_only_if_they_are_missing() {
     let (site, host) = (Site::new(), host(&[]));
     site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));

@@ -89,6 +89,8 @@ struct HostObjects {
     conditions: WrittenConditions,
     /// Deleted objects that the replicas still serve.
     holds: SharedHolds,
+    /// Why `holds` could not be read.
+    holds_error: Option<String>,
     /// The site report, with the leader's observations of the members.
     report: Option<Arc<SiteReport>>,
     /// The links, and the reports of the other sites.
@@ -99,6 +101,12 @@ struct HostObjects {
 }
 
 impl HostObjects {
+    fn report_unread_holds(&self, output: Output) {
+        if let Some(error) = &self.holds_error {
+            output.say(&format!("note: cannot read held deletions and name holders, so servers may differ: {error}"));
+        }
+    }
+
     /// Returns an engine with the objects and the report, and the findings about its options.
     fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
         let settings = self.installed.as_deref().unwrap_or(settings);
@@ -240,6 +248,7 @@ pub(super) fn emptied_by_cordon(
     let read = single_thread_runtime()?.block_on(read);
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
+    read.report_unread_holds(output);
     let (mut engine, ..) = read.engine(host, settings);
     add_held_objects(&mut engine, read.holds);
     let resolved = addresses_for_cordon(&engine, output)?;
@@ -326,11 +335,11 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
     let progress = output.progress("reading the host cluster");
     let read = single_thread_runtime()?.block_on(read_host(host, settings, only));
     progress.finish_and_clear();
+    let read = read?;
+    read.report_unread_holds(output);
     if only.is_none() {
         load::report_unread_updates(settings, output);
-        if !settings.has_file()
-            && let Ok(read) = &read
-        {
+        if !settings.has_file() {
             output.say(if read.installed.is_some() {
                 "note: using the installed settings, without master files and dynamic records"
             } else {
@@ -338,7 +347,7 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
             });
         }
     }
-    read
+    Ok(read)
 }
 
 /// Lists the host objects of all kinds, or of `only` one.
@@ -350,10 +359,8 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>)
         match holds::read(client.clone(), &namespace, settings).await {
             Ok(holds) => read.holds = holds,
             // The text of this error says what a server needs, but here the user lacks the permission.
-            Err(holds::StoreError::Refused(_)) => {
-                tracing::info!("held deletions are left out, because you may not read their ConfigMap");
-            }
-            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
+            Err(holds::StoreError::Refused(message)) => read.holds_error = Some(message),
+            Err(error) => read.holds_error = Some(error.to_string()),
         }
     }
     if only.is_none() && !settings.has_file() {
@@ -479,6 +486,7 @@ fn read_objects(objects: &[Value]) -> Result<HostObjects> {
         clusters,
         conditions,
         holds: SharedHolds::default(),
+        holds_error: None,
         report: None,
         site_events: Vec::new(),
         installed: None,

@@ -304,9 +304,7 @@ impl Subscriber for Controller {
         let role = Role { leads: leadership.may_write().is_some(), may_publish: self.gate.is_open_for_zones() };
         let replica = holds::Replica {
             revision: state.engine().guard().holds_revision(),
-            holders: state.engine().holders().clone(),
-            former_holders: state.engine().former_holders().clone(),
-            mixed_hosts: state.engine().mixed_hosts().clone(),
+            names: state.engine().name_memory().clone(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };

@@ -10,21 +10,19 @@
 //!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
 //! ```
 //!
-//! The leader makes the `ConfigMap` equal to its own holds. Followers may also write the `ConfigMap`, but only to add a
-//! release, a hold or a name holder that the leader did not see. Every write is conditional on the resource version
-//! that was read.
+//! [`HoldsExchange`] decides what to write. Every write is conditional on the resource version that was read.
 
 mod store;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
-use mcdns_model::holders::{FormerNameHolders, MixedHosts, NameHolders};
+use mcdns_model::holders::NameMemory;
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
-    internal::{Change, Input, Source, SourceEvent},
+    internal::{Change, HoldsExchange, Source, SourceEvent},
 };
 use tokio::{
     sync::watch,
@@ -52,9 +50,7 @@ const RETRY: Duration = Duration::from_secs(5);
 pub(crate) struct Replica {
     /// A counter that changes whenever the engine's holds change.
     pub(crate) revision: u64,
-    pub(crate) holders: NameHolders,
-    pub(crate) former_holders: FormerNameHolders,
-    pub(crate) mixed_hosts: MixedHosts,
+    pub(crate) names: NameMemory,
     /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,
@@ -121,10 +117,7 @@ pub(crate) fn share<S>(
         runtime,
         replica,
         has_read,
-        known: BTreeSet::new(),
-        has_synced: false,
-        offered: NameHolders::default(),
-        had_content: false,
+        exchange: HoldsExchange::default(),
     };
     task.spawn(sharing.run());
     DelayedSource { source, has_read: Some(receiver), waiting: None, _task: task }
@@ -136,15 +129,7 @@ struct Sharing {
     runtime: RuntimeHandle,
     replica: watch::Receiver<Replica>,
     has_read: watch::Sender<bool>,
-    /// Checksums of the holds that this replica must not add as a follower: those that have been in the `ConfigMap`
-    /// before, and those that the replica had at startup.
-    known: BTreeSet<String>,
-    has_synced: bool,
-    /// The name holders that this replica knew at its last exchange.
-    offered: NameHolders,
-    /// Whether the `ConfigMap` had any content when it was last read. If so, the next read is passed to the engine
-    /// even if the `ConfigMap` has become empty.
-    had_content: bool,
+    exchange: HoldsExchange,
 }
 
 impl Sharing {
@@ -176,27 +161,18 @@ impl Sharing {
         }
     }
 
-    /// The line for `/readyz`. A `ConfigMap` that cannot be reached matters only while objects are held.
+    /// The line for `/readyz`.
     fn problem(&self, error: &StoreError) -> Option<String> {
-        let matters = match error {
-            StoreError::Conflict => false,
-            StoreError::Damaged(_) | StoreError::TooLarge => true,
-            StoreError::Refused(_) | StoreError::Unavailable(_) => {
-                self.runtime.status().holds.iter().any(|hold| hold.kind == "objects")
-            }
-        };
-        matters
-            .then(|| format!("holds are not shared with other replicas: ConfigMap {}: {error}", self.store.object.name))
+        let has_holds = self.runtime.status().holds.iter().any(|hold| hold.kind == "objects");
+        let matters = error.matters(has_holds, &self.replica.borrow().names);
+        let name = &self.store.object.name;
+        matters.then(|| format!("holds and name holders are not shared with other replicas: ConfigMap {name}: {error}"))
     }
 
     /// Passes the `ConfigMap` to the engine, and updates it if needed. Returns the resource version that was read.
     async fn exchange(&mut self, replica: Replica) -> Result<String, StoreError> {
         let stored = self.store.read().await?;
-        self.known.extend(stored.holds.checksums().map(str::to_owned));
-        let has_content = stored.holds != SharedHolds::default();
-        let had_content = std::mem::replace(&mut self.had_content, has_content);
-        if had_content || has_content {
-            let input = Input::SharedHolds(stored.holds.clone().for_server(self.host_only));
+        if let Some(input) = self.exchange.read(&stored.holds, self.host_only) {
             self.runtime.execute(input, |_, _| ()).await;
         }
         self.has_read.send_replace(true);
@@ -206,19 +182,7 @@ impl Sharing {
         let Some(own) = self.runtime.view(|state| state.engine().inspect().shared_holds()).await else {
             return Ok(stored.version);
         };
-        let checksums: Vec<String> = own.checksums().map(str::to_owned).collect();
-        // Objects that were deleted one by one while this replica was down look like a mass deletion at startup. A
-        // follower therefore does not share the holds that it starts with.
-        if !std::mem::replace(&mut self.has_synced, true) {
-            self.known.extend(checksums.iter().cloned());
-        }
-        let holders = own.holders().clone();
-        let wanted = if replica.leads {
-            own.merged(stored.holds.clone(), |_| false)
-        } else {
-            let shared = stored.holds.clone().with_new_holders(&holders, &self.offered);
-            shared.merged(own, |checksum| !self.known.contains(checksum))
-        };
+        let wanted = self.exchange.plan(&stored.holds, &own, replica.leads);
         if wanted != stored.holds {
             let result = self.store.write(&stored, &wanted).await;
             if matches!(result, Err(StoreError::TooLarge)) {
@@ -230,8 +194,7 @@ impl Sharing {
             }
             result?;
         }
-        self.known.extend(checksums);
-        self.offered = holders;
+        self.exchange.confirm(&own);
         Ok(stored.version)
     }
 }

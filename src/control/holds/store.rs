@@ -8,6 +8,7 @@ use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
 use kube::Api;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
+use mcdns_model::holders::NameMemory;
 use mcdns_report::gzip;
 use thiserror::Error;
 
@@ -40,6 +41,18 @@ pub enum StoreError {
     /// The held objects do not fit.
     #[error("the held objects exceed {} KiB compressed or {} MiB in all", MAX_COMPRESSED >> 10, MAX_UNCOMPRESSED >> 20)]
     TooLarge,
+}
+
+impl StoreError {
+    /// Whether operators must hear of it, given what the replica has to share. A host that is down has its own finding.
+    pub(super) fn matters(&self, has_holds: bool, names: &NameMemory) -> bool {
+        match self {
+            Self::Conflict => false,
+            Self::Damaged(_) | Self::TooLarge => true,
+            Self::Refused(_) => has_holds || *names != NameMemory::default(),
+            Self::Unavailable(_) => has_holds,
+        }
+    }
 }
 
 impl From<kube::Error> for StoreError {
@@ -133,6 +146,15 @@ mod tests {
         if scale::is_full() {
             assert!(matches!(encode(&held(35_000)), Err(StoreError::TooLarge)));
         }
+    }
+
+    #[test]
+    fn a_refusal_matters_whenever_there_is_something_to_share() {
+        let refusal = StoreError::Refused("forbidden".to_owned());
+        let names = serde_json::from_str(r#"{"holders": {"": {"www.example.com": "shop"}}}"#).expect("valid");
+        assert!(refusal.matters(false, &names));
+        assert!(refusal.matters(true, &NameMemory::default()));
+        assert!(!refusal.matters(false, &NameMemory::default()));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use mcdns_model::{
     ClusterName, Locality, Timestamp,
     collections::SortedMap,
-    holders::{FormerNameHolders, MixedHosts, NameHolders},
+    holders::{FormerNameHolders, MixedHosts, NameHolders, NameMemory},
 };
 use serde::{Deserialize, Serialize};
 
@@ -54,17 +54,18 @@ pub struct Memory {
 impl Engine {
     /// Returns what to keep over a restart. Taking and comparing it is cheap, however many objects are held.
     pub fn memory(&self) -> Memory {
+        let NameMemory { holders, former_holders, mixed_hosts } = self.name_memory().clone();
         Memory {
             first_unready: self.facts.clusters().first_unready.clone(),
             holds: self.guard.memory(),
             localities: self.facts.clusters().last_localities.clone(),
-            holders: self.holders().clone(),
+            holders,
             // Objects that this server knows only from its site's report, and not from the clusters, are not saved.
             owners_confirmed: self.layers.are_owners_confirmed() && self.facts.model().reported.lists.is_empty(),
             replaced: self.layers.save_replacements(),
-            former_holders: self.former_holders().clone(),
+            former_holders,
             denying_edits: self.layers.save_edits(),
-            mixed_hosts: self.mixed_hosts().clone(),
+            mixed_hosts,
         }
     }
 
@@ -74,8 +75,8 @@ impl Engine {
         self.layers.restore_edits(memory.denying_edits);
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
-        self.layers.recover_holders(memory.holders, memory.former_holders, memory.owners_confirmed);
-        self.layers.recover_mixed_hosts(memory.mixed_hosts);
+        let Memory { holders, former_holders, mixed_hosts, .. } = memory;
+        self.layers.recover_names(NameMemory { holders, former_holders, mixed_hosts }, memory.owners_confirmed);
     }
 
     /// Restores the cordons that were requested at this server's admin port. Call it before the first observation, so

@@ -19,12 +19,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{
-    RecordId,
-    discovery::DiscoveryOptions,
-    holders::{FormerNameHolders, MixedHosts, NameHolders},
-    view::View,
-};
+use mcdns_model::{RecordId, discovery::DiscoveryOptions, holders::NameMemory, view::View};
 
 pub use self::memory::Memory;
 use crate::{
@@ -77,8 +72,7 @@ impl Engine {
         copy.guard = self.guard.copy_for_simulation();
         copy.layers.set_views(self.views().to_vec());
         copy.layers.restore_replacements(&self.layers.save_replacements());
-        copy.layers.copy_holders(&self.layers);
-        copy.layers.recover_mixed_hosts(self.mixed_hosts().clone());
+        copy.layers.copy_names(&self.layers);
         copy
     }
 
@@ -154,22 +148,10 @@ impl Engine {
         Inspector::new(&self.facts, self.guard(), &self.traffic, &self.layers)
     }
 
-    /// Returns which namespace keeps each name that several namespaces ask for.
+    /// Returns the holders, former holders and mixed hosts.
     #[doc(hidden)]
-    pub fn holders(&self) -> &NameHolders {
-        self.layers.holders()
-    }
-
-    /// Returns the namespaces that have recently lost a name, and get it back if they ask for it again.
-    #[doc(hidden)]
-    pub fn former_holders(&self) -> &FormerNameHolders {
-        self.layers.former_holders()
-    }
-
-    /// Returns whether each host with both kinds of load balancers is public or internal.
-    #[doc(hidden)]
-    pub fn mixed_hosts(&self) -> &MixedHosts {
-        self.layers.mixed_hosts()
+    pub fn name_memory(&self) -> &NameMemory {
+        self.layers.name_memory()
     }
 
     /// Returns `serve.views`.

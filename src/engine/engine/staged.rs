@@ -32,8 +32,7 @@ impl Engine {
 
     /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
     pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
-        self.layers.set_stored_holders(shared.holders().clone(), shared.former_holders().clone());
-        self.layers.set_stored_mixed_hosts(shared.mixed_hosts());
+        self.layers.set_stored_names(&shared.names);
         self.guard.adopt_holds_with_next_batch(shared);
     }
 
@@ -115,8 +114,7 @@ impl Engine {
         if remote.holds != self.facts.model().reported.remote.holds {
             self.guard.note_remote_change();
         }
-        self.layers.set_reported_holders(&remote);
-        self.layers.set_reported_mixed_hosts(&remote.mixed_hosts);
+        self.layers.set_reported_names(&remote);
         self.facts.set_remote(remote, entries);
     }
 }

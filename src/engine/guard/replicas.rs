@@ -11,7 +11,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
     Scope, Timestamp,
     collections::{CollectBTree as _, SortedMap},
-    holders::{FormerNameHolders, MixedHosts, NameHolders},
+    holders::{NameHolders, NameMemory},
     stored::HoldKind,
     traffic::ReportedPool,
 };
@@ -47,12 +47,8 @@ pub struct SharedHolds {
     originals: OriginalValues,
     #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
     versions: Vec<HeldVersion>,
-    #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
-    holders: NameHolders,
-    #[serde(default, rename = "formerHolders", skip_serializing_if = "NameHolders::is_empty")]
-    former_holders: FormerNameHolders,
-    #[serde(default, rename = "mixedHosts", skip_serializing_if = "NameHolders::is_empty")]
-    mixed_hosts: MixedHosts,
+    #[serde(flatten)]
+    pub(crate) names: NameMemory,
     /// The holds of policies and drains. In `holds`, an older mcdns version would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<SharedHold>,
@@ -123,22 +119,15 @@ impl SharedHolds {
     /// removes.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_new_holders(self, own: &NameHolders, offered: &NameHolders) -> Self {
-        Self { holders: NameHolders::new(self.holders.entries().chain(own.difference(offered))), ..self }
+    pub fn with_new_holders(mut self, own: &NameHolders, offered: &NameHolders) -> Self {
+        self.names.holders = NameHolders::new(self.holders().entries().chain(own.difference(offered)));
+        self
     }
 
     /// Which namespace keeps each name that several namespaces ask for.
     #[doc(hidden)]
     pub fn holders(&self) -> &NameHolders {
-        &self.holders
-    }
-
-    pub(crate) fn former_holders(&self) -> &FormerNameHolders {
-        &self.former_holders
-    }
-
-    pub(crate) fn mixed_hosts(&self) -> &MixedHosts {
-        &self.mixed_hosts
+        &self.names.holders
     }
 
     /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold of `other` is skipped if some
@@ -185,9 +174,7 @@ impl GuardReader<'_> {
         &self,
         records: &dyn HeldRecords,
         ranked: Vec<ObjectKey>,
-        holders: NameHolders,
-        former_holders: FormerNameHolders,
-        mixed_hosts: MixedHosts,
+        names: NameMemory,
     ) -> SharedHolds {
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
@@ -230,9 +217,7 @@ impl GuardReader<'_> {
             versions,
             released: self.holds.released.clone(),
             originals: self.originals(ranked),
-            holders,
-            former_holders,
-            mixed_hosts,
+            names,
         }
     }
 

@@ -20,13 +20,7 @@ use crate::{
 impl Inspector<'_> {
     /// Returns the holds and releases of this replica, for other replicas.
     pub fn shared_holds(&self) -> SharedHolds {
-        self.guard.shared_holds(
-            self,
-            self.ranked_objects(),
-            self.layers.holders().clone(),
-            self.layers.former_holders().clone(),
-            self.layers.mixed_hosts().clone(),
-        )
+        self.guard.shared_holds(self, self.ranked_objects(), self.layers.name_memory().clone())
     }
 
     /// Returns the objects in the host cluster whose age decides a conflict over a name, a zone or a policy target.

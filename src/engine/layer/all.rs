@@ -6,7 +6,6 @@
 
 mod denied;
 mod holders;
-mod mixed_hosts;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +17,7 @@ use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, Observation, RecordId, Scope, Timestamp,
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    holders::{FormerNameHolders, NameHolders},
+    holders::NameMemory,
     view::View,
 };
 
@@ -54,12 +53,10 @@ pub(crate) struct Layers {
     dynamic: DynamicZones,
     requesters: HostRequesters,
     holder_inputs: HolderInputs,
-    exported_holders: NameHolders,
-    exported_former_holders: FormerNameHolders,
+    exported: NameMemory,
     /// The revision of the deletion guard's holds in the last step.
     holds_revision: u64,
     denying_edits: DenyingEdits,
-    mixed_hosts: mixed_hosts::Exchange,
 }
 
 impl Layers {

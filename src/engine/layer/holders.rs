@@ -19,7 +19,7 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     collections::SortedMap,
-    holders::{FormerHolder, FormerNameHolders, NameHolders, ViewHolders},
+    holders::{FormerHolder, NameMemory, ViewHolders},
 };
 
 use super::{
@@ -50,19 +50,12 @@ pub(super) struct HolderInputs {
     pub(super) role: HolderRole,
     /// The server has had complete data, perhaps before a restart.
     pub(super) was_complete: bool,
-    /// The holders that the replicas of this site share.
-    pub(super) stored: NameHolders,
-    /// The holders in the report of each other server site.
-    pub(super) reported: Vec<NameHolders>,
-    pub(super) stored_former: FormerNameHolders,
-    /// The former holders of each other server site; `None` if its mcdns version does not support them.
-    pub(super) reported_former: Vec<Option<FormerNameHolders>>,
-}
-
-impl HolderInputs {
-    pub(super) fn has_older_site(&self) -> bool {
-        self.reported_former.contains(&None)
-    }
+    /// What the replicas of this site share.
+    pub(super) stored: NameMemory,
+    /// What the report of each other server site has.
+    pub(super) reported: Vec<NameMemory>,
+    /// Whether the mcdns version of another site does not support former holders.
+    pub(super) has_older_site: bool,
 }
 
 /// The state from which one layer decides holders. The holders that currently apply are in the layer's `scope`.
@@ -188,7 +181,7 @@ impl Layer {
         if has_moved && !is_complete && step.holders.was_complete {
             self.holders.unconfirmed.insert(name.clone());
         }
-        let known = step.holders.stored.get(self.view_name(), name).or(self.holders.recorded.get(name));
+        let known = step.holders.stored.holders.get(self.view_name(), name).or(self.holders.recorded.get(name));
         let recorded = if is_complete { holder } else { holder.or(known) }.cloned();
         self.holders.has_changed |= replace(&mut self.holders.recorded, name, recorded.as_ref()) != recorded;
         self.holders.has_changed |= self.holders.former.set(name, former.as_ref());
@@ -205,10 +198,10 @@ impl Layer {
     /// Returns the namespace that had a name, if it has only a suspended claim now.
     fn suspended_holder(&self, inputs: &NameInputs<'_>) -> Option<Arc<str>> {
         let NameInputs { step, context, name, namespaces, .. } = inputs;
-        if step.holders.has_older_site() {
+        if step.holders.has_older_site {
             return None;
         }
-        let others = [&step.holders.stored].into_iter().chain(&step.holders.reported);
+        let others = [&step.holders.stored].into_iter().chain(&step.holders.reported).map(|names| &names.holders);
         let known =
             self.previous_holder(inputs).into_iter().chain(others.filter_map(|all| all.get(self.view_name(), name)));
         let absent = known.filter(|holder| !namespaces.contains(*holder));
@@ -218,12 +211,12 @@ impl Layer {
     /// Returns the namespace that may take a name back, or has just done so.
     fn former_holder(&self, inputs: &NameInputs<'_>, suspended: Option<&Arc<str>>) -> Option<FormerHolder> {
         let NameInputs { step, context, name, namespaces, before } = inputs;
-        if step.holders.has_older_site() {
+        if step.holders.has_older_site {
             return None;
         }
         let now = step.facts.now()?;
         let is_admitted = |namespace: &str| context.zones.admit(namespace, name).is_ok();
-        let others = step.holders.reported_former.iter().flatten().chain([&step.holders.stored_former]);
+        let others = step.holders.reported.iter().chain([&step.holders.stored]).map(|names| &names.former_holders);
         let known =
             others.filter_map(|all| all.get(self.view_name(), name)).chain(self.holders.former.entries().get(name));
         let known = known.filter(|one| former_holders::is_running(one, Some(now)) && is_admitted(&one.namespace));
@@ -269,13 +262,13 @@ impl Layer {
         let challenged = before.filter(|before| is_confirmed && !namespaces.is_subset(&before.namespaces));
         let recorded = self.holders.recorded.get(name);
         let own = competing(recorded).or_else(|| competing(challenged?.owner.as_ref()));
-        let stored = competing(inputs.stored.get(view, name));
+        let stored = competing(inputs.stored.holders.get(view, name));
         let of_site = match inputs.role {
             HolderRole::Leader => own.or(stored),
             HolderRole::Follower => stored.or(own),
             HolderRole::Incomplete => stored,
         };
-        let reported = inputs.reported.iter().filter_map(|site| competing(site.get(view, name)));
+        let reported = inputs.reported.iter().filter_map(|site| competing(site.holders.get(view, name)));
         let mut candidates: Vec<_> = reported.chain(of_site).collect();
         if candidates.is_empty() {
             // A new or renamed view starts with the holders that were decided for all views together.

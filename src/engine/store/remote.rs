@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
     collections::{SortedMap, SortedSet},
-    holders::{FormerNameHolders, MixedHosts, NameHolders},
+    holders::NameMemory,
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -33,12 +33,10 @@ pub struct Remote {
     pub servers: SiteServers,
     /// The entries that have disappeared from reports, and whose removal is held.
     pub holds: Vec<RemoteHold>,
-    /// The holders of contested names at each other server.
-    pub holders: Vec<NameHolders>,
-    /// The former holders at each other server; `None` if that server's mcdns version does not support former holders.
-    pub former_holders: Vec<Option<FormerNameHolders>>,
-    /// Whether each host with both kinds of load balancers is public or internal at each other server.
-    pub mixed_hosts: Vec<MixedHosts>,
+    /// What each other server remembers about names.
+    pub names: Vec<NameMemory>,
+    /// Whether the mcdns version of another server does not support former holders.
+    pub has_older_site: bool,
 }
 
 /// A cluster that another site reads.

@@ -7,7 +7,7 @@ use mcdns_engine::{Engine, HolderRole, Options, Remote, Scenario, SharedHolds, S
 use mcdns_model::{
     IngressRecordFact, ObjectKey, Observation, Resource, ResourceKind, ServiceRecordFact,
     discovery::{AnnotatedService, Annotations, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
-    holders::NameHolders,
+    holders::{NameHolders, NameMemory},
     view::{View, parse_annotation},
 };
 use proptest::{collection::vec, prelude::*, sample::select};
@@ -112,8 +112,8 @@ fn stored(server: &Federation) -> SharedHolds {
     serde_json::from_value(serde_json::json!(server.engine.inspect().shared_holds())).expect("its own format")
 }
 
-fn receive(server: &mut Federation, holders: NameHolders) {
-    server.engine.set_remote(Remote { holders: vec![holders], ..Remote::default() }, []);
+fn receive(server: &mut Federation, names: NameMemory) {
+    server.engine.set_remote(Remote { names: vec![names], ..Remote::default() }, []);
     server.load(Vec::new());
 }
 
@@ -123,13 +123,13 @@ fn neither_age_nor_kind_takes_a_name(
     #[values(Record, Service, Route, Alias)] second: Kind,
 ) {
     let mut server = leader(claim(first, 1, 20));
-    assert!(server.engine.holders().is_empty());
+    assert!(server.engine.name_memory().holders.is_empty());
     assert!(server.load(claim(second, 2, 10)).patch.is_empty());
     assert_eq!(owner(&server), Some(1));
     let report = server.report();
     assert!(report.contains("namespace team1 keeps the name") && report.contains("namespaceRules"), "{report}");
     server.load(withdraw(first, 1));
-    assert_eq!((owner(&server), server.engine.holders().is_empty()), (Some(2), true));
+    assert_eq!((owner(&server), server.engine.name_memory().holders.is_empty()), (Some(2), true));
 }
 
 #[rstest]
@@ -145,6 +145,23 @@ fn another_namespace_adds_addresses_only_to_a_name_with_sets(
     server.load(vec![dns_endpoint("team0", "web", &[format!("{WWW} {added}")])]);
     assert_eq!(server.rrsets_at(WWW), [served]);
     assert_eq!(server.report().contains("namespace team1 keeps the name"), set.is_empty());
+}
+
+#[test]
+fn a_namespace_is_warned_once_if_its_mixed_hosts_do_not_fit() {
+    let ingress = |name: &str, address: &str, count: usize| {
+        let hosts = (0..count).map(|number| format!("{number:060}.example.com")).collect();
+        let fact = IngressFact { is_labelled: true, hosts, load_balancer: items(&[address]), ..IngressFact::default() };
+        let ingress = Ingress { fact: fact.into(), backends: [].into(), status_lost: None };
+        let key = ObjectKey::member(&"c1".into(), ResourceKind::DiscoveredIngress, "team1", name);
+        Observation::new(key, Resource::Ingress(ingress.into()))
+    };
+    let mut server = leader(Vec::new());
+    for (count, fits) in [(10, true), (500, false), (10, true)] {
+        server.load(vec![ingress("external", "192.0.2.1", count), ingress("internal", "10.0.0.1", count)]);
+        assert_eq!(server.engine.name_memory().mixed_hosts.entries().count() == count, fits);
+        assert_eq!(server.report().matches("too many hosts have both").count(), usize::from(!fits));
+    }
 }
 
 #[test]
@@ -206,7 +223,7 @@ fn each_view_has_its_own_holder() {
     let update = server.load([claim(Record, 1, 10), claim(Record, 2, 20)].concat());
     assert!(update.views.iter().all(|view| view.patch.is_empty()));
     let holders = r#"{"inside":{"www.example.com":"team1"},"outside":{"www.example.com":"team2"}}"#;
-    assert_eq!(serde_json::json!(server.engine.holders()).to_string(), holders);
+    assert_eq!(serde_json::json!(server.engine.name_memory().holders).to_string(), holders);
 }
 
 #[test]
@@ -217,7 +234,7 @@ fn a_contest_that_began_before_the_data_was_complete_has_no_holder() {
         server.load(both());
         server.engine.set_holder_role(HolderRole::Leader);
         server.load(with_base(both()));
-        assert_eq!((owner(&server), server.engine.holders().is_empty()), (Some(2), true));
+        assert_eq!((owner(&server), server.engine.name_memory().holders.is_empty()), (Some(2), true));
     }
 }
 
@@ -237,7 +254,7 @@ fn a_new_replica_keeps_a_holder_that_it_has_not_read_yet(#[case] views: &[&str])
     let mut server = unstarted(views);
     server.engine.adopt_holds_with_next_batch(stored(&held_by(1)));
     server.load(with_base(claim(Service, 2, 10)));
-    assert_eq!(server.engine.holders(), held_by(1).engine.holders());
+    assert_eq!(server.engine.name_memory().holders, held_by(1).engine.name_memory().holders);
     server.load(both());
     assert_eq!(owner(&server), Some(1));
 }
@@ -256,7 +273,8 @@ fn replicas_follow_their_leader(#[case] role: HolderRole, #[case] expected: u8) 
 
 #[test]
 fn a_follower_offers_a_missing_holder_once() {
-    let (own, none, mut server) = (held_by(1).engine.holders().clone(), NameHolders::default(), leader(both()));
+    let (own, none, mut server) =
+        (held_by(1).engine.name_memory().holders.clone(), NameHolders::default(), leader(both()));
     assert_eq!(stored(&held_by(2)).with_new_holders(&own, &none), stored(&held_by(2)));
     assert_eq!(stored(&server).with_new_holders(&own, &own), stored(&server));
     server.engine.adopt_shared_holds(stored(&server).with_new_holders(&own, &none), None);
@@ -269,7 +287,7 @@ fn a_follower_offers_a_missing_holder_once() {
 fn sites_agree_after_one_exchange(#[case] other: Federation, #[case] expected: u8) {
     let mut sites = [held_by(1), other];
     for _ in 0..2 {
-        let reports = sites.each_ref().map(|site| site.engine.holders().clone());
+        let reports = sites.each_ref().map(|site| site.engine.name_memory().clone());
         for (site, report) in sites.iter_mut().rev().zip(reports) {
             receive(site, report);
             assert_eq!(owner(site), Some(expected));

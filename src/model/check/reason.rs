@@ -328,7 +328,7 @@ reasons! {
         NameReserved = "name-reserved",
         /// A Domain has the zone of the cluster set.
         ZoneTaken = "zone-taken",
-        /// A namespace keeps so many contested names that not all of them are saved and shared.
+        /// A namespace has so many contested names or mixed hosts that not all of them are saved and shared.
         HoldersOmitted = "holders-omitted" [event: Never],
         /// An older TrafficPolicy governs the record.
         PolicyConflict = "policy-conflict",

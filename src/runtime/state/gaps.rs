@@ -209,7 +209,7 @@ impl State {
         if !self.engine.set_holder_role(role) {
             return;
         }
-        if !self.engine.holders().is_empty() || !self.engine.mixed_hosts().is_empty() {
+        if !self.engine.name_memory().holders.is_empty() || !self.engine.name_memory().mixed_hosts.is_empty() {
             self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
         self.journal.update_memory(&self.engine);

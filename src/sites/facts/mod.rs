@@ -39,6 +39,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     collections::{SortedMap, SortedSet},
     hold::{for_namespace, only_namespace},
+    holders::NameMemory,
     report::{Entry, ListId, ListState, UnknownList},
     site::{
         SiteName, SiteRole,
@@ -300,9 +301,13 @@ impl Facts {
         }
         remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
         let headers = || roster.servers().filter_map(|(_, peer)| peer.header());
-        remote.holders = headers().map(|header| header.holders.clone()).collect();
-        remote.former_holders = headers().map(|header| header.former_holders.clone()).collect();
-        remote.mixed_hosts = headers().map(|header| header.mixed_hosts.clone()).collect();
+        let names = headers().map(|header| NameMemory {
+            holders: header.holders.clone(),
+            former_holders: header.former_holders.clone().unwrap_or_default(),
+            mixed_hosts: header.mixed_hosts.clone(),
+        });
+        remote.names = names.collect();
+        remote.has_older_site = headers().any(|header| header.former_holders.is_none());
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

@@ -54,9 +54,7 @@ fn hints(server: &Federation) -> String {
 }
 
 fn receive_report(server: &mut Federation, other: &Federation) {
-    let holders = vec![other.engine.holders().clone()];
-    let former_holders = vec![Some(other.engine.former_holders().clone())];
-    server.engine.set_remote(Remote { holders, former_holders, ..Remote::default() }, []);
+    server.engine.set_remote(Remote { names: vec![other.engine.name_memory().clone()], ..Remote::default() }, []);
     server.load(Vec::new());
 }
 
@@ -74,7 +72,7 @@ fn a_name_comes_back_within_the_hour(
     server.load(claim(holder, 1, 30));
     assert_eq!((owner(&server), ttl(&server)), (Some(1), usual_ttl));
     wait(&mut server, 7200);
-    assert_eq!((owner(&server), server.engine.former_holders().is_empty()), (Some(1), true));
+    assert_eq!((owner(&server), server.engine.name_memory().former_holders.is_empty()), (Some(1), true));
 }
 
 #[test]
@@ -166,7 +164,7 @@ fn a_late_report_does_not_undo_a_return_at_the_last_moment() {
 #[test]
 fn no_name_comes_back_while_a_linked_server_is_too_old() {
     let mut server = pruned();
-    server.engine.set_remote(Remote { former_holders: vec![None], ..Remote::default() }, []);
+    server.engine.set_remote(Remote { has_older_site: true, ..Remote::default() }, []);
     wait(&mut server, 1);
     assert_eq!(ttl(&server), 180);
     server.load(claim(Service, 1, 30));
@@ -206,7 +204,8 @@ fn a_misspelt_view_gives_no_name_away(
     assert!(server.report().contains("namespace team1, whose object for it has an error"), "{}", server.report());
 
     server.load(in_view("outside", claim(holder, 1, 20)));
-    let holder_outside = |server: &Federation| server.engine.holders().in_view("outside").into_values().next();
+    let holder_outside =
+        |server: &Federation| server.engine.name_memory().holders.in_view("outside").into_values().next();
     assert_eq!((has_answer(&server, "outside"), holder_outside(&server)), (true, Some("team1".into())));
     server.load(in_view("outsied", claim(holder, 1, 20)));
     server.load(withdraw(holder, 1));

@@ -362,7 +362,7 @@ fn an_acme_solver_has_a_host_only_while_nothing_else_asks_for_it(
     shared.add(&MEMBERS, "shop/web", 2, "edge", Some("web"));
     shared.expect("2", "");
     assert_eq!(shared.problems(), [format!("pool-down {kind} shop/web ({HOST})")]);
-    assert!(shared.files.engine.holders().is_empty());
+    assert!(shared.files.engine.name_memory().holders.is_empty());
 }
 
 #[rstest]

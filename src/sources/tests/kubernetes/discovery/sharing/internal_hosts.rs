@@ -67,7 +67,7 @@ fn one_public_load_balancer_removes_no_cluster(
     expect(&files, BOTH, KEPT);
     put(&mut files, "paris", object, "10.0.0.2");
     expect(&files, "10.0.0.1 10.0.0.2", "");
-    assert!(files.engine.mixed_hosts().is_empty());
+    assert!(files.engine.name_memory().mixed_hosts.is_empty());
 }
 
 #[test]
@@ -246,9 +246,9 @@ fn sites_that_disagree_keep_the_private_addresses() {
     let mut newcomer = with_public_load_balancer();
     newcomer.restart(&[]);
     set_role(&mut newcomer, HolderRole::Leader);
-    let reports = [&newcomer, &witness].map(|site| site.engine.mixed_hosts().clone());
+    let reports = [&newcomer, &witness].map(|site| site.engine.name_memory().clone());
     for (site, report) in [&mut witness, &mut newcomer].into_iter().zip(reports) {
-        site.engine.set_remote(Remote { mixed_hosts: vec![report], ..Remote::default() }, []);
+        site.engine.set_remote(Remote { names: vec![report], ..Remote::default() }, []);
         site.engine.load(&[], Some(site.now));
         expect(site, BOTH, KEPT);
     }

@@ -86,12 +86,12 @@ fn the_host_becomes_internal_when_the_public_object_is_deleted_or_becomes_privat
     let mut files = with_lost_address();
     files.remove("members/paris/new.yaml");
     expect(&files, "10.0.0.1", "");
-    assert!(files.engine.mixed_hosts().is_empty());
+    assert!(files.engine.name_memory().mixed_hosts.is_empty());
 
     let mut files = with_lost_address();
     put(&mut files, "paris", PUBLIC, "10.0.0.2");
     expect(&files, "10.0.0.1", "belongs to");
-    assert!(files.engine.mixed_hosts().is_empty());
+    assert!(files.engine.name_memory().mixed_hosts.is_empty());
 }
 
 #[rstest]
@@ -132,9 +132,9 @@ fn a_server_without_state_learns_the_public_object_from_its_leader() {
 #[test]
 fn a_server_without_state_learns_the_public_object_from_another_site() {
     let mut files = with_lost_address();
-    let mixed_hosts = vec![files.engine.mixed_hosts().clone()];
+    let names = vec![files.engine.name_memory().clone()];
     files.restart(&[]);
-    files.engine.set_remote(Remote { mixed_hosts, ..Remote::default() }, []);
+    files.engine.set_remote(Remote { names, ..Remote::default() }, []);
     files.engine.load(&[], Some(files.now));
     expect(&files, "", LOST);
 }
@@ -161,5 +161,5 @@ fn a_view_for_private_clients_uses_the_older_object() {
     let clients = Some(vec!["10.0.0.0/8".parse().expect("a range")]);
     files.restart(&[View { name: "internal".into(), clients, addresses: None }]);
     assert_eq!(in_view(&files, "internal", HOST), "10.0.0.1");
-    assert!(files.engine.mixed_hosts().is_empty());
+    assert!(files.engine.name_memory().mixed_hosts.is_empty());
 }
