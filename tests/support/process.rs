@@ -3,7 +3,7 @@
 #![allow(clippy::panic, clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 use std::{
-    fmt::Display,
+    fmt::{Debug, Display},
     fs::File,
     io::Read,
     os::unix::process::CommandExt,
@@ -42,6 +42,12 @@ pub fn wait_within<T, E: Display>(limit: Duration, what: &str, mut probe: impl F
             }
         }
     }
+}
+
+/// Polls until the value that `read` returns meets a condition. Panics with the last value after `limit`.
+#[track_caller]
+pub fn wait_for_value<T: Debug>(limit: Duration, what: &str, read: impl Fn() -> T, condition: impl Fn(T) -> bool) {
+    wait_within(limit, what, || if condition(read()) { Ok(()) } else { Err(format!("{:?}", read())) });
 }
 
 /// Finds a program on `PATH` or in the `sbin` directories.

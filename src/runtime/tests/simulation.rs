@@ -8,7 +8,9 @@
 mod generators;
 mod linked_sites;
 mod operations;
+mod reports;
 mod single_site;
+mod site;
 mod views;
 
 use std::{
@@ -34,9 +36,12 @@ use mcdns_runtime::{
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
 use proptest::{prelude::*, test_runner::FileFailurePersistence};
-use support::federation::{APEX, Federation, Shape};
+use support::federation::{Federation, Shape};
 
-use crate::generators::{Draw, SOURCES, draw};
+use crate::{
+    generators::{Draw, SOURCES, draw},
+    site::apex,
+};
 
 const SOURCE: SourceId = SourceId("simulated");
 const START: Timestamp = Timestamp(1_800_000_000_000);
@@ -375,9 +380,7 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(48), failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default()
-    })]
+    #![proptest_config(config(48, 200))]
 
     #[test]
     fn invariants_hold_and_runs_repeat(replicated: bool, (has_views, events) in views::runs(event, 60)) {
@@ -454,16 +457,16 @@ fn a_new_replica_serves_no_snapshot_without_the_held_names() {
     assert_eq!(state.status(START).holds, leader.holds());
 }
 
+fn config(cases: u32, max_shrink_iters: u32) -> ProptestConfig {
+    ProptestConfig { cases: scale::cases(cases), failure_persistence: None, max_shrink_iters, ..Default::default() }
+}
+
 fn federation() -> Federation {
     Federation::new(SHAPE).unwrap()
 }
 
 fn nth(kind: Kind, index: usize) -> Observation {
     federation().observations().filter(|one| one.key.kind == kind).nth(index).unwrap()
-}
-
-fn apex() -> OwnerName {
-    APEX.parse().unwrap()
 }
 
 /// Hashes the entries again, because the same change at two names can cancel out in [`zone_digest`].

@@ -85,11 +85,7 @@ fn serial_of(message: &[u8]) -> u32 {
 }
 
 fn eventually(server: &Server, wanted: impl Fn(NotifyTotals) -> bool) {
-    let end = Instant::now() + WAIT;
-    while !wanted(server.vitals().notifications().totals()) {
-        assert!(Instant::now() < end, "{:?}", server.vitals().notifications().totals());
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    support::process::wait_for_value(WAIT, "notifications", || server.vitals().notifications().totals(), wanted);
 }
 
 #[test]

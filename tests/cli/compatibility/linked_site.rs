@@ -1,9 +1,6 @@
 //! Checks that the state directory and the Kubernetes objects of a saved linked site open whole.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource};
@@ -82,9 +79,5 @@ pub(super) fn site(release: &str) -> (SavedRelease, ApiServer, Runtime) {
 /// With a manual failback, it waits 30 s for the sites.
 #[track_caller]
 fn until(program: &Program, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_mins(2);
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out waiting until {what}\n{}", program.log());
-        thread::sleep(Duration::from_millis(100));
-    }
+    support::process::wait_within(Duration::from_mins(2), what, || if holds() { Ok(()) } else { Err(program.log()) });
 }

@@ -9,25 +9,14 @@ use mcdns_model::{
     },
     traffic::AddressVerdict,
 };
-use mcdns_report::{COPY_NAME, Reader};
-use mcdns_runtime::{
-    State,
-    internal::{Change, Input},
-};
+use mcdns_runtime::internal::Change;
 use mcdns_sites::SiteEvent;
 
-use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica, world::domain_key};
+use super::{Federation, OHIO, PARIS, SETTLE, SITES, Step, TOKYO, apex, policy_key, world::domain_key};
 
-const OHIO: usize = 0;
-const PARIS: usize = 1;
-const TOKYO: usize = 2;
 const NEW_POD: Step = Step::Start { site: TOKYO, has_state: false };
 
 impl Federation {
-    pub(super) fn state(&self, site: usize) -> &State {
-        &self.processes[site].as_ref().unwrap().state
-    }
-
     fn without_copies() -> Self {
         let mut this = Self::new();
         this.world.hosts[TOKYO].objects.retain(|key, _| key.kind == ResourceKind::Cluster);
@@ -45,7 +34,7 @@ impl Federation {
         let host = &self.world.hosts[TOKYO];
         let mut changes = vec![Change::Site(SiteEvent::Links(host.links.clone()))];
         for (site, objects) in host.reports.iter().enumerate() {
-            let mut version = Reader::new(COPY_NAME).read(objects).unwrap().unwrap();
+            let mut version = crate::site::decode(objects).unwrap();
             changes.push(if site == TOKYO {
                 Change::Report(version)
             } else {
@@ -54,8 +43,7 @@ impl Federation {
             });
         }
         changes.push(Change::Objects(self.world.objects(TOKYO), None));
-        let state = &mut self.processes[TOKYO].as_mut().unwrap().state;
-        state.process(Input::Source(replica::event(changes, true, false)), self.world.now(TOKYO));
+        self.processes[TOKYO].as_mut().unwrap().server.send(changes);
     }
 }
 

@@ -3,7 +3,7 @@
 use mcdns_model::ResourceKind;
 use mcdns_runtime::internal::Input;
 
-use super::{AGENT, Federation, SETTLE, SITES, Step, policy_key};
+use super::{AGENT, Federation, SETTLE, SITES, Step, World, policy_key};
 
 const WAIT: Step = Step::Wait(20);
 
@@ -40,10 +40,29 @@ fn all_servers_hold_a_policy_whose_last_copy_vanishes_with_its_crd() {
         assert_eq!(sites.published("web"), (0..AGENT).map(|site| sites.world.address(site)).collect());
 
         let release = Input::Release(sites.state(2).holds()[0].checksum.clone());
-        sites.processes[2].as_mut().unwrap().process(release, &sites.world);
+        sites.processes[2].as_mut().unwrap().server.process(release);
         sites.run(&[WAIT]);
         assert_eq!(sites.policies_and_holds(), [(0, 0); AGENT]);
     }
+}
+
+#[test]
+fn a_follower_shares_a_hold_and_a_release_that_its_leader_did_not_see() {
+    let mut sites = Federation::stopped(World::new(false));
+    let mut follower = sites.new_pod(0);
+    follower.read(&sites.world, false);
+    follower.write_as_follower(&mut sites.world);
+    sites.delete_crd(0, ResourceKind::TrafficPolicy);
+    follower.read(&sites.world, false);
+    follower.write_as_follower(&mut sites.world);
+    sites.run(&[Step::Start { site: 0, has_state: false }]);
+    assert_eq!(sites.state(0).holds(), follower.server.state.holds());
+
+    follower.read(&sites.world, false);
+    follower.server.process(Input::Release(sites.state(0).holds()[0].checksum.clone()));
+    follower.write_as_follower(&mut sites.world);
+    sites.run(&[WAIT]);
+    assert_eq!(sites.state(0).holds(), []);
 }
 
 #[test]

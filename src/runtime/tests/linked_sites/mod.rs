@@ -15,6 +15,7 @@
 mod configuration;
 mod deleted_crds;
 mod failback;
+mod new_pods;
 mod operator;
 mod process;
 mod restores;
@@ -24,23 +25,27 @@ mod world;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr},
+    net::Ipv4Addr,
     time::Duration,
 };
 
-use mcdns_dns::{OwnerName, RecordType, display_rdata};
 use mcdns_memory::Store;
 use mcdns_model::Resource;
 use mcdns_model::check::checklist::{Check, Verdict};
-use mcdns_plan::Content;
-use mcdns_serve::Responder;
-use process::{Process, manager};
+use mcdns_runtime::State;
+use process::Process;
 use proptest::{prelude::*, sample::select};
 use tempfile::TempDir;
-use world::{AGENT, Host, SITES, World, apex, name_of, policy, policy_key, services, site_of};
+use world::{AGENT, Host, SITES, World, name_of, policy, policy_key, services, site_of};
 
-use crate::{single_site::replica, views};
+use crate::{
+    site::{Server, apex, manager, mount, published},
+    views,
+};
 
+const OHIO: usize = 0;
+const PARIS: usize = 1;
+const TOKYO: usize = 2;
 /// The seconds in which every running process reads and writes once.
 const ROUND: u64 = 5;
 /// Enough seconds for the publishing lease to move, and for the new holder to treat its site reports as up to date.
@@ -117,7 +122,6 @@ struct Federation {
     blocked: BTreeSet<usize>,
     processes: [Option<Process>; 4],
     directories: [Option<TempDir>; 4],
-    responder: Responder,
     /// The sites that have stayed linked since the last convergence.
     established: BTreeSet<usize>,
     /// The newest address that the provider has had for each Service and established site.
@@ -146,8 +150,8 @@ impl Federation {
     /// Creates the sites without starting their processes.
     fn stopped(world: World) -> Self {
         let (backup, blocked, processes, directories, established, newest) = Default::default();
-        let (provider, responder) = (Store::new([apex()]), replica::responder());
-        Self { world, backup, provider, blocked, processes, directories, responder, established, newest }
+        let provider = Store::new([apex()]);
+        Self { world, backup, provider, blocked, processes, directories, established, newest }
     }
 
     fn run(&mut self, steps: &[Step]) {
@@ -161,7 +165,9 @@ impl Federation {
     }
 
     fn check_views(&self, site: usize) -> bool {
-        self.processes[site].as_ref().is_some_and(|process| views::assert_separate(&process.state, &process.store))
+        self.processes[site]
+            .as_ref()
+            .is_some_and(|process| views::assert_separate(&process.server.state, &process.server.store))
     }
 
     #[allow(clippy::print_stderr, reason = "it explains a failure")]
@@ -208,6 +214,14 @@ impl Federation {
         }
     }
 
+    fn server(&self, site: usize) -> &Server {
+        &self.processes[site].as_ref().unwrap().server
+    }
+
+    fn state(&self, site: usize) -> &State {
+        &self.server(site).state
+    }
+
     fn runs(&self, site: usize) -> bool {
         self.processes[site].as_ref().is_some_and(|one| one.paused.is_none())
     }
@@ -227,17 +241,15 @@ impl Federation {
 
     fn stop(&mut self, site: usize) {
         if let Some(mut process) = self.processes[site].take() {
-            process.state.release().unwrap();
+            process.server.state.release().unwrap();
         }
     }
 
     fn start(&mut self, site: usize, has_state: bool) {
         self.stop(site);
         self.world.lost.remove(&site);
-        let directory = &mut self.directories[site];
-        *directory = has_state.then(|| directory.take().unwrap_or_else(|| tempfile::tempdir().unwrap()));
-        let path = directory.as_ref().map(|directory| directory.path().join("state"));
-        self.processes[site] = Some(Process::start(site, path.as_deref(), &self.world, &self.provider));
+        let state = mount(&mut self.directories[site], has_state);
+        self.processes[site] = Some(Process::start(site, state, &self.world, &self.provider));
     }
 
     fn resume(&mut self, site: usize) {
@@ -258,8 +270,8 @@ impl Federation {
     /// than the next lease holder knows.
     fn turn(&mut self, site: usize, pauses: bool) {
         let Some(process) = self.processes[site].as_mut().filter(|one| one.paused.is_none()) else { return };
-        process.read(&self.world);
-        if !process.state.has_read_links() {
+        process.read(&self.world, true);
+        if !process.server.state.has_read_links() {
             return;
         }
         if site != AGENT && !self.blocked.contains(&site) {
@@ -269,7 +281,7 @@ impl Federation {
             process.write_host(&mut self.world);
             process.deliver(&mut self.world);
         }
-        if site != AGENT && process.state.unready_reason().is_none() && self.can_know_links(site) {
+        if site != AGENT && process.server.state.unready_reason().is_none() && self.can_know_links(site) {
             self.check_copies(site);
             for name in self.established.clone().into_iter().map(|other| SITES[other]) {
                 assert_ne!(self.query(site, name), Some([].into()), "{} denies {name}", SITES[site]);
@@ -278,12 +290,12 @@ impl Federation {
         self.check_provider(site);
     }
 
-    fn query(&mut self, site: usize, service: &str) -> Option<BTreeSet<Ipv4Addr>> {
-        replica::query(&self.processes[site].as_ref()?.store, &mut self.responder, &name_of(service))
+    fn query(&self, site: usize, service: &str) -> Option<BTreeSet<Ipv4Addr>> {
+        self.processes[site].as_ref()?.server.query(&name_of(service))
     }
 
     fn policy_at(&self, site: usize) -> &Resource {
-        &self.processes[site].as_ref().unwrap().state.engine().existing_object(&policy_key()).unwrap().resource
+        &self.state(site).engine().existing_object(&policy_key()).unwrap().resource
     }
 
     fn holder(&self) -> Option<usize> {
@@ -292,14 +304,7 @@ impl Federation {
     }
 
     fn published(&self, service: &str) -> BTreeSet<Ipv4Addr> {
-        replica::only_ipv4(self.published_at(&name_of(service), RecordType::A))
-    }
-
-    fn published_at(&self, name: &OwnerName, record_type: RecordType) -> BTreeSet<IpAddr> {
-        let sets = self.provider.sets(&apex()).remove(name).unwrap_or_default();
-        let Some(set) = sets.into_iter().find(|set| set.record_type == record_type) else { return [].into() };
-        let Content::Data(data) = set.content else { panic!("no name is an alias") };
-        data.iter().map(|data| display_rdata(record_type, data).parse().unwrap()).collect()
+        published(&self.provider, &name_of(service))
     }
 
     fn check_provider(&mut self, writer: usize) {
@@ -315,13 +320,13 @@ impl Federation {
     }
 
     fn failing_checks(&self, site: usize) -> Vec<Check> {
-        let problems = self.processes[site].as_ref().unwrap().state.problems(self.world.now(site));
+        let problems = self.state(site).problems(self.world.now(site));
         let checks =
             problems.checklist(&mcdns_runtime::internal::Audience::All, mcdns_runtime::internal::Extent::Brief);
         checks.into_iter().filter(|check| check.verdict != Verdict::Ok).collect()
     }
 
-    fn check_verdicts(&mut self) {
+    fn check_verdicts(&self) {
         for (server, name) in SITES.into_iter().enumerate().take(AGENT) {
             if !self.runs(server)
                 || !self.established.contains(&server)
@@ -350,7 +355,7 @@ impl Federation {
             let holder = self.holder().filter(runs).expect("a running site has the lease");
             let is_published = self.published(SITES[holder]).contains(&self.world.address(holder));
             // Without the report of another server, a holder lacks its policies and only withdraws addresses.
-            let is_informed = self.processes[holder].as_ref().unwrap().state.unread().next().is_none();
+            let is_informed = self.state(holder).unread().next().is_none();
             assert!(
                 is_published || !is_informed || self.world.unreadable_members.contains_key(&holder),
                 "{} does not publish",
@@ -390,11 +395,10 @@ impl Federation {
             );
         }
         for &server in &servers {
-            assert_eq!(self.processes[server].as_ref().unwrap().state.unready_reason(), None);
+            assert_eq!(self.state(server).unready_reason(), None);
             assert_eq!(self.check_views(server), self.world.has_views);
             assert_eq!(self.policy_at(server), self.policy_at(servers[0]));
-            let digest_at =
-                |site: usize| self.processes[site].as_ref().unwrap().state.sites().digests.of(SITES[server]).0;
+            let digest_at = |site: usize| self.state(site).sites().digests.of(SITES[server]).0;
             assert!(servers.iter().all(|other| digest_at(*other) == digest_at(server)), "the digests differ");
         }
         let before = self.world.hosts.clone().map(|host| host.reports);
@@ -413,9 +417,7 @@ impl Federation {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(15), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
-    })]
+    #![proptest_config(crate::config(15, 60))]
 
     #[test]
     fn published_addresses_never_regress_and_some_site_publishes((has_views, steps) in views::runs(step, 25)) {

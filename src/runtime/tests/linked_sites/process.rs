@@ -2,47 +2,36 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    path::Path,
     sync::Arc,
 };
 
 use futures::FutureExt as _;
-use mcdns_engine::{Options, SharedHolds};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
     HostAddressesFact, InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
     collections::SortedMap,
-    discovery::{DiscoveryOptions, SourceKind},
+    discovery::SourceKind,
     report::{ListId, ListState, Lists},
     site::{Contact, Links, SiteOptions},
-    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
 };
-use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
-use mcdns_publish::{PublishedZone, lease::ZoneLease};
-use mcdns_report::{COPY_NAME, Encoded, Objects, Planner, Reader, Version};
-use mcdns_runtime::{
-    Role, SourceId, State,
-    internal::{Change, Gap, Input, Setup, SourceEvent, saved_report, saved_sites, site_view},
-};
-use mcdns_serve::SnapshotStore;
+use mcdns_publish::lease::ZoneLease;
+use mcdns_report::{COPY_NAME, Encoded, Objects, Version};
+use mcdns_runtime::internal::{Change, Gap, Input, OpenState, Setup, saved_report, saved_sites, site_view};
 use mcdns_sites::{
     LinkMemory, SiteEvent,
     transport::{Collector, Heartbeat, ReceivedVersion},
 };
-use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
-use super::world::{AGENT, PORT, SITES, Values, World, apex, cluster_key, epoch, role, site_of};
+use super::world::{AGENT, SITES, Values, World, cluster_key, epoch, role};
 use crate::{
-    single_site::replica::{Desired, event},
+    site::{Desired, Server, apex, decode, discovery, event, manager, published_zone, setup},
     views,
 };
 
 pub(super) struct Process {
     site: usize,
-    pub(super) state: State,
-    pub(super) store: Arc<SnapshotStore>,
+    pub(super) server: Server,
     pub(super) is_host_only: bool,
     /// Whether the state directory contains the member's objects.
     is_saved: bool,
@@ -58,11 +47,6 @@ pub(super) struct Process {
     /// The servers whose copy of this site's report has been read.
     reached: BTreeSet<usize>,
     lists: Lists,
-    reader: Reader,
-    /// The report writer; `None` until it has been initialised from the report in the host cluster.
-    planner: Option<Planner>,
-    /// The highest sequence number of this site's report at another server.
-    copied: u64,
     version: Option<Encoded>,
     /// `links`, `objects` and `copies` cache what the watches have delivered. `copies` is keyed by server and author.
     links: Option<Links>,
@@ -70,7 +54,6 @@ pub(super) struct Process {
     /// The objects in the state directory, until the first list shows which of them are gone.
     saved_keys: Vec<ObjectKey>,
     resolved: SortedMap<ObjectKey, Arc<Object>>,
-    holds: SharedHolds,
     copies: BTreeMap<(usize, usize), Objects>,
     memory: Arc<Memory>,
     leads: watch::Sender<bool>,
@@ -79,53 +62,37 @@ pub(super) struct Process {
     pub(super) paused: Option<Box<dyn FnOnce()>>,
 }
 
-pub(super) fn manager() -> ManagerId {
-    "simulation".parse().unwrap()
-}
-
 impl Process {
-    pub(super) fn start(site: usize, directory: Option<&Path>, world: &World, provider: &Store) -> Self {
-        let state = directory.map(|path| {
-            let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
-            (Arc::new(state), recovered)
-        });
+    pub(super) fn start(site: usize, state: Option<OpenState>, world: &World, provider: &Store) -> Self {
         let member = ObjectKey::observed_member(&SITES[site].into());
         let is_saved = state.iter().flat_map(|(_, saved)| &saved.objects).any(|(key, _)| *key == member);
         let (saved_links, saved_copies) = saved_sites(state.as_ref());
         let mut link_memory = LinkMemory::new(saved_links);
-        let (mut collector, mut reader) = (Collector::new(saved_copies), Reader::new(COPY_NAME));
-        let report = reader.read(&saved_report(state.as_ref())).ok().flatten();
-        let report = report.inspect(|saved| _ = link_memory.note_report(&saved.report));
-        let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
-        let of_teams = [SourceKind::Annotations, SourceKind::GatewayRoutes];
-        let sources =
-            [SourceKind::Labels].into_iter().chain(world.simulates_teams.then_some(of_teams).into_iter().flatten());
-        let sources = sources.collect();
+        let mut collector = Collector::new(saved_copies);
+        if let Some(saved) = decode(&saved_report(state.as_ref())) {
+            link_memory.note_report(&saved.report);
+            collector.note_own_report(&saved.report);
+        }
+        let sources: &[_] =
+            if world.simulates_teams { &[SourceKind::Annotations, SourceKind::GatewayRoutes] } else { &[] };
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
         let saved_keys = saved_keys.collect();
         let Values { join, domain, copies } = world.values[site];
-        let discovery =
-            domain.map(|name| DiscoveryOptions { sources, domain: name.into(), ..DiscoveryOptions::default() });
         let setup = Setup {
-            options: Some(Options::default()),
-            discovery: discovery.unwrap_or_default(),
+            discovery: domain.map(|name| discovery(name, sources)).unwrap_or_default(),
             site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
-            events: vec![event(report.into_iter().collect(), false, true)],
+            events: vec![event(Vec::new(), false, true)],
             state,
-            replicated: true,
             renews_state: true,
             views: views::settings(world.has_views),
-            ..Setup::default()
+            ..setup()
         };
-        let (store, leads) = (Arc::<SnapshotStore>::default(), watch::Sender::new(true));
-        let state = State::from_setup(setup, store.clone(), world.now(site)).0;
+        let leads = watch::Sender::new(true);
         let memory = Arc::new(Memory::new("memory", manager(), provider.clone()));
         let lease = ZoneLease::new(memory.clone(), apex(), Arc::new(leads.subscribe()));
-        let (planner, copied, version, links, objects, copies, paused) = Default::default();
         Self {
             site,
-            state,
-            store,
+            server: Server::start(setup, world.now(site)),
             is_host_only: false,
             is_saved,
             discovers: domain.is_some(),
@@ -136,74 +103,49 @@ impl Process {
             events: Vec::new(),
             reached: BTreeSet::new(),
             lists: Lists::default(),
-            reader,
-            planner,
-            copied,
-            version,
-            links,
-            objects,
+            version: None,
+            links: None,
+            objects: SortedMap::new(),
             saved_keys,
             resolved: SortedMap::new(),
-            holds: SharedHolds::default(),
-            copies,
+            copies: BTreeMap::new(),
             memory,
             leads,
             lease,
-            paused,
+            paused: None,
         }
     }
 
-    /// Processes an input. Like the real report writer, it updates only the keys that the commit lists.
-    pub(super) fn process(&mut self, input: Input, world: &World) {
-        let now = world.now(self.site);
-        let commit = self.state.process(input, now);
-        assert!(!commit.failed);
-        assert!(self.state.next_deadline(now).is_none_or(|at| at > now), "the loop would spin");
-        if let Some(input) = views::serials_input(&commit) {
-            self.process(input, world);
-        }
-        let Some(planner) = &mut self.planner else { return };
-        for key in commit.updates.iter().flat_map(|update| &update.exporters) {
-            planner.set(key.clone(), self.state.engine().report_entry(key));
-        }
-        for key in &commit.statements {
-            planner.set_statement(key.clone(), self.state.sites().statement(key));
-        }
-    }
-
-    /// Delivers what the watches and the probes find, and makes the process the leader.
-    pub(super) fn read(&mut self, world: &World) {
+    /// Delivers what the watches and the probes find, and gives the process its role.
+    pub(super) fn read(&mut self, world: &World, leads: bool) {
         if self.watch(world) {
-            self.probe(world);
-            self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
+            self.server.probe(|probe| world.passes(probe));
+            self.server.set_role(leads, true);
         }
     }
 
     /// Delivers what the watches find. Returns false while they still withhold it.
     pub(super) fn watch(&mut self, world: &World) -> bool {
         let site = self.site;
-        let own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
-        if let Some(own) = own {
+        self.server.now = world.now(site);
+        if let Some(own) = self.server.read_own_report(&world.hosts[site].reports[site]) {
             self.link_memory.note_report(&own.report);
             self.collector.note_own_report(&own.report);
             self.own_versions.push(own);
         }
         let events = self.read_sites(world);
         self.events.extend(events);
-        if !self.state.has_read_links() && self.collector.awaits_renewal(world.elapsed) {
-            self.process(Input::Tick, world);
+        if !self.server.state.has_read_links() && self.collector.awaits_renewal(world.elapsed) {
+            self.server.process(Input::Tick);
             return false;
         }
-        let holds = &world.hosts[site].holds;
-        if std::mem::replace(&mut self.holds, holds.clone()) != *holds {
-            self.process(Input::SharedHolds(holds.clone().for_server(self.is_host_only)), world);
-        }
+        self.server.read_holds(&world.hosts[site].holds, self.is_host_only);
         let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
         changes.extend(self.own_versions.drain(..).map(Change::Report));
         changes.extend(self.read_objects(world));
         let mut event = event(changes, true, world.down_hosts.contains(&site));
         event.status.as_mut().unwrap().gaps.extend(self.collector.server_ahead().map(|_| Gap::Sites));
-        self.process(Input::Source(event), world);
+        self.server.process(Input::Source(event));
         self.resolve(world);
         true
     }
@@ -257,7 +199,6 @@ impl Process {
                 self.collector.note_ready_status(name);
             }
             self.copies.clear();
-            self.planner.take_if(|_| before.is_none_or(|before| before.is_empty() != links.is_empty()));
             events.push(SiteEvent::Links(links.clone()));
         }
         let rejecting = (0..AGENT).filter(|server| world.is_rejected(self.site, *server)).collect();
@@ -267,7 +208,7 @@ impl Process {
         for server in self.servers(world) {
             let (host, at) = (&world.hosts[server], SITES[server].into());
             if server != self.site && self.reached.insert(server) {
-                let copy = Reader::new(COPY_NAME).read(&host.reports[self.site]).ok().flatten();
+                let copy = decode(&host.reports[self.site]);
                 events.extend(self.collector.set_own_copy(&at, copy.map(|copy| copy.report)));
             }
             for (author, name) in SITES.into_iter().enumerate().filter(|_| self.site != AGENT) {
@@ -298,36 +239,23 @@ impl Process {
             let resource = Resource::HostAddresses(HostAddressesFact { addresses, ttl: None });
             (ObjectKey::host_addresses(host), Arc::new(Object::new(resource)))
         };
-        let results = self.state.engine().inspect().host_names().map(look_up).collect();
+        let results = self.server.state.engine().inspect().host_names().map(look_up).collect();
         let before = std::mem::replace(&mut self.resolved, results);
         if before != self.resolved {
             let keys: BTreeSet<_> = before.keys().chain(self.resolved.keys()).cloned().collect();
             let objects = keys.into_iter().map(|key| Observation { object: self.resolved.get(&key).cloned(), key });
             let changes = vec![Change::Objects(objects.collect(), None)];
-            self.process(Input::Source(SourceEvent::new(SourceId("resolver"), changes, None)), world);
+            self.server.send_from("resolver", changes);
         }
-    }
-
-    /// Delivers probe results. Former addresses pass too, so that health checks cannot mask an outdated report.
-    fn probe(&mut self, world: &World) {
-        let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
-            let fails = |site| world.lost.contains(&site) || world.failing == Some(site);
-            let is_lost = matches!(probe.address, IpAddr::V4(address) if fails(site_of(address)));
-            let is_refused = probe.check.port != PORT || world.refusing.contains(&probe.address);
-            let result =
-                ProbeResult::new(if is_lost || is_refused { AddressVerdict::Failing } else { AddressVerdict::Passing });
-            known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))
-        });
-        let changes = vec![Change::Probes(results.collect(), ProbeFlags::default())];
-        self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 
     /// Writes to the site's host cluster: held deletions, the version annotations (stamps) of shared configuration
     /// objects, statuses and the site report.
     pub(super) fn write_host(&mut self, world: &mut World) {
-        let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
         let host = &mut world.hosts[self.site];
-        host.holds = engine.inspect().shared_holds().merged(host.holds.clone(), |_| false);
+        self.server.write_holds(&mut host.holds);
+        let engine = self.server.state.engine();
+        let sites = self.server.state.sites();
         for (key, _, stamp) in sites.config.due_stamps() {
             host.objects.entry(key.clone()).and_modify(|object| *object = object.with_stamp(stamp.clone()).into());
         }
@@ -347,26 +275,12 @@ impl Process {
             sites.roster.peers().iter().filter(|(_, one)| one.report.is_some() && one.contact == Contact::Heard);
         host.ready = ready.map(|(name, _)| name.clone()).collect();
         let report = &mut host.reports[self.site];
-        self.planner.take_if(|_| report.is_empty());
-        let planner = self.planner.get_or_insert_with(|| {
-            let mut planner = Planner::resume(COPY_NAME, report, self.state.report_sequence().max(self.copied));
-            for key in engine.exporters() {
-                planner.set(key.clone(), engine.report_entry(&key));
-            }
-            for key in sites.statement_keys() {
-                planner.set_statement(key.clone(), sites.statement(&key));
-            }
-            planner
-        });
-        planner.set_header(sites.header(engine));
-        planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
-        planner.set_list_versions(self.state.report_dates());
-        planner.set_clusters(engine.report_clusters());
-        let writes = planner.plan(now, world.elapsed).unwrap();
-        if !writes.is_empty() {
-            report.extend(writes);
+        if report.is_empty() {
+            self.server.reset_writer();
+        }
+        if self.server.write_report(report, world.elapsed) {
             self.version = Encoded::read(report, COPY_NAME).ok();
-            host.unlinking_site.take_if(|_| !sites.roster.is_linked());
+            host.unlinking_site.take_if(|_| !self.server.state.sites().roster.is_linked());
         }
     }
 
@@ -378,7 +292,7 @@ impl Process {
         };
         for server in self.servers(world) {
             let (stored, reported) = (Some(world.now(server)), Some((version.sequence(), renewed)));
-            let peer = self.state.sites().roster.peers().get(SITES[server]);
+            let peer = self.server.state.sites().roster.peers().get(SITES[server]);
             let seen = peer.and_then(|peer| peer.report.as_deref()).map(ReceivedVersion::of);
             let host = &mut world.hosts[server];
             if host.reports[site].is_empty()
@@ -386,20 +300,27 @@ impl Process {
             {
                 if let Some(report) = version.merged_with_copy(&host.reports[site]) {
                     let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
-                    self.process(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)), world);
+                    self.server.send_from("site-writer", changes);
                     continue;
                 }
                 match version.plan_copy(&host.reports[site]) {
                     Ok(writes) => host.reports[site].extend(writes),
-                    Err(sequence) => (self.planner, self.copied) = (None, self.copied.max(sequence)),
+                    Err(sequence) => {
+                        self.server.copied = self.server.copied.max(sequence);
+                        self.server.reset_writer();
+                    }
                 }
             }
             host.heartbeats[site] = Some(Heartbeat { epoch, renewed, reported, stored, seen });
         }
     }
 
-    /// Renews the site's heartbeats without confirming its report, as a follower does.
-    pub(super) fn renew_heartbeat(&self, world: &mut World) {
+    /// Does the writes of a follower: adds to the shared holds, and renews the heartbeats without confirming a report.
+    pub(super) fn write_as_follower(&mut self, world: &mut World) {
+        self.version = None;
+        if !world.down_hosts.contains(&self.site) {
+            self.server.write_holds(&mut world.hosts[self.site].holds);
+        }
         let renewed = world.now(self.site);
         for server in self.servers(world) {
             let stored = Some(world.now(server));
@@ -409,26 +330,17 @@ impl Process {
         }
     }
 
-    /// Drops the report writer, so that the next one starts from the stored report.
-    pub(super) fn stop_writing(&mut self) {
-        self.planner = None;
-        self.version = None;
-    }
-
     /// Renews or acquires the publishing lease, and publishes. With `pauses`, the process freezes between its last
     /// leadership check and the write.
     pub(super) fn publish(&mut self, world: &World, pauses: bool) {
-        self.lease.set_view(Arc::new(site_view(&self.state)));
+        self.lease.set_view(Arc::new(site_view(&self.server.state)));
         self.lease.tick(world.elapsed).now_or_never().unwrap();
         if !self.lease.status().is_held {
             return;
         }
-        // The guard would hide deletions from the assertions.
-        let (guard, leads) =
-            (GuardOptions { percent: 100, ..GuardOptions::default() }, Arc::new(self.leads.subscribe()));
-        let zone = PublishedZone::new(self.memory.clone(), manager(), apex(), PlanOptions::default(), guard, leads);
-        let (mut zone, desired, now) =
-            (zone.leased(self.lease.clone()), Desired::of(&self.state), world.now(self.site));
+        let mut zone = published_zone(self.memory.clone(), &self.leads).leased(self.lease.clone());
+        let desired = Desired::of(&self.server.state);
+        let now = world.now(self.site);
         let pause = pauses.then(|| self.memory.pause());
         let mut write = Box::pin(async move { zone.converge(&desired, mcdns_publish::Scope::Zone, now).await });
         if (&mut write).now_or_never().is_none() {

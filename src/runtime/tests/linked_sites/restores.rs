@@ -1,10 +1,8 @@
 //! Tests sites that are restored from a backup while they cannot read their member.
 
-use super::{AGENT, Federation, Process, SETTLE, SITES, Step, name_of, replica};
+use std::net::Ipv4Addr;
 
-const OHIO: usize = 0;
-const PARIS: usize = 1;
-const TOKYO: usize = 2;
+use super::{AGENT, Federation, OHIO, PARIS, Process, SETTLE, SITES, Step, TOKYO, name_of};
 
 impl Federation {
     /// Gives a site a new address that only `server` learns of. Then disconnects the site from `server`, and restores
@@ -31,27 +29,31 @@ impl Federation {
         self.world.has_current_links(site) || self.world.servers_of(site).into_iter().any(is_informed)
     }
 
-    pub(super) fn check_copies(&mut self, site: usize) {
+    pub(super) fn check_copies(&self, site: usize) {
         let impaired =
             self.established.iter().copied().filter(|author| self.world.unreadable_members.contains_key(author));
         for author in impaired.filter(|_| self.world.has_current_links(site) && self.runs(site)).collect::<Vec<_>>() {
-            let servers = self.world.servers_of(site).into_iter();
-            let newest = servers.filter_map(|server| self.world.reported_address(author, server)).max();
+            let newest = self.newest_copy(author, site);
             for address in self.query(site, SITES[author]).unwrap_or_default() {
                 assert!(Some(address) >= newest, "{} serves {address}, but can read {newest:?}", SITES[site]);
             }
         }
     }
 
-    /// Lets an additional replica read its sources. Returns whether it serves Tokyo's latest address; `None` if it is
-    /// not ready.
-    fn is_current(&mut self, process: &mut Process) -> Option<bool> {
-        process.read(&self.world);
-        let answer = replica::query(&process.store, &mut self.responder, &name_of("tokyo"));
-        process.state.unready_reason().is_none().then(|| answer == Some([self.world.address(TOKYO)].into()))
+    /// The newest address of `author` in the copies of its report that `site` can read.
+    pub(super) fn newest_copy(&self, author: usize, site: usize) -> Option<Ipv4Addr> {
+        self.world.servers_of(site).into_iter().filter_map(|server| self.world.reported_address(author, server)).max()
     }
 
-    fn new_pod(&self, site: usize) -> Process {
+    /// Lets an additional replica read its sources. Returns whether it serves Tokyo's latest address; `None` if it is
+    /// not ready.
+    fn is_current(&self, process: &mut Process) -> Option<bool> {
+        process.read(&self.world, !process.is_host_only);
+        let answer = process.server.query(&name_of("tokyo"));
+        process.server.state.unready_reason().is_none().then(|| answer == Some([self.world.address(TOKYO)].into()))
+    }
+
+    pub(super) fn new_pod(&self, site: usize) -> Process {
         Process::start(site, None, &self.world, &self.provider)
     }
 }

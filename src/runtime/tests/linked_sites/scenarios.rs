@@ -1,10 +1,6 @@
 //! Fixed scenarios for the simulation of linked sites. They also verify that each step has its intended effect.
 
-use super::{AGENT, Federation, SETTLE, Step};
-
-const OHIO: usize = 0;
-const PARIS: usize = 1;
-const TOKYO: usize = 2;
+use super::{AGENT, Federation, OHIO, PARIS, SETTLE, Step, TOKYO};
 
 #[test]
 fn survivors_withdraw_a_lost_region_and_their_policy_outlasts_its_restore() {
@@ -97,7 +93,7 @@ fn a_server_that_lacks_a_required_report_is_unready_and_denies_nothing() {
     sites.apply(Step::Isolate(TOKYO));
     sites.run(&[Step::Start { site: TOKYO, has_state: false }, Step::Wait(45)]);
     assert_eq!(sites.query(TOKYO, "paris"), None);
-    assert!(sites.processes[TOKYO].as_ref().unwrap().state.unready_reason().is_some());
+    assert!(sites.state(TOKYO).unready_reason().is_some());
     sites.heal();
 }
 
@@ -118,7 +114,7 @@ fn a_holder_notices_an_edit_that_was_published_but_never_arrived() {
     assert!(!sites.published("web").contains(&sites.world.address(OHIO)));
     let (digest, version, _) = sites.provider.lease(&super::manager(), &super::apex()).unwrap().configs["ohio"];
     for is_edited in [false, true] {
-        let digests = &sites.processes[PARIS].as_ref().unwrap().state.sites().digests;
+        let digests = &sites.state(PARIS).sites().digests;
         assert_ne!(digests.of("ohio").0, digest);
         assert_eq!(digests.policy_version(&mcdns_model::NamespacedName::new("shop", "all")) > Some(version), is_edited);
         sites.run(&[Step::Wait(SETTLE), Step::EditPolicy(PARIS)]);
@@ -134,7 +130,7 @@ fn a_restored_server_learns_of_later_unlinks_and_links_from_the_others() {
         assert_eq!(sites.query(OHIO, name), Some([].into()));
         sites.run(&[Step::Heal, Step::BackUp, Step::Link(site), Step::Wait(15), Step::Restore(OHIO)]);
         assert_eq!(sites.query(OHIO, name), None);
-        assert_eq!(sites.processes[OHIO].as_ref().unwrap().state.unready_reason().is_some(), site == TOKYO);
+        assert_eq!(sites.state(OHIO).unready_reason().is_some(), site == TOKYO);
         sites.heal();
     }
 }

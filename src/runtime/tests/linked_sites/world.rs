@@ -11,18 +11,21 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_engine::SharedHolds;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, NamespacedName, Object, ObjectKey,
-    Observation, RecordId, Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
+    ClusterFact, DomainFact, Endpoint, EndpointsFact, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
+    Timestamp,
     collections::SortedMap,
-    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
+    discovery::SYSTEM_NAMESPACE,
     report::Entry,
     site::{CopyMode, Link, Links, SiteName, SiteRole},
-    traffic::{CheckPolicy, Policy, Protocol},
+    traffic::{CheckPolicy, Policy, Probe, Protocol},
 };
-use mcdns_report::{COPY_NAME, Objects, Reader};
+use mcdns_report::Objects;
 use mcdns_sites::{config::sole_copies, transport::Heartbeat};
 
-use crate::views::load_balancer;
+use crate::{
+    site::{decode, ready_cluster, service, workload},
+    views::load_balancer,
+};
 
 /// The site names. Each site reads one member cluster, which has two Services: site `ohio` reads the cluster `ohio`,
 /// with the Services `web` and `ohio`.
@@ -132,10 +135,6 @@ pub(super) struct World {
     counter: u64,
 }
 
-pub(super) fn apex() -> OwnerName {
-    OwnerName::parse("example.com").unwrap()
-}
-
 /// The global name of a Service. A name with dots is returned unchanged.
 pub(super) fn name_of(service: &str) -> OwnerName {
     if service.contains('.') {
@@ -173,14 +172,17 @@ pub(super) fn domain_key() -> ObjectKey {
     ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic")
 }
 
+pub(super) fn domain_fact(zone: &str) -> DomainFact {
+    DomainFact { domain: zone.into(), name_server: Some("ns.example.net".into()), ..DomainFact::default() }
+}
+
 pub(super) fn cluster_key(site: usize) -> ObjectKey {
     ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, SITES[site])
 }
 
 /// The labelled Services.
 pub(super) fn workloads() -> impl Iterator<Item = RecordId> {
-    let workload = |name| WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", name) };
-    services().map(move |name| RecordId::of_workload(&workload(name), None))
+    services().map(|name| workload("shop", name))
 }
 
 pub(super) fn policy(version: u64) -> Resource {
@@ -209,15 +211,7 @@ impl World {
             this.values[site] = Values { join: site != 0, domain: Some("galactic"), ..Values::default() };
         }
         for site in 0..AGENT {
-            let domain = Resource::Domain(
-                DomainFact {
-                    domain: apex().to_string(),
-                    name_server: Some("ns.example.net".into()),
-                    ..DomainFact::default()
-                }
-                .into(),
-            );
-            this.put(site, domain_key(), domain);
+            this.put(site, domain_key(), Resource::Domain(domain_fact("example.com").into()));
             this.put(site, policy_key(), policy(0));
         }
         this
@@ -233,13 +227,11 @@ impl World {
     }
 
     pub(super) fn add_cluster(&mut self, site: usize) {
-        let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
         let fact = ClusterFact {
-            ready,
             region: Some(if self.simulates_teams { region_of(site).into() } else { "earth".into() }),
             availability_zones: vec!["earth-a".into()],
             identity: Some(SITES[site].into()),
-            ..ClusterFact::default()
+            ..ready_cluster()
         };
         self.put(site, cluster_key(site), Resource::Cluster(fact.into()));
     }
@@ -257,12 +249,19 @@ impl World {
 
     /// The address of a site in the copy of its report at a server.
     pub(super) fn reported_address(&self, site: usize, server: usize) -> Option<Ipv4Addr> {
-        let report = Reader::new(COPY_NAME).read(&self.hosts[server].reports[site]).ok()??.report;
+        let report = decode(&self.hosts[server].reports[site])?.report;
         report.site.as_ref().filter(|header| Some(header.epoch) == epoch(&self.links, site))?;
         let key = ObjectKey::member(&SITES[site].into(), ResourceKind::DiscoveredService, "shop", "web");
         let Entry::Exporter(exporter) = &**report.shards[0].get(&key)? else { return None };
         let mut addresses = (0..=self.moves[site]).map(|moves| Ipv4Addr::new(10, site.try_into().unwrap(), moves, 1));
         addresses.find(|address| *exporter.exports[0].1.addresses == load_balancer(*address, self.has_views))
+    }
+
+    /// Whether a probe passes. Former addresses do, so that health checks cannot mask an outdated report.
+    pub(super) fn passes(&self, probe: &Probe) -> bool {
+        let fails = |site| self.lost.contains(&site) || self.failing == Some(site);
+        let is_lost = matches!(probe.address, IpAddr::V4(address) if fails(site_of(address)));
+        !is_lost && probe.check.port == PORT && !self.refusing.contains(&probe.address)
     }
 
     pub(super) fn next_number(&mut self) -> u64 {
@@ -292,13 +291,7 @@ impl World {
             .collect();
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
         for name in ["web", SITES[site]].into_iter().filter(|_| !self.simulates_teams) {
-            let load_balancer = load_balancer(self.address(site), self.has_views);
-            let service =
-                ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
-            let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };
-            let key = |kind| ObjectKey::member(&member, kind, "shop", name);
-            all.push(Observation::new(key(ResourceKind::DiscoveredService), Resource::Service(service.into())));
-            all.push(Observation::new(key(ResourceKind::DiscoveredSlice), Resource::Slice(slice.into())));
+            all.extend(service(SITES[site], "shop", name, load_balancer(self.address(site), self.has_views)));
         }
         for (namespace, name) in RECORDS.into_iter().filter(|_| self.has_records) {
             let service = Resource::LoadBalancer(load_balancer(self.address(site), self.has_views));
@@ -333,7 +326,7 @@ impl World {
     pub(super) fn hand_over(&mut self, leaving: usize, successor: usize) {
         let read = |site: usize| {
             let servers = (0..AGENT).filter(|one| *one != leaving && self.is_linked(*one) && !self.lost.contains(one));
-            let copies = servers.filter_map(|one| Reader::new(COPY_NAME).read(&self.hosts[one].reports[site]).ok()?);
+            let copies = servers.filter_map(|one| decode(&self.hosts[one].reports[site]));
             let version = copies.max_by_key(|copy| copy.report.sequence).filter(|_| self.is_linked(site))?;
             Some((SITES[site].into(), version.report))
         };

@@ -8,10 +8,10 @@ use std::{
 
 use mcdns_engine::{Options, TrafficOptions};
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, InventoryReport, Object, ObjectKey, Observation,
-    RESTORE_LABEL, Resource, ResourceKind, Restored, Scope, Timestamp,
+    ClusterFact, InventoryReport, Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored,
+    Scope, Timestamp,
     collections::SortedMap,
-    discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
+    discovery::targets,
     report::{ListId, ListState, Lists},
     site::{
         Contact, Link, SiteOptions, SiteRole,
@@ -19,15 +19,14 @@ use mcdns_model::{
     },
     traffic::Drain,
 };
-use mcdns_report::{Objects, Planner, Reader};
-use mcdns_runtime::{
-    InitialSync, Role, SourceId, State,
-    internal::{Change, Input, Setup, SourceEvent, SourceStatus},
-};
+use mcdns_report::Objects;
+use mcdns_runtime::internal::{Change, Input, Setup};
 use mcdns_sites::{
     SiteEvent,
     operations::{Event, Evidence, Task},
 };
+
+use crate::site::{self, Server, system};
 
 pub(super) const NAMES: [&str; 3] = ["ohio", "paris", "tokyo"];
 
@@ -39,8 +38,7 @@ pub(super) struct Network {
 
 pub(super) struct Site {
     index: usize,
-    pub(super) state: State,
-    pub(super) now: Timestamp,
+    pub(super) server: Server,
     /// The objects in the site's host and member clusters.
     pub(super) objects: SortedMap<ObjectKey, Arc<Object>>,
     /// The annotations of the site's own Site object, in which commands store cordon and undrain requests.
@@ -49,18 +47,7 @@ pub(super) struct Site {
     /// Whether mcdns may write the cordon annotation. False simulates `admin.hostActions: false`.
     pub(super) may_annotate: bool,
     roles: [SiteRole; 3],
-    planner: Planner,
-    readers: [Reader; 3],
     edits: i64,
-}
-
-pub(super) fn system(kind: ResourceKind, name: &str) -> ObjectKey {
-    ObjectKey::host(kind, SYSTEM_NAMESPACE, name)
-}
-
-fn event(changes: Vec<Change>, is_synced: bool) -> SourceEvent {
-    let sync = Some(InitialSync { zones: is_synced, names: is_synced });
-    SourceEvent::new(SourceId("kubernetes"), changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
 }
 
 fn links(sites: &[usize], roles: [SiteRole; 3]) -> Change {
@@ -89,47 +76,37 @@ fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Chan
     Some(Change::Site(SiteEvent::Operations(Event::Sightings([(key, Some((seen, evidence)))].into()))))
 }
 
-fn new_state(name: &str, role: SiteRole, awaits_publishers: bool, now: Timestamp) -> State {
-    let sources = [SourceKind::Labels].into();
+fn start(name: &str, role: SiteRole, awaits_publishers: bool, now: Timestamp) -> Server {
     let setup = Setup {
         options: Some(Options { grace_seconds: 86_400, ..Options::default() }),
         traffic: TrafficOptions { awaits_publishers, ..TrafficOptions::default() },
-        discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
         site: SiteOptions { name: name.into(), role, ..SiteOptions::default() },
-        events: vec![event(Vec::new(), false)],
-        ..Setup::default()
+        replicated: false,
+        ..site::setup()
     };
-    State::from_setup(setup, Arc::default(), now).0
+    Server::start(setup, now)
 }
 
 impl Site {
     fn new(index: usize, roles: [SiteRole; 3], awaits_publishers: bool) -> Self {
-        let (name, now) = (NAMES[index], Timestamp(1_000_000_000));
+        let name = NAMES[index];
         let mut this = Self {
             index,
-            state: new_state(name, roles[index], awaits_publishers, now),
-            now,
+            server: start(name, roles[index], awaits_publishers, Timestamp(1_000_000_000)),
             objects: SortedMap::new(),
             annotations: BTreeMap::new(),
             report: Objects::new(),
-            planner: Planner::resume("report", &Objects::new(), 0),
-            readers: NAMES.map(|_| Reader::new("report")),
             edits: 0,
             may_annotate: true,
             roles,
         };
         this.sync(vec![links(&[], roles)]);
-        let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-        this.put(&system(ResourceKind::Domain, "galactic"), Resource::Domain(domain.into()));
         this.annotate(false);
-        let load_balancer = targets(Some(format!("192.0.2.{}", index + 1)));
-        let service =
-            ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
-        let slice = SliceFact { service: "web".into(), ready: 1, total: 1, ..SliceFact::default() };
-        let web = |kind| ObjectKey::member(&name.into(), kind, "shop", "web");
         this.put(&ObjectKey::observed_member(&name.into()), Resource::Member);
-        this.put(&web(ResourceKind::DiscoveredService), Resource::Service(service.into()));
-        this.put(&web(ResourceKind::DiscoveredSlice), Resource::Slice(slice.into()));
+        let web = site::service(name, "shop", "web", targets([format!("192.0.2.{}", index + 1)]));
+        for Observation { key, object } in [site::domain()].into_iter().chain(web) {
+            this.put(&key, object.unwrap().resource.clone());
+        }
         this
     }
 
@@ -142,20 +119,12 @@ impl Site {
         changes.push(Change::Lists(Lists { states: states.into(), ..Lists::default() }));
         changes.extend(self.objects.iter().filter_map(|(key, object)| sighting(key, object, Evidence::Found)));
         changes.push(Change::Objects(objects.collect(), Some(InventoryReport::default())));
-        self.process(Input::Source(event(changes, true)));
-        self.process(Input::Role(Role { leads: true, may_publish: true }));
-    }
-
-    fn process(&mut self, input: Input) {
-        let commit = self.state.process(input, self.now);
-        assert!(!commit.failed);
-        for key in commit.statements {
-            self.planner.set_statement(key.clone(), self.state.sites().statement(&key));
-        }
+        self.server.send(changes);
+        self.server.set_role(true, true);
     }
 
     pub(super) fn change(&mut self, change: Change) {
-        self.process(Input::Source(event(vec![change], true)));
+        self.server.send(vec![change]);
     }
 
     pub(super) fn handle(&mut self, event: Event) {
@@ -179,7 +148,7 @@ impl Site {
         let seen = object.as_ref().and_then(|object| sighting(key, object, evidence));
         let observations = [Observation { key: key.clone(), object }].into_iter().chain(notice.map(Into::into));
         let objects = Change::Objects(observations.collect(), Some(InventoryReport::default()));
-        self.process(Input::Source(event(seen.into_iter().chain([objects]).collect(), true)));
+        self.server.send(seen.into_iter().chain([objects]).collect());
     }
 
     pub(super) fn put(&mut self, key: &ObjectKey, resource: Resource) {
@@ -187,7 +156,7 @@ impl Site {
         let uid = Some(format!("{}-{}", self.index, self.edits).into());
         let object = match self.objects.get(key) {
             Some(old) => Object { object_generation: Some(self.edits), ..old.with_resource(resource) },
-            None => Object { uid, created: Some(self.now), object_generation: Some(1), ..Object::new(resource) },
+            None => Object { uid, created: Some(self.server.now), object_generation: Some(1), ..Object::new(resource) },
         };
         let evidence = if self.objects.contains_key(key) { Evidence::Watched } else { Evidence::Found };
         self.deliver(key, Some(object.into()), evidence, None);
@@ -196,10 +165,9 @@ impl Site {
     /// Creates or edits its KubeFedCluster.
     pub(super) fn edit_cluster(&mut self, edit: impl FnOnce(&mut ClusterFact)) {
         let key = system(ResourceKind::Cluster, NAMES[self.index]);
-        let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
         let mut fact = match self.objects.get(&key).map(|object| &object.resource) {
             Some(Resource::Cluster(fact)) => fact.clone(),
-            _ => ClusterFact { ready, ..ClusterFact::default() }.into(),
+            _ => site::ready_cluster().into(),
         };
         edit(&mut fact);
         self.put(&key, Resource::Cluster(fact));
@@ -211,9 +179,9 @@ impl Site {
 
     /// Creates an object again from a backup, as Velero does.
     pub(super) fn recreate(&mut self, key: &ObjectKey, backup: &Object) {
-        let mut object = Object { uid: Some("restored".into()), created: Some(self.now), ..backup.clone() };
+        let mut object = Object { uid: Some("restored".into()), created: Some(self.server.now), ..backup.clone() };
         if let Resource::Cluster(fact) = &mut object.resource {
-            fact.labels.insert(RESTORE_LABEL.to_owned(), self.now.0.to_string());
+            fact.labels.insert(RESTORE_LABEL.to_owned(), self.server.now.0.to_string());
         }
         self.store(key, Some(object.into()));
     }
@@ -224,13 +192,17 @@ impl Site {
     }
 
     pub(super) fn cordon(&mut self, cluster: &str, cordoned: bool) {
-        self.submit(&[self.state.sites().operations.cordon_order(cluster, cordoned.then_some(""), self.now)]);
+        self.submit(&[self.server.state.sites().operations.cordon_order(
+            cluster,
+            cordoned.then_some(""),
+            self.server.now,
+        )]);
     }
 
     /// Creates or edits the Drain `d`.
     pub(super) fn drain(&mut self, cluster: &str, seconds: u64) {
         let key = system(ResourceKind::Drain, "d");
-        if self.state.sites().operations.stale_copy("d").is_some() {
+        if self.server.state.sites().operations.stale_copy("d").is_some() {
             self.store(&key, None);
         }
         self.put(
@@ -240,20 +212,20 @@ impl Site {
     }
 
     pub(super) fn undrain(&mut self) {
-        self.submit(&self.state.sites().operations.removal_orders("d", self.now));
+        self.submit(&self.server.state.sites().operations.removal_orders("d", self.server.now));
     }
 
     /// Performs the leader's writes to the host cluster: version annotations (stamps), cordons, Drain deletions and the
     /// site report. Returns whether any of the last three were written.
     fn write(&mut self) -> bool {
-        self.process(Input::Tick);
-        let stamps = self.state.sites().config.due_stamps();
+        self.server.process(Input::Tick);
+        let stamps = self.server.state.sites().config.due_stamps();
         for (key, object) in
             stamps.map(|(key, _, stamp)| (key.clone(), self.objects[key].with_stamp(stamp.clone()))).collect::<Vec<_>>()
         {
             self.store(&key, Some(object.into()));
         }
-        let mut tasks = self.state.sites().operations.tasks().to_vec();
+        let mut tasks = self.server.state.sites().operations.tasks().to_vec();
         tasks.retain(|task| self.may_annotate || !matches!(task, Task::Annotate(..)));
         for task in &tasks {
             match task {
@@ -265,17 +237,7 @@ impl Site {
                 }
             }
         }
-        let engine = self.state.engine();
-        self.planner.set_header(self.state.sites().header(engine));
-        self.planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
-        self.planner.set_clusters(engine.report_clusters());
-        for key in engine.exporters() {
-            self.planner.set(key.clone(), engine.report_entry(&key));
-        }
-        let objects = self.planner.plan(self.now, Duration::ZERO).unwrap();
-        let has_written = !objects.is_empty() || !tasks.is_empty();
-        self.report.extend(objects);
-        has_written
+        self.server.write_report(&mut self.report, Duration::ZERO) || !tasks.is_empty()
     }
 }
 
@@ -318,7 +280,7 @@ impl Network {
                 let contact = if self.receives_from(reader, author) {
                     Contact::Heard
                 } else {
-                    Contact::Silent(self.sites[reader].now)
+                    Contact::Silent(self.sites[reader].server.now)
                 };
                 self.sites[reader].change(Change::Site(SiteEvent::Contact(NAMES[author].into(), contact)));
             }
@@ -330,14 +292,8 @@ impl Network {
         let mut changes = Vec::new();
         for (author, name) in NAMES.into_iter().enumerate() {
             let objects = self.sites[author].report.clone();
-            if self.receives_from(reader, author)
-                && let Ok(Some(version)) = self.sites[reader].readers[author].read(&objects)
-            {
-                changes.push(if author == reader {
-                    Change::Report(version)
-                } else {
-                    Change::Site(SiteEvent::Report(name.into(), version))
-                });
+            if self.receives_from(reader, author) {
+                changes.extend(self.sites[reader].server.read_report(name, &objects));
             }
         }
         changes
@@ -345,13 +301,11 @@ impl Network {
 
     /// Replaces the process of a site by one without state.
     pub(super) fn restart(&mut self, index: usize) {
-        self.sites[index].readers = NAMES.map(|_| Reader::new("report"));
-        let changes = [links(&[0, 1, 2], self.sites[index].roles)].into_iter().chain(self.new_reports(index)).collect();
-        let site = &mut self.sites[index];
-        site.state = new_state(NAMES[index], site.roles[index], false, site.now);
-        site.planner = Planner::resume("report", &site.report, 0);
-        site.sync(changes);
-        site.submit(&[]);
+        let roles = self.sites[index].roles;
+        self.sites[index].server = start(NAMES[index], roles[index], false, self.sites[index].server.now);
+        let changes = [links(&[0, 1, 2], roles)].into_iter().chain(self.new_reports(index)).collect();
+        self.sites[index].sync(changes);
+        self.sites[index].submit(&[]);
     }
 
     /// Starts a site from a backup of its objects and report, and delivers its first report before it has read
@@ -363,10 +317,9 @@ impl Network {
         report: &Objects,
     ) {
         let site = &mut self.sites[index];
-        (site.objects, site.state) = (backup, new_state(NAMES[index], site.roles[index], false, site.now));
-        (site.planner, site.readers) =
-            (Planner::resume("report", &site.report, 0), NAMES.map(|_| Reader::new("report")));
-        let report = site.readers[index].read(report).ok().flatten().map(Change::Report);
+        site.objects = backup;
+        site.server = start(NAMES[index], site.roles[index], false, site.server.now);
+        let report = site.server.read_report(NAMES[index], report);
         site.sync([links(&[0, 1, 2], site.roles)].into_iter().chain(report).collect());
         site.write();
         for other in (0..3).filter(|other| *other != index) {
@@ -395,7 +348,7 @@ impl Network {
 
     pub(super) fn advance(&mut self, seconds: i64) {
         self.settle();
-        self.sites.iter_mut().for_each(|site| site.now = site.now.plus_seconds(seconds));
+        self.sites.iter_mut().for_each(|site| site.server.now = site.server.now.plus_seconds(seconds));
         self.settle();
     }
 }

@@ -3,7 +3,6 @@
 mod harness;
 mod restores;
 
-use mcdns_dns::OwnerName;
 use mcdns_model::{
     Resource, ResourceKind,
     site::{
@@ -16,25 +15,29 @@ use mcdns_runtime::internal::Change;
 use mcdns_sites::{SiteEvent, operations::Event};
 use proptest::prelude::*;
 
-use self::harness::{NAMES, Network, Site, system};
+use self::harness::{NAMES, Network, Site};
+use crate::site::{apex, global_name, system};
 
 const OHIO: usize = 0;
 const PARIS: usize = 1;
 const TOKYO: usize = 2;
 
-fn apex() -> OwnerName {
-    OwnerName::parse("example.com").unwrap()
-}
-
 impl Site {
     fn address_count(&self) -> usize {
-        let name = OwnerName::parse("web.shop.galactic.svc.example.com").unwrap();
-        let entry = self.state.engine().snapshot().zone(&apex()).unwrap().entry(&name);
-        entry.iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.data().len()).sum()
+        self.server.last_octets(&global_name("web")).len()
     }
 
     fn status(&self) -> Option<DrainStatus> {
-        self.state.engine().report_drain("d", Some(self.now))?.status
+        self.server.state.engine().report_drain("d", Some(self.server.now))?.status
+    }
+
+    fn add_tombstones(&mut self, count: i64) {
+        let orders = (1..=count).map(|number| {
+            let subject = Subject::Removal(number.to_string().into());
+            Order { subject, version: self.server.now.0 + number, reason: None, is_applied: false }
+        });
+        self.handle(Event::Orders(orders.map(|order| (order.annotation().0, order)).collect()));
+        self.submit(&[]);
     }
 
     fn phase(&self) -> Option<DrainPhase> {
@@ -42,7 +45,7 @@ impl Site {
     }
 
     fn message(&self) -> String {
-        self.state.engine().report_drain("d", None).unwrap().conditions[1].message.clone()
+        self.server.state.engine().report_drain("d", None).unwrap().conditions[1].message.clone()
     }
 
     /// Tells this site which site holds the publishing lease. If `fixed_ttl` is set, this site has also published the
@@ -55,7 +58,7 @@ impl Site {
             holder,
             has_lease: true,
         }]));
-        let checkpoint = self.state.engine().drain_checkpoints().next().unwrap();
+        let checkpoint = self.server.state.engine().drain_checkpoints().next().unwrap();
         self.handle(Event::Deliveries(checkpoint, vec![Delivery { publisher, zone: apex(), fixed_ttl }]));
     }
 }
@@ -91,7 +94,7 @@ fn a_cordon_from_another_site_becomes_the_annotation_which_then_decides() {
     assert_eq!(network.address_counts(), [3, 3, 2]);
     network.settle();
     assert_eq!(network.address_counts(), [2; 3]);
-    assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(true));
+    assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(true));
     assert!(network.sites[TOKYO].annotations.is_empty());
     network.sites[OHIO].annotate(false);
     network.settle();
@@ -101,19 +104,19 @@ fn a_cordon_from_another_site_becomes_the_annotation_which_then_decides() {
 #[test]
 fn a_survivor_with_a_slow_clock_undoes_the_cordon_of_a_lost_site() {
     let mut network = Network::linked(false);
-    network.sites[OHIO].now.0 += 3_600_000;
+    network.sites[OHIO].server.now.0 += 3_600_000;
     network.sites[OHIO].cordon("ohio", true);
     network.settle();
     network.silence(&[OHIO]);
     network.sites[TOKYO].cordon("ohio", false);
     network.settle();
-    let is_cordoned = |site: &Site| site.state.engine().cluster_states().any(|(_, state)| state.cordoned);
+    let is_cordoned = |site: &Site| site.server.state.engine().cluster_states().any(|(_, state)| state.cordoned);
     assert_eq!(network.sites.each_ref().map(is_cordoned), [true, false, false]);
 
     // The uncordon stays in effect after the site that issued it is lost.
     network.silence(&[TOKYO]);
     network.link(&[OHIO, PARIS]);
-    assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(false));
+    assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(false));
 }
 
 #[test]
@@ -139,7 +142,7 @@ fn drained_waits_for_a_server_until_it_is_silent() {
     network.wait();
     assert_eq!(network.sites[TOKYO].message(), "waiting for site paris");
     let tokyo = &mut network.sites[TOKYO];
-    tokyo.change(Change::Site(SiteEvent::Contact("paris".into(), Contact::Leaderless(tokyo.now))));
+    tokyo.change(Change::Site(SiteEvent::Contact("paris".into(), Contact::Leaderless(tokyo.server.now))));
     assert!(tokyo.message().starts_with("waiting for site paris (it answers but has no leader"));
     network.silence(&[PARIS]);
     assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Waiting));
@@ -172,7 +175,7 @@ fn a_restore_neither_revives_nor_ends_a_cordon() {
         network.restart(OHIO);
         network.settle();
         assert_eq!(network.address_counts(), counts, "{case}");
-        assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(cordoned), "{case}");
+        assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(cordoned), "{case}");
         network.sites[OHIO].annotate(!cordoned);
         network.settle();
         assert_eq!(network.address_counts(), [2 + usize::from(cordoned); 3], "{case}");
@@ -187,7 +190,7 @@ fn a_cluster_that_joins_again_is_not_cordoned() {
     network.sites[OHIO].store(&system(ResourceKind::Cluster, "ohio"), None);
     network.sites[OHIO].annotate(false);
     network.settle();
-    assert!(network.sites[TOKYO].state.engine().cluster_states().all(|(_, state)| !state.cordoned));
+    assert!(network.sites[TOKYO].server.state.engine().cluster_states().all(|(_, state)| !state.cordoned));
 }
 
 #[test]
@@ -229,7 +232,10 @@ fn drained_waits_for_whichever_site_publishes() {
     assert_eq!(network.sites[OHIO].message(), "waiting for publisher aws");
     network.sites[OHIO].publish(TOKYO, None);
     network.settle();
-    assert_eq!(network.sites[OHIO].status().unwrap().answer_expiry, Some(network.sites[OHIO].now.plus_seconds(61)));
+    assert_eq!(
+        network.sites[OHIO].status().unwrap().answer_expiry,
+        Some(network.sites[OHIO].server.now.plus_seconds(61))
+    );
 }
 
 #[test]
@@ -296,7 +302,7 @@ fn a_drain_stays_complete_through_restarts_a_partition_and_an_unlink() {
 fn linking_keeps_the_schedule_that_a_host_has() {
     let status = DrainStatus { observed_generation: 1, ..Network::with_ohio_drained().sites[OHIO].status().unwrap() };
     let mut network = Network::unlinked(false);
-    network.sites.iter_mut().for_each(|site| site.now.0 += 9_000_000);
+    network.sites.iter_mut().for_each(|site| site.server.now.0 += 9_000_000);
     network.sites.iter_mut().for_each(|site| site.drain("ohio", 100));
     network.sites[TOKYO].put(&system(ResourceKind::DrainStatus, "d"), Resource::DrainStatus(status.clone().into()));
     network.link(&[OHIO, PARIS, TOKYO]);
@@ -308,19 +314,10 @@ fn linking_keeps_the_schedule_that_a_host_has() {
 fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
     let mut network = Network::with_ohio_drained();
     network.silence(&[OHIO]);
-    let tokyo = &mut network.sites[TOKYO];
-    tokyo.undrain();
-    let removal = |number: i64| Order {
-        subject: Subject::Removal(number.to_string().into()),
-        version: tokyo.now.0 + number,
-        reason: None,
-        is_applied: false,
-    };
-    let orders: Vec<_> = (1..=210).map(removal).collect();
-    tokyo.handle(Event::Orders(orders.into_iter().map(|order| (order.annotation().0, order)).collect()));
-    tokyo.submit(&[]);
+    network.sites[TOKYO].undrain();
+    network.sites[TOKYO].add_tombstones(210);
     network.settle();
-    let count = |site: &Site| site.state.sites().operations.keys().count();
+    let count = |site: &Site| site.server.state.sites().operations.keys().count();
     assert_eq!((count(&network.sites[PARIS]), network.sites[PARIS].phase()), (202, None));
     network.silence(&[]);
     assert_eq!((network.sites.each_ref().map(count), network.phases()), ([200; 3], [None; 3]));
@@ -352,7 +349,7 @@ proptest! {
         }
         network.silence(&[]);
         network.wait();
-        let phase = network.sites[OHIO].state.engine().drain_names().next().map(|_| DrainPhase::Drained);
+        let phase = network.sites[OHIO].server.state.engine().drain_names().next().map(|_| DrainPhase::Drained);
         prop_assert_eq!(network.phases(), [phase; 3]);
         prop_assert_eq!(network.address_counts(), [3 - usize::from(is_cordoned) - usize::from(phase.is_some()); 3]);
     }

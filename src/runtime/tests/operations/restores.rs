@@ -2,13 +2,7 @@
 
 use std::sync::Arc;
 
-use mcdns_model::{
-    Inventory, Object, ObjectKey, RESTORE_LABEL, Resource, ResourceKind, Restored,
-    site::{
-        SiteRole,
-        operations::{Order, Subject},
-    },
-};
+use mcdns_model::{Inventory, Object, ObjectKey, RESTORE_LABEL, Resource, ResourceKind, Restored, site::SiteRole};
 use mcdns_report::Objects;
 use mcdns_sites::operations::{Event, Evidence};
 
@@ -47,8 +41,8 @@ fn changed(entry: &Object, cordoned: bool, revision: i64) -> Arc<Object> {
 impl Network {
     #[track_caller]
     fn assert_cordoned(&self, cordoned: bool) {
-        for site in self.sites.iter().filter(|site| site.state.sites().roster.is_server()) {
-            assert_eq!(site.state.engine().cluster_states().any(|(_, state)| state.cordoned), cordoned);
+        for site in self.sites.iter().filter(|site| site.server.state.sites().roster.is_server()) {
+            assert_eq!(site.server.state.engine().cluster_states().any(|(_, state)| state.cordoned), cordoned);
         }
     }
 
@@ -68,16 +62,7 @@ impl Network {
     /// Sites remember a limited number of deleted Drains, as tombstones. Adds enough new tombstones to evict all
     /// earlier ones that no report needs.
     fn forget_removals(&mut self) {
-        let tokyo = &mut self.sites[TOKYO];
-        let orders = (1..=200).map(|number: i64| Order {
-            subject: Subject::Removal(number.to_string().into()),
-            version: tokyo.now.0 + number,
-            reason: None,
-            is_applied: false,
-        });
-        let orders = orders.map(|order| (order.annotation().0, order)).collect();
-        tokyo.handle(Event::Orders(orders));
-        tokyo.submit(&[]);
+        self.sites[TOKYO].add_tombstones(200);
         self.advance(10);
     }
 }
@@ -85,7 +70,7 @@ impl Network {
 impl Site {
     /// Creates the Drain again from a backup, with mcdns's version annotation, as Velero or `kubectl create` does.
     fn import_drain(&mut self, backup: &Object, by_velero: bool) {
-        let (uid, created): (Option<Arc<str>>, _) = (Some(self.now.0.to_string().into()), Some(self.now));
+        let (uid, created): (Option<Arc<str>>, _) = (Some(self.server.now.0.to_string().into()), Some(self.server.now));
         let notice = by_velero.then(|| Restored { key: drain(), uid: uid.clone(), created, restore: "nightly".into() });
         self.deliver(&drain(), Some(Object { uid, created, ..backup.clone() }.into()), Evidence::Found, notice);
     }
@@ -124,7 +109,10 @@ fn a_site_that_is_restored_without_state_changes_no_cordon() {
             }
             network.edit(cordoned);
             network.restore_before_contact(PARIS, objects, &report);
-            assert_eq!(network.sites[TOKYO].state.engine().cluster_states().any(|(_, state)| state.cordoned), cordoned);
+            assert_eq!(
+                network.sites[TOKYO].server.state.engine().cluster_states().any(|(_, state)| state.cordoned),
+                cordoned
+            );
             network.settle_as(cordoned);
             network.edit(cordoned);
         }
@@ -136,7 +124,8 @@ fn an_older_report_shows_a_restore_that_has_raised_the_resource_version() {
     for is_report_first in [false, true] {
         let mut network = Network::linked(false);
         let backup = network.edit(false);
-        let mut event = Some(Event::RolledBack(network.sites[PARIS].state.sites().operations.cordon_edits().clone()));
+        let mut event =
+            Some(Event::RolledBack(network.sites[PARIS].server.state.sites().operations.cordon_edits().clone()));
         network.edit(true);
         let paris = &mut network.sites[PARIS];
         if let Some(event) = event.take_if(|_| is_report_first) {
@@ -196,7 +185,7 @@ fn a_cordon_counts_that_was_added_to_a_restored_entry() {
     let mut network = Network::linked(false);
     let backup = network.edit(true);
     network.edit(false);
-    let mut object = Object { created: Some(network.sites[PARIS].now), ..Object::clone(&backup) };
+    let mut object = Object { created: Some(network.sites[PARIS].server.now), ..Object::clone(&backup) };
     if let Resource::Cluster(fact) = &mut object.resource {
         fact.labels.insert(RESTORE_LABEL.to_owned(), "nightly".to_owned());
     }

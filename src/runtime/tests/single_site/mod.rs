@@ -12,7 +12,8 @@
 //! A *host-only* server reads only the host cluster, and takes member data from the site report. A *verdict* is the
 //! result of a health check.
 
-pub(crate) mod replica;
+mod replica;
+mod reports;
 mod scenarios;
 mod world;
 
@@ -21,19 +22,17 @@ use std::{
     net::Ipv4Addr,
 };
 
-use mcdns_dns::RecordType;
 use mcdns_memory::Store;
 use mcdns_model::Timestamp;
-use mcdns_plan::Content;
-use mcdns_serve::Responder;
 use proptest::{prelude::*, sample::select};
 use replica::{Faults, Replica};
 use tempfile::TempDir;
-use world::{
-    Addresses, Instance, MEMBERS, PRIMARY, SERVICES, STANDBY, WEB, World, apex, instances, member_of, name_of,
-};
+use world::{Instance, MEMBERS, PRIMARY, SERVICES, STANDBY, WEB, World, instances, member_of, name_of};
 
-use crate::views;
+use crate::{
+    site::{Addresses, apex, mount, published},
+    views,
+};
 
 const HOST_ONLY: usize = 2;
 
@@ -125,7 +124,6 @@ struct Site {
     directories: [Option<TempDir>; 3],
     leader: usize,
     now: Timestamp,
-    responder: Responder,
     ever: Causes,
     /// The events since the servers last converged. Older events justify nothing at a server that can read the site
     /// report.
@@ -148,7 +146,6 @@ impl Site {
             directories: Default::default(),
             leader: 0,
             now: Timestamp(1_800_000_000_000),
-            responder: replica::responder(),
             ever: Causes::default(),
             recent: Causes::default(),
             has_lost_report: false,
@@ -196,7 +193,7 @@ impl Site {
                 self.has_lost_report |= is_forbidden;
             }
             Step::LoseReport { all_shards } => {
-                self.world.report.retain(|name, _| !all_shards && name == "mcdns");
+                self.world.report.retain(|name, _| !all_shards && name == mcdns_report::COPY_NAME);
                 self.has_lost_report = true;
             }
             Step::LoseEndpoints => self.world.endpoints.clear(),
@@ -227,47 +224,45 @@ impl Site {
         change(&mut self.recent);
     }
 
-    fn causes(&self, server: &Replica) -> &Causes {
-        if self.has_lost_report || !server.has_read_host { &self.ever } else { &self.recent }
+    fn causes(&self, replica: &Replica) -> &Causes {
+        if self.has_lost_report || !replica.has_read_host { &self.ever } else { &self.recent }
     }
 
     fn stop(&mut self, server: usize) {
         if let Some(mut replica) = self.servers[server].take() {
-            replica.state.release().unwrap();
+            replica.server.state.release().unwrap();
         }
     }
 
     fn start(&mut self, server: usize, has_state: bool) {
         self.stop(server);
-        let directory = &mut self.directories[server];
-        *directory = has_state.then(|| directory.take().unwrap_or_else(|| tempfile::tempdir().unwrap()));
-        let path = directory.as_ref().map(|directory| directory.path().join("state"));
+        let state = mount(&mut self.directories[server], has_state);
         let now = Timestamp(self.now.0 + self.faults[server].clock_offset);
-        self.servers[server] = Some(Replica::start(path.as_deref(), server == HOST_ONLY, self.world.has_views, now));
+        self.servers[server] = Some(Replica::start(state, server == HOST_ONLY, self.world.has_views, now));
     }
 
     /// Lets every running server read, and probe if `probes`.
     fn deliver(&mut self, probes: bool) {
-        for (index, (server, faults)) in self.servers.iter_mut().zip(&self.faults).enumerate() {
-            let Some(server) = server else { continue };
-            server.now = Timestamp(self.now.0 + faults.clock_offset);
-            server.watch(&self.world, faults);
+        for (index, (replica, faults)) in self.servers.iter_mut().zip(&self.faults).enumerate() {
+            let Some(replica) = replica else { continue };
+            replica.server.now = Timestamp(self.now.0 + faults.clock_offset);
+            replica.watch(&self.world, faults);
             if probes {
-                server.probe(&self.world);
+                replica.probe(&self.world);
             }
             // A leader needs a working connection to the host to renew its Lease.
-            server.set_leads(index == self.leader && !self.world.is_host_down && !faults.has_stale_watch);
+            replica.set_leads(index == self.leader && !self.world.is_host_down && !faults.has_stale_watch);
         }
     }
 
     fn writer(&self) -> Option<usize> {
-        let role = self.servers[self.leader].as_ref()?.state.role();
+        let role = self.servers[self.leader].as_ref()?.server.state.role();
         (role.leads && role.may_publish).then_some(self.leader)
     }
 
     fn write_report(&mut self, limit: usize) {
         if let Some(leader) = self.writer().filter(|leader| !self.faults[*leader].is_report_forbidden) {
-            self.servers[leader].as_ref().unwrap().write_report(&mut self.world, limit);
+            self.servers[leader].as_mut().unwrap().write_report(&mut self.world, limit);
         }
     }
 
@@ -299,30 +294,27 @@ impl Site {
 
     /// The addresses of each Service at the provider.
     fn published(&self) -> BTreeMap<usize, Addresses> {
-        let mut sets = self.provider.sets(&apex());
-        let addresses = |service| {
-            let set = sets.remove(&name_of(service))?.into_iter().find(|set| set.record_type == RecordType::A)?;
-            let Content::Data(data) = set.content else { panic!("no name is an alias") };
-            Some((service, data.iter().map(|data| <[u8; 4]>::try_from(&**data).unwrap().into()).collect()))
-        };
-        (0..SERVICES.len()).filter_map(addresses).collect()
+        let all = (0..SERVICES.len()).map(|service| (service, published(&self.provider, &name_of(service))));
+        all.filter(|(_, addresses)| !addresses.is_empty()).collect()
     }
 
-    fn query(&mut self, server: usize, service: usize) -> Option<Addresses> {
-        self.servers[server].as_ref().unwrap().query(&mut self.responder, service)
+    fn query(&self, server: usize, service: usize) -> Option<Addresses> {
+        self.servers[server].as_ref().unwrap().server.query(&name_of(service))
     }
 
     fn check_views(&self, server: usize) -> bool {
-        self.servers[server].as_ref().is_some_and(|server| views::assert_separate(&server.state, &server.store))
+        self.servers[server]
+            .as_ref()
+            .is_some_and(|replica| views::assert_separate(&replica.server.state, &replica.server.store))
     }
 
-    fn check_answers(&mut self, index: usize) {
-        let Some(server) = self.servers[index].as_ref().filter(|server| server.is_ready()) else { return };
+    fn check_answers(&self, index: usize) {
+        let Some(replica) = self.servers[index].as_ref().filter(|replica| replica.is_ready()) else { return };
         // A new address gets no traffic before its first passing check.
-        let is_pending = server.state.engine().probes().any(|(_, result)| result.is_none());
-        let is_unprobed = !server.was_ready.replace(true) && is_pending && !server.has_probed;
+        let is_pending = replica.server.state.engine().probes().any(|(_, result)| result.is_none());
+        let is_unprobed = !replica.was_ready.replace(true) && is_pending && !replica.has_probed;
         assert!(!is_unprobed, "server {index} becomes ready with verdicts from before its start");
-        let causes = self.causes(server).clone();
+        let causes = self.causes(replica);
         for (service, (name, members)) in SERVICES.iter().enumerate() {
             let Some(answer) = self.query(index, service) else { continue };
             let may_be_gone = members.iter().all(|member| causes.deleted.contains(&(service, *member)));
@@ -347,7 +339,7 @@ impl Site {
         }
         self.deliver(true);
         let mut expected: BTreeMap<_, _> = (0..SERVICES.len()).map(|one| (one, self.world.answer(one))).collect();
-        for server in (0..3).filter(|server| self.servers[*server].is_some()).collect::<Vec<_>>() {
+        for server in (0..3).filter(|server| self.servers[*server].is_some()) {
             assert!(self.servers[server].as_ref().unwrap().is_ready());
             for (service, addresses) in &expected {
                 assert_eq!(self.query(server, *service).as_ref(), Some(addresses), "server {server} has not converged");
@@ -366,9 +358,7 @@ fn set(members: &mut BTreeSet<usize>, member: usize, is_in: bool) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(150), failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default()
-    })]
+    #![proptest_config(crate::config(150, 400))]
 
     #[test]
     fn no_server_is_ready_and_wrong_and_all_converge((has_views, steps) in views::runs(step, 40)) {

@@ -3,8 +3,8 @@
 use mcdns_model::traffic::{Policy, Weights};
 
 use super::{
-    HOST_ONLY, Site, Step,
-    world::{Addresses, PRIMARY, STANDBY, WEB, member_of},
+    Addresses, HOST_ONLY, Site, Step,
+    world::{PRIMARY, STANDBY, WEB, member_of},
 };
 
 /// The Service that is in both members and has no policy.

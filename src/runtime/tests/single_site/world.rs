@@ -9,14 +9,15 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_engine::EndpointRrset;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, ObjectKey, Observation, RecordId, Resource,
-    ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
-    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
+    ClusterFact, Condition, ConditionStatus, ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp,
     traffic::{CheckPolicy, FailoverPolicy, Policy, PolicyStatus, Protocol, Tier},
 };
 use mcdns_report::Objects;
 
-use crate::views;
+use crate::{
+    site::{self, Addresses},
+    views,
+};
 
 pub(super) const MEMBERS: [&str; 2] = ["ohio", "tokyo"];
 pub(super) const PRIMARY: usize = 0;
@@ -29,7 +30,6 @@ pub(super) const WEB: usize = 0;
 
 /// A Service in a member, by their indices.
 pub(super) type Instance = (usize, usize);
-pub(super) type Addresses = BTreeSet<Ipv4Addr>;
 
 #[derive(Default)]
 pub(super) struct World {
@@ -53,17 +53,12 @@ pub(super) fn instances() -> impl Iterator<Item = Instance> {
     SERVICES.iter().enumerate().flat_map(|(service, (_, members))| members.iter().map(move |member| (service, *member)))
 }
 
-pub(super) fn apex() -> OwnerName {
-    OwnerName::parse("example.com").unwrap()
-}
-
 pub(super) fn name_of(service: usize) -> OwnerName {
-    OwnerName::parse(&format!("{}.shop.galactic.svc.example.com", SERVICES[service].0)).unwrap()
+    site::global_name(SERVICES[service].0)
 }
 
 pub(super) fn record_of(service: usize) -> RecordId {
-    let name = NamespacedName::new("shop", SERVICES[service].0);
-    RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::Service, name }, None)
+    site::workload("shop", SERVICES[service].0)
 }
 
 /// The index of the member, which is encoded in the second octet.
@@ -102,33 +97,21 @@ impl World {
     /// The result of listing a member, with a deletion for each absent object.
     pub(super) fn objects_in(&self, member: usize) -> impl Iterator<Item = Observation> {
         instances().filter(move |instance| instance.1 == member).flat_map(move |instance| {
-            let (name, address) = (SERVICES[instance.0].0, self.services.get(&instance));
+            let address = self.services.get(&instance);
             let load_balancer = address.map(|one| views::load_balancer(*one, self.has_views)).unwrap_or_default();
-            let service =
-                ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
-            let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };
-            let objects = [
-                (ResourceKind::DiscoveredService, Resource::Service(service.into())),
-                (ResourceKind::DiscoveredSlice, Resource::Slice(slice.into())),
-            ];
-            objects.map(|(kind, resource)| {
-                let present =
-                    Observation::new(ObjectKey::member(&MEMBERS[member].into(), kind, "shop", name), resource);
-                Observation { object: present.object.filter(|_| address.is_some()), ..present }
-            })
+            let objects = site::service(MEMBERS[member], "shop", SERVICES[instance.0].0, load_balancer);
+            if address.is_some() { objects } else { site::deleted(objects) }
         })
     }
 
     pub(super) fn objects_in_host(&self) -> Vec<Observation> {
-        let system = |kind, name, resource| Observation::new(ObjectKey::host(kind, SYSTEM_NAMESPACE, name), resource);
         let cluster = |name: &'static str| {
             let is_withdrawn = self.withdrawn.is_some_and(|member| MEMBERS[member] == name);
             let status = if is_withdrawn { ConditionStatus::False } else { ConditionStatus::True };
             let ready = Some(Condition { status, since: Some(Timestamp(0)), reason: None });
             let fact = ClusterFact { ready, region: Some(name.into()), ..ClusterFact::default() };
-            system(ResourceKind::Cluster, name, Resource::Cluster(fact.into()))
+            Observation::new(site::system(ResourceKind::Cluster, name), Resource::Cluster(fact.into()))
         };
-        let domain = DomainFact { domain: apex().to_string(), ..DomainFact::default() };
         let tiers = vec![Tier { clusters: vec![MEMBERS[PRIMARY].into()], ..Tier::default() }];
         let spec = Policy {
             health_check: Some(Arc::new(CheckPolicy::new(Protocol::Tcp, 80))),
@@ -141,7 +124,7 @@ impl World {
         );
         let status = Resource::PolicyStatus(self.policy_status.clone().unwrap_or_default().into());
         let mut objects = MEMBERS.map(cluster).to_vec();
-        objects.push(system(ResourceKind::Domain, "galactic", Resource::Domain(domain.into())));
+        objects.push(site::domain());
         objects.push(Observation::new(key(ResourceKind::TrafficPolicy), policy));
         objects.push(Observation::new(key(ResourceKind::PolicyStatus), status));
         objects

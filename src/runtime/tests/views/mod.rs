@@ -5,22 +5,16 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use hickory_proto::{
-    op::{Message, Query},
-    rr::{Name, RecordType},
-};
+use hickory_proto::{op::Message, rr::RecordType};
 use mcdns_dns::{OwnerName, display_rdata};
 use mcdns_engine::ServedView;
 use mcdns_model::{LoadBalancerItem, discovery::targets, view::View};
 use mcdns_publish::PublisherViews;
-use mcdns_runtime::{
-    SourceId, State,
-    internal::{Change, Commit, Input, SourceEvent},
-};
-use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, SnapshotStore, Transport};
+use mcdns_runtime::State;
+use mcdns_serve::{Client, Responder, SnapshotStore, Transport};
 use proptest::{collection::vec, prelude::*};
 
-use crate::single_site::replica::Desired;
+use crate::site::{Desired, respond};
 
 pub(crate) const INTERNAL: &str = "internal";
 
@@ -53,19 +47,6 @@ pub(crate) fn publisher_engine<'a>(state: &'a State, view: &str) -> ServedView<'
     PublisherViews::from_iter(setting).engine(state.engine(), "memory").unwrap()
 }
 
-/// The input that simulates the leader's watch delivering the SOA serials that it has written; `None` without views.
-/// The leader refuses zone transfers until it has seen them.
-pub(crate) fn written_serials(state: &State, commit: &Commit) -> Option<Input> {
-    serials_input(commit).filter(|_| !state.engine().views().is_empty())
-}
-
-/// Like [`written_serials`], also without views.
-pub(crate) fn serials_input(commit: &Commit) -> Option<Input> {
-    let serials = commit.serials.iter().map(|(domain, published)| (domain.clone(), Some(*published)));
-    let event = SourceEvent::new(SourceId("serials"), vec![Change::Serials(serials.collect())], None);
-    (!commit.serials.is_empty()).then_some(Input::Source(event))
-}
-
 /// Asserts that the answers, the transfer and the publisher of each view have only addresses of that view.
 ///
 /// Returns whether each of them had an address. Every run must assert that once, because empty output always passes.
@@ -73,7 +54,11 @@ pub(crate) fn assert_separate(state: &State, store: &SnapshotStore) -> bool {
     let mut has_addresses = !state.engine().views().is_empty();
     for (view, (name, client, _)) in state.engine().views().iter().zip(VIEWS) {
         let mut responder = Responder::default().with_transfers(store.transfers().clone());
-        let mut query = |owner: &OwnerName, kind| response_addresses(store, &mut responder, client, owner, kind);
+        let client = Client { address: (client.parse::<IpAddr>().unwrap(), 5353).into(), transport: Transport::Tcp };
+        let mut query = |owner: &OwnerName, kind| -> Vec<IpAddr> {
+            let messages = respond(store, &mut responder, &client, owner, kind);
+            messages.iter().flat_map(Message::all_sections).filter_map(|record| record.data.ip_addr()).collect()
+        };
         let (mut answered, mut published) = (Vec::new(), Vec::new());
         for wanted in Desired::in_view(state, name).names() {
             answered.extend(query(&wanted.owner, RecordType::A));
@@ -93,33 +78,4 @@ pub(crate) fn assert_separate(state: &State, store: &SnapshotStore) -> bool {
         }
     }
     has_addresses
-}
-
-/// The addresses in all sections and messages of a response.
-fn response_addresses(
-    store: &SnapshotStore,
-    responder: &mut Responder,
-    client: &str,
-    name: &OwnerName,
-    record_type: RecordType,
-) -> Vec<IpAddr> {
-    let (mut request, mut policy) = (Message::query(), Policy::default());
-    request.add_query(Query::query(Name::from_ascii(name.fqdn()).unwrap(), record_type));
-    policy.other_zones.transfer = AccessList::loopback();
-    let client = Client { address: (client.parse::<IpAddr>().unwrap(), 5353).into(), transport: Transport::Tcp };
-    let mut addresses = Vec::new();
-    let mut read = |octets: &[u8]| {
-        addresses.extend(Message::from_vec(octets).unwrap().all_sections().filter_map(|record| record.data.ip_addr()));
-    };
-    match responder.respond(&store.load(), &policy, &request.to_vec().unwrap(), &client) {
-        Answer::Message(reply) => read(reply.octets),
-        Answer::Transfer(mut transfer) => {
-            let mut message = Vec::new();
-            while transfer.next_message(&mut message) {
-                read(&message);
-            }
-        }
-        Answer::Silence => panic!("every query gets a response"),
-    }
-    addresses
 }

@@ -39,11 +39,9 @@ impl Traffic {
 
     /// Returns once this many more answers have arrived over UDP.
     pub(crate) fn wait_for(&self, answers: usize) {
-        let (start, wanted) = (Instant::now(), self.answered.load(Ordering::Relaxed) + answers);
-        while self.answered.load(Ordering::Relaxed) < wanted {
-            assert!(start.elapsed() < TIMEOUT, "timed out waiting for answers");
-            thread::sleep(Duration::from_millis(5));
-        }
+        let answered = || self.answered.load(Ordering::Relaxed);
+        let wanted = answered() + answers;
+        support::process::wait_for_value(TIMEOUT, "answers", answered, |count| count >= wanted);
     }
 
     /// Stops; returns the queries sent and answers received, over UDP and TCP.

@@ -92,7 +92,7 @@ fn maintenance() -> impl Strategy<Value = Step> {
 impl Network {
     /// Runs a step, and calls `check` after each second.
     #[allow(clippy::print_stderr, reason = "it explains a failure")]
-    fn run(&mut self, step: Step, check: fn(&mut Self)) {
+    fn run(&mut self, step: Step, check: fn(&Self)) {
         // Shown if the test fails.
         eprintln!("{} {step:?}", self.second());
         let wait = |this: &mut Self, seconds| {
@@ -157,7 +157,7 @@ impl Network {
     }
 
     /// Invariant 3.
-    fn check_primary_site(&mut self) {
+    fn check_primary_site(&self) {
         let answers = self.answers();
         assert!(answers.iter().all(|(pod, answer)| pod.0 != PRIMARY || *answer == Some(PRIMARY)), "{answers:?}");
     }
@@ -168,9 +168,7 @@ fn failback() -> impl Strategy<Value = Failback> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(15), failure_persistence: None, max_shrink_iters: 40, ..ProptestConfig::default()
-    })]
+    #![proptest_config(crate::config(15, 40))]
 
     #[test]
     fn servers_fail_back_together_and_only_a_person_ends_a_pin(

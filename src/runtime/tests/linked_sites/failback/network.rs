@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use mcdns_dns::{RecordType, display_rdata};
 use mcdns_memory::Store;
 use mcdns_model::{
     ObjectKey, Resource, ResourceKind, Timestamp,
@@ -17,17 +16,15 @@ use mcdns_model::{
         failback::{Pin, PinEffect, PinStatus},
     },
 };
-use mcdns_plan::Content;
-use mcdns_serve::Responder;
 use tempfile::TempDir;
 
 use super::replica::Replica;
 use crate::{
     linked_sites::{
         process::Process,
-        world::{PORT, SITES, World, apex, name_of, policy_key, site_of, workloads},
+        world::{PORT, SITES, World, name_of, policy_key, site_of, workloads},
     },
-    single_site::replica,
+    site::{apex, mount, published},
 };
 
 /// The site of the first tier.
@@ -61,9 +58,8 @@ pub(super) struct Network {
     pub(super) blips: BTreeMap<Pod, u64>,
     pub(super) replicas: BTreeMap<Pod, Replica>,
     leases: Vec<Lease>,
-    directories: BTreeMap<Pod, TempDir>,
+    directories: BTreeMap<Pod, Option<TempDir>>,
     provider: Store,
-    responder: Responder,
     seed: u64,
     /// Since when two Pods with equal inputs have answered differently.
     differences: BTreeMap<(Pod, Pod), u64>,
@@ -100,7 +96,6 @@ impl Network {
             leases: vec![Lease::Free(0); sites],
             directories: BTreeMap::new(),
             provider: Store::new([apex()]),
-            responder: replica::responder(),
             seed,
             differences: BTreeMap::new(),
             pinned: BTreeMap::new(),
@@ -171,7 +166,7 @@ impl Network {
 
     pub(super) fn stop(&mut self, pod: Pod, is_graceful: bool) {
         if let Some(mut replica) = self.replicas.remove(&pod) {
-            replica.process.state.release().unwrap();
+            replica.process.server.state.release().unwrap();
         }
         if self.leases[pod.0] == Lease::Held(pod.1) {
             self.leases[pod.0] = Lease::Free(self.second() + if is_graceful { 0 } else { LEASE });
@@ -182,8 +177,8 @@ impl Network {
         if !has_state {
             self.directories.remove(&pod);
         }
-        let directory = self.directories.entry(pod).or_insert_with(|| tempfile::tempdir().unwrap());
-        let process = Process::start(pod.0, Some(&directory.path().join("state")), &self.world, &self.provider);
+        let state = mount(self.directories.entry(pod).or_default(), true);
+        let process = Process::start(pod.0, state, &self.world, &self.provider);
         self.seed = self.seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         self.replicas.insert(pod, Replica::new(process, self.seed >> 60));
     }
@@ -241,10 +236,10 @@ impl Network {
     }
 
     /// Returns the site in the answer of each ready Pod.
-    pub(super) fn answers(&mut self) -> BTreeMap<Pod, Option<usize>> {
+    pub(super) fn answers(&self) -> BTreeMap<Pod, Option<usize>> {
         let ready = self.replicas.iter().filter(|(_, replica)| replica.is_ready());
         let answers = ready.map(|(pod, replica)| {
-            let addresses = replica::query(&replica.process.store, &mut self.responder, &name_of("web"));
+            let addresses = replica.process.server.query(&name_of("web"));
             (*pod, addresses.and_then(|addresses| addresses.first().copied()).map(site_of))
         });
         answers.collect()
@@ -252,13 +247,7 @@ impl Network {
 
     /// Returns the sites whose addresses the provider has.
     pub(super) fn published(&self) -> BTreeSet<usize> {
-        let sets = self.provider.sets(&apex()).remove(&name_of("web")).unwrap_or_default();
-        let mut sites = BTreeSet::new();
-        for set in sets.into_iter().filter(|set| set.record_type == RecordType::A) {
-            let Content::Data(data) = set.content else { panic!("no name is an alias") };
-            sites.extend(data.iter().map(|data| site_of(display_rdata(RecordType::A, data).parse().unwrap())));
-        }
-        sites
+        published(&self.provider, &name_of("web")).into_iter().map(site_of).collect()
     }
 
     pub(super) fn tick(&mut self) {
@@ -299,15 +288,15 @@ impl Network {
             let has_blip = target == PRIMARY && blips.get(&pod).is_some_and(|end| second < *end);
             probe.check.port == PORT && !is_down && !has_blip && !world.partitions.contains(&(site, target))
         });
-        replica.set_role(world, leads, follows);
+        replica.set_role(leads, follows);
         if leads {
-            if replica.process.state.may(mcdns_runtime::internal::Action::Publish) && second % 2 == 0 {
+            if replica.process.server.state.may(mcdns_runtime::internal::Action::Publish) && second % 2 == 0 {
                 replica.process.publish(world, false);
             }
             replica.process.write_host(world);
             replica.process.deliver(world);
         } else {
-            replica.process.renew_heartbeat(world);
+            replica.process.write_as_follower(world);
         }
     }
 

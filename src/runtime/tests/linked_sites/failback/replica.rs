@@ -6,10 +6,7 @@ use mcdns_model::{
     check::Reason,
     traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
 };
-use mcdns_runtime::{
-    Role, SourceId,
-    internal::{Change, Input, SourceEvent},
-};
+use mcdns_runtime::internal::{Change, Input};
 
 use crate::linked_sites::{process::Process, world::World};
 
@@ -30,7 +27,7 @@ impl Replica {
     /// Runs the probes that are due, and applies the thresholds of their check. Each address has its own phase.
     pub(super) fn probe(&mut self, world: &World, passes: impl Fn(&Probe) -> bool) {
         let mut results = Vec::new();
-        for (index, (probe, known)) in (0..).zip(self.process.state.engine().traffic().probe_results()) {
+        for (index, (probe, known)) in (0..).zip(self.process.server.state.engine().traffic().probe_results()) {
             let interval = probe.check.interval.as_secs();
             if !(world.elapsed.as_secs() + self.phase * (index + 1)).is_multiple_of(interval) {
                 continue;
@@ -49,37 +46,33 @@ impl Replica {
         }
         if !results.is_empty() {
             let changes = vec![Change::Probes(results, ProbeFlags::default())];
-            self.process.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
+            self.process.server.send_from("probes", changes);
         }
     }
 
     /// Whether the controller's write gate would be open.
     pub(super) fn may_lead(&self) -> bool {
-        self.process.state.has_read_links() && !self.process.state.awaits_probes()
+        self.process.server.state.has_read_links() && !self.process.server.state.awaits_probes()
     }
 
-    pub(super) fn set_role(&mut self, world: &World, leads: bool, follows: bool) {
-        let role = Role { leads, may_publish: self.may_lead() };
-        if role != self.process.state.role() {
-            self.process.stop_writing();
-            self.process.process(Input::Role(role), world);
-        }
+    pub(super) fn set_role(&mut self, leads: bool, follows: bool) {
+        self.process.server.set_role(leads, self.may_lead());
         if self.follows.replace(follows) != Some(follows) {
-            self.process.process(Input::Follows(follows), world);
+            self.process.server.process(Input::Follows(follows));
         }
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.process.state.unready_reason().is_none()
+        self.process.server.state.unready_reason().is_none()
     }
 
     /// Returns the probe results; an address without one is missing.
     pub(super) fn verdicts(&self) -> BTreeMap<IpAddr, AddressVerdict> {
-        let results = self.process.state.engine().traffic().probe_results();
+        let results = self.process.server.state.engine().traffic().probe_results();
         results.filter_map(|(probe, result)| Some((probe.address, result?.verdict))).collect()
     }
 
     pub(super) fn reports(&self, reason: Reason) -> bool {
-        self.process.state.diagnostics().iter().any(|finding| finding.reason == reason)
+        self.process.server.has_finding(reason)
     }
 }

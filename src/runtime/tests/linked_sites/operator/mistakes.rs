@@ -9,7 +9,8 @@ use mcdns_model::{
 
 use super::{
     super::world::{
-        AGENT, Host, RECORDS, SITES, Values, World, cluster_key, domain_key, policy_for, policy_key, site_of, workloads,
+        AGENT, Host, RECORDS, SITES, Values, World, cluster_key, domain_fact, domain_key, policy_for, policy_key,
+        site_of, workloads,
     },
     Answers,
 };
@@ -52,15 +53,7 @@ fn rules_key() -> ObjectKey {
 
 fn domain(zone: &str, namespaces: &[&str]) -> Resource {
     let allowed_namespaces = Some(namespaces.iter().map(|name| (*name).into()).collect());
-    Resource::Domain(
-        DomainFact {
-            domain: zone.into(),
-            name_server: Some("ns.example.net".into()),
-            allowed_namespaces,
-            ..DomainFact::default()
-        }
-        .into(),
-    )
+    Resource::Domain(DomainFact { allowed_namespaces, ..domain_fact(zone) }.into())
 }
 
 fn record(domain: &str) -> Resource {

@@ -24,8 +24,8 @@ use mcdns_model::{ResourceKind, check::Reason, site::CopyMode};
 use mistakes::{Mistake, add_hosts, apply_manifests, edit_harmlessly, manifests};
 
 use super::{
-    Federation, ROUND, Step,
-    world::{AGENT, RECORDS, SITES, Values, World, apex, services},
+    Federation, ROUND, Step, apex,
+    world::{AGENT, RECORDS, SITES, Values, World, services},
 };
 
 /// The addresses of each Service. A name that is denied has none.
@@ -208,7 +208,7 @@ impl Run {
         }
     }
 
-    fn check_answers(&mut self, phase: &str, server: usize) {
+    fn check_answers(&self, phase: &str, server: usize) {
         let (name, is_ready) = (SITES[server], self.sites.state(server).unready_reason().is_none());
         for (service, expected) in &self.expected {
             let changed = &self.changed[service];
@@ -235,7 +235,7 @@ impl Run {
 
     /// Checks that every server is ready and has its final answers, and that the provider matches the site that holds
     /// the publishing lease.
-    fn check_result(&mut self, label: &str, is_mistaken: bool) {
+    fn check_result(&self, label: &str, is_mistaken: bool) {
         let (case, holder) = (self.case, self.sites.holder().expect("a site has the lease"));
         for (server, name) in SITES.into_iter().enumerate().take(AGENT) {
             let reason = self.sites.state(server).unready_reason();

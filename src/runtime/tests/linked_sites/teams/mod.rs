@@ -19,15 +19,15 @@ use std::{
     time::Duration,
 };
 
-use mcdns_dns::{OwnerName, RecordType};
+use mcdns_dns::OwnerName;
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use team::{BLOG, Claim, Family, Mistake, Pool, REPLICAS, SHOP, Team, WIKI, origin};
 
 use super::{
-    Federation, ROUND, SETTLE, replica,
+    Federation, ROUND, SETTLE,
     world::{AGENT, SITES, World},
 };
-use crate::views;
+use crate::{site::published_family, views};
 
 /// Enough rounds for an edit to be versioned, reported to the other sites and published.
 const PROPAGATION: u64 = 3;
@@ -181,11 +181,12 @@ impl Run {
             }
             assert!(round < SETTLE / ROUND, "convergence: {wrong:#?} with {:?}", self.teams);
         }
+        self.sites.check_new_pod_in_turn(if self.teams[BLOG].is_unresolved() { &["blog"] } else { &[] });
         self.before = self.teams.clone();
     }
 
     /// Checks the answers of a server, or else of the provider. Returns those that are not correct yet.
-    fn check(&mut self, server: Option<usize>) -> Vec<String> {
+    fn check(&self, server: Option<usize>) -> Vec<String> {
         let (location, time) = (server.map_or("the provider", |site| SITES[site]), self.sites.world.elapsed);
         if let Some(reason) = server.and_then(|site| self.sites.state(site).unready_reason()) {
             return vec![format!("{location} is not ready: {reason}")];
@@ -237,11 +238,10 @@ impl Federation {
     }
 
     /// The answer of a server, or else of the provider; `None` for SERVFAIL.
-    fn answer(&mut self, server: Option<usize>, name: &OwnerName, family: Family) -> Option<BTreeSet<IpAddr>> {
-        let record_type = if family == Family::V4 { RecordType::A } else { RecordType::AAAA };
-        let Some(server) = server else { return Some(self.published_at(name, record_type)) };
-        let process = self.processes[server].as_ref().unwrap();
-        replica::query_family(&process.store, &mut self.responder, name, family == Family::V6)
+    fn answer(&self, server: Option<usize>, name: &OwnerName, family: Family) -> Option<BTreeSet<IpAddr>> {
+        let is_ipv6 = family == Family::V6;
+        let Some(site) = server else { return Some(published_family(&self.provider, name, is_ipv6)) };
+        self.server(site).query_family(name, is_ipv6)
     }
 }
 
@@ -304,9 +304,7 @@ fn deleted_policies_move_no_traffic() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(2), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
-    })]
+    #![proptest_config(crate::config(2, 60))]
 
     #[test]
     fn ordinary_work_costs_no_team_its_name((has_views, steps) in views::runs(step, 12)) {

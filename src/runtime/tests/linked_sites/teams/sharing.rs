@@ -175,6 +175,7 @@ impl Run {
             }
             assert!(round < SETTLE / ROUND, "convergence: {wrong:#?} with {:?}", self.host);
         }
+        self.sites.check_new_pod_in_turn(&[]);
     }
 
     /// Gives each site a turn, and asserts the invariant against the answer before the change. Returns the answers
@@ -248,6 +249,26 @@ fn a_host_without_its_public_addresses_gets_no_private_one_after_all_servers_hav
 }
 
 #[test]
+fn a_follower_tells_a_new_leader_who_holds_a_host() {
+    for has_follower in [true, false] {
+        let mut sites = Federation::stopped(World::for_teams(false));
+        let mut host = Host { ready: [MIN_ENDPOINTS; 4], ..Host::default() };
+        let mut follower = sites.new_pod(0);
+        for (requester, created) in [(Requester::Shop(0), sites.world.now(0)), (Requester::Rival, LONG_AGO)] {
+            host.objects.insert((0, requester), created);
+            host.apply(&mut sites.world);
+            follower.read(&sites.world, false);
+        }
+        if has_follower {
+            follower.write_as_follower(&mut sites.world);
+        }
+        sites.start(0, false);
+        sites.wait(ROUND);
+        assert_eq!(sites.query(0, HOST) == follower.server.query(&name_of(HOST)), has_follower);
+    }
+}
+
+#[test]
 fn a_handover_is_final_after_an_hour() {
     let mut run = Run::new(false);
     let pruned = run.prune();
@@ -286,9 +307,7 @@ fn a_server_that_starts_when_the_first_public_address_appears_learns_that_the_ho
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: scale::cases(2), failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default()
-    })]
+    #![proptest_config(crate::config(2, 60))]
 
     #[test]
     fn a_host_survives_prunes_guests_challenges_and_moves((has_views, steps) in views::runs(step, 10)) {

@@ -9,13 +9,13 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    IngressRecordFact, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Timestamp, WorkloadKind,
-    WorkloadRef,
+    IngressRecordFact, Object, ObjectKey, Resource, ResourceKind, Timestamp,
     discovery::{AnnotatedService, Annotations, ServiceFact, ServiceType, SliceFact, targets},
     traffic::{CheckPolicy, FailoverPolicy, Policy, Protocol, ReadinessPolicy, Tier},
 };
 
 use super::super::world::{AGENT, PORT, SITES, World, name_of, region_of};
+use crate::site::workload;
 
 /// The team with a standby, a health check, and enough policies for a mass deletion.
 pub(super) const SHOP: usize = 0;
@@ -246,16 +246,11 @@ impl Team {
         if let Some(standby) = self.standby().filter(|_| self.mistake != Some(Mistake::DeletePolicies)) {
             all.insert(key(ResourceKind::TrafficPolicy, "app"), Resource::TrafficPolicy(self.policy(standby).into()));
             for name in (1..10).filter(|_| self.number == SHOP).map(|number| format!("idle-{number}")) {
-                let policy = Policy { targets: vec![self.record(&name)], ..Policy::default() };
+                let policy = Policy { targets: vec![workload(NAMESPACES[self.number], &name)], ..Policy::default() };
                 all.insert(key(ResourceKind::TrafficPolicy, &name), Resource::TrafficPolicy(policy.into()));
             }
         }
         all
-    }
-
-    fn record(&self, service: &str) -> RecordId {
-        let name = NamespacedName::new(NAMESPACES[self.number], service);
-        RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::Service, name }, None)
     }
 
     fn policy(&self, standby: usize) -> Policy {
@@ -279,6 +274,6 @@ impl Team {
         };
         let min_endpoints = NonZeroU32::new(MIN_ENDPOINTS.into()).filter(|_| self.number == WIKI);
         let readiness = ReadinessPolicy { min_endpoints, when_none: None };
-        Policy { targets: vec![self.record("app")], ttl: Some(30), readiness, ..spec }
+        Policy { targets: vec![workload(NAMESPACES[self.number], "app")], ttl: Some(30), readiness, ..spec }
     }
 }

@@ -2,16 +2,9 @@
 
 use mcdns_core::discovery::SourceKind;
 
-use super::fixture::{Files, slice};
+use super::fixture::{Files, service, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
-
-fn service(address: &str) -> String {
-    format!(
-        "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: shop}}, spec: {{type: LoadBalancer}},
-          status: {{loadBalancer: {{ingress: [{{ip: {address}}}]}}}}}}"
-    )
-}
 
 fn export(version: &str, conditions: &str) -> String {
     format!(

@@ -209,3 +209,11 @@ pub(super) fn answers(files: &Files, name: &str, network: u8) -> String {
     };
     counts.iter().map(show).collect::<Vec<_>>().join(", ")
 }
+
+/// The Service `shop/web`, without labels.
+pub(super) fn service(address: &str) -> String {
+    format!(
+        "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: shop}}, spec: {{type: LoadBalancer}},
+          status: {{loadBalancer: {{ingress: [{{ip: {address}}}]}}}}}}"
+    )
+}

@@ -8,10 +8,7 @@ use super::fixture::{Files, slice};
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 
 fn service(address: &str) -> String {
-    format!(
-        "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: shop, labels: {{mcdns.io/publish: 'true'}}}},
-          spec: {{type: LoadBalancer}}, status: {{loadBalancer: {{ingress: [{{ip: {address}}}]}}}}}}"
-    )
+    super::fixture::service(address).replace("shop}", "shop, labels: {mcdns.io/publish: 'true'}}")
 }
 
 fn ingress(hosts: &[&str], address: &str) -> String {

@@ -6,23 +6,20 @@ mod merging;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::Options;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Object, ObjectKey, Observation,
-    Resource, ResourceKind, Scope, ServiceRecordFact, Timestamp,
+    ClusterFact, Endpoint, EndpointsFact, ObjectKey, Observation, Resource, ResourceKind, Scope, ServiceRecordFact,
+    Timestamp,
     check::Reason,
-    discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
+    discovery::{SYSTEM_NAMESPACE, SourceKind, targets},
     report::{ListId, ListState, Lists},
     site::{CopyMode, Link, Links, SiteOptions, SiteRole, facts::Registry},
 };
-use mcdns_report::{Objects, Planner, Reader, Version};
+use mcdns_report::{Objects, Version};
+use mcdns_runtime::internal::{Change, Input, Setup};
 use mcdns_sites::SiteEvent;
 
-use crate::{
-    InitialSync, Role, SourceId, State,
-    internal::{Change, Input, Setup, SourceEvent, SourceStatus},
-};
+use crate::site::{self, Server, event, global_name as name};
 
 const NAMES: [&str; 3] = ["ohio", "tokyo", "factory"];
 const OHIO: usize = 0;
@@ -30,13 +27,11 @@ const TOKYO: usize = 1;
 const AGENT: usize = 2;
 
 struct Site {
-    state: State,
-    planner: Planner,
+    server: Server,
     lists: Lists,
     /// What a new Pod would read.
     objects: BTreeMap<ObjectKey, Observation>,
     report: Objects,
-    readers: [Reader; 3],
 }
 
 struct World {
@@ -55,28 +50,16 @@ fn role(site: usize) -> SiteRole {
     if site == AGENT { SiteRole::Agent } else { SiteRole::Server }
 }
 
-fn event(changes: Vec<Change>, is_synced: bool) -> SourceEvent {
-    let sync = Some(InitialSync { zones: is_synced, names: is_synced });
-    SourceEvent::new(SourceId("kubernetes"), changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
-}
-
 fn cluster(name: &str, identity: &str, cordoned: bool) -> Observation {
-    let ready = Some(Condition { status: ConditionStatus::True, since: None, reason: None });
-    let fact = ClusterFact { ready, identity: Some(identity.into()), cordoned, ..ClusterFact::default() };
+    let fact = ClusterFact { identity: Some(identity.into()), cordoned, ..site::ready_cluster() };
     Observation::new(ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, name), Resource::Cluster(fact.into()))
 }
 
 /// A discovered Service with a creation time in 1970.
 fn service(cluster: &str, namespace: &str, name: &str, address: u8) -> Vec<Observation> {
-    let key = |kind| ObjectKey::member(&cluster.into(), kind, namespace, name);
-    let load_balancer = targets([format!("192.0.2.{address}")]);
-    let fact = ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
-    let object = Object { created: Some(Timestamp(0)), ..Object::new(Resource::Service(fact.into())) };
-    let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };
-    vec![
-        Observation { key: key(ResourceKind::DiscoveredService), object: Some(object.into()) },
-        Observation::new(key(ResourceKind::DiscoveredSlice), Resource::Slice(slice.into())),
-    ]
+    let mut objects = site::service(cluster, namespace, name, targets([format!("192.0.2.{address}")]));
+    Arc::make_mut(objects[0].object.as_mut().unwrap()).created = Some(Timestamp(0));
+    objects
 }
 
 /// The Service behind the ServiceDNSRecord `shop/api`.
@@ -92,21 +75,12 @@ fn backend(cluster: &str, address: u8, ready: bool) -> Vec<Observation> {
     ]
 }
 
-fn deleted(observations: Vec<Observation>) -> Vec<Observation> {
-    observations.into_iter().map(|observation| Observation { object: None, ..observation }).collect()
-}
-
-fn name(service: &str) -> OwnerName {
-    OwnerName::parse(&format!("{service}.shop.galactic.svc.example.com")).unwrap()
-}
-
 impl Site {
     fn new(index: usize, report: Objects, nacos: Option<&str>, copies: CopyMode, now: Timestamp) -> Self {
-        let sources = [SourceKind::Labels, SourceKind::Nacos, SourceKind::Flomesh].into();
         let advertise = vec![[198, 51, 100, u8::try_from(index).unwrap() + 1].into()];
         let setup = Setup {
             options: Some(Options { advertise, ..Options::default() }),
-            discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
+            discovery: site::discovery("galactic", &[SourceKind::Nacos, SourceKind::Flomesh]),
             site: SiteOptions {
                 name: NAMES[index].into(),
                 role: role(index),
@@ -119,38 +93,9 @@ impl Site {
                 }],
                 ..SiteOptions::default()
             },
-            events: vec![event(Vec::new(), false)],
-            replicated: true,
-            ..Setup::default()
+            ..site::setup()
         };
-        Self {
-            state: State::from_setup(setup, Arc::default(), now).0,
-            planner: Planner::resume("mcdns", &report, 0),
-            lists: Lists::default(),
-            objects: BTreeMap::new(),
-            report,
-            readers: NAMES.map(|_| Reader::new("mcdns")),
-        }
-    }
-
-    /// Processes an input. Like the real report writer, it updates only the keys that the commit names.
-    fn process(&mut self, input: Input, now: Timestamp) {
-        let commit = self.state.process(input, now);
-        assert!(!commit.failed);
-        assert_eq!(self.state.sites().unconverged_inputs(), 0);
-        let (engine, sites) = (self.state.engine(), self.state.sites());
-        self.planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
-        self.planner.set_list_versions(self.state.report_dates());
-        self.planner.set_header(sites.header(engine));
-        if commit.updates.iter().any(|update| update.all_records) {
-            self.planner.set_clusters(engine.report_clusters());
-        }
-        for key in commit.updates.iter().flat_map(|update| &update.exporters) {
-            self.planner.set(key.clone(), engine.report_entry(key));
-        }
-        for key in &commit.statements {
-            self.planner.set_statement(key.clone(), sites.statement(key));
-        }
+        Self { server: Server::start(setup, now), lists: Lists::default(), objects: BTreeMap::new(), report }
     }
 }
 
@@ -162,13 +107,10 @@ impl World {
         let copies = CopyMode::default();
         let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, copies, now)).collect();
         let mut this = Self { sites, links: Links::new(), disconnected: None, nacos: [None; 3], copies, now };
-        let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         let record =
             Resource::ServiceRecord(ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() }.into());
-        let host = vec![
-            Observation::new(ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic"), domain),
-            Observation::new(ObjectKey::host(ResourceKind::ServiceRecord, "shop", "api"), record),
-        ];
+        let host =
+            vec![site::domain(), Observation::new(ObjectKey::host(ResourceKind::ServiceRecord, "shop", "api"), record)];
         for (site, address) in (0..3).zip(1..) {
             this.start(site, if site == AGENT { Vec::new() } else { host.clone() });
             this.join(site, NAMES[site], NAMES[site], address);
@@ -180,6 +122,12 @@ impl World {
         let mut this = Self::unlinked();
         this.link();
         this
+    }
+
+    /// Returns the server of a site, at the current time.
+    fn server(&mut self, site: usize) -> &mut Server {
+        self.sites[site].server.now = self.now;
+        &mut self.sites[site].server
     }
 
     fn link(&mut self) {
@@ -205,9 +153,9 @@ impl World {
     fn start(&mut self, site: usize, objects: Vec<Observation>) {
         let mut changes = vec![Change::Site(SiteEvent::Links(self.links.clone()))];
         changes.extend(self.new_reports(site));
-        self.sites[site].process(Input::Source(event(changes, false)), self.now);
+        self.server(site).process(Input::Source(event(changes, false, false)));
         self.observe(site, objects);
-        self.sites[site].process(Input::Role(Role { leads: true, may_publish: true }), self.now);
+        self.server(site).set_role(true, true);
     }
 
     /// Replaces a site's Pod with one that has no saved state. The new Pod finds only the objects that are `kept`.
@@ -238,14 +186,13 @@ impl World {
     }
 
     fn observe(&mut self, site: usize, observations: Vec<Observation>) {
-        let site = &mut self.sites[site];
-        site.objects.extend(observations.iter().map(|observation| (observation.key.clone(), observation.clone())));
-        let changes = vec![Change::Lists(site.lists.clone()), Change::Objects(observations, None)];
-        site.process(Input::Source(event(changes, true)), self.now);
+        self.sites[site].objects.extend(observations.iter().map(|one| (one.key.clone(), one.clone())));
+        let changes = vec![Change::Lists(self.sites[site].lists.clone()), Change::Objects(observations, None)];
+        self.server(site).send(changes);
     }
 
     fn send(&mut self, site: usize, site_event: SiteEvent) {
-        self.sites[site].process(Input::Source(event(vec![Change::Site(site_event)], true)), self.now);
+        self.server(site).send(vec![Change::Site(site_event)]);
     }
 
     /// Returns the report versions that a site has not read yet.
@@ -253,12 +200,7 @@ impl World {
         let authors = (0..3).filter(|author| *author == site || site != AGENT && !self.links.is_empty());
         let changes = authors.filter(|_| self.disconnected != Some(site)).filter_map(|author| {
             let objects = self.sites[author].report.clone();
-            let version = self.sites[site].readers[author].read(&objects).ok()??;
-            Some(if author == site {
-                Change::Report(version)
-            } else {
-                Change::Site(SiteEvent::Report(NAMES[author].into(), version))
-            })
+            self.sites[site].server.read_report(NAMES[author], &objects)
         });
         changes.collect()
     }
@@ -269,13 +211,12 @@ impl World {
             self.now.0 += 1;
             let mut is_idle = true;
             for site in &mut self.sites {
-                let objects = site.planner.plan(self.now, Duration::from_mins(self.now.0.unsigned_abs())).unwrap();
-                is_idle &= objects.is_empty();
-                site.report.extend(objects);
+                site.server.now = self.now;
+                is_idle &= !site.server.write_report(&mut site.report, Duration::from_mins(self.now.0.unsigned_abs()));
             }
             for site in 0..3 {
                 let new_reports = self.new_reports(site);
-                self.sites[site].process(Input::Source(event(new_reports, true)), self.now);
+                self.server(site).send(new_reports);
             }
             is_idle
         });
@@ -284,22 +225,14 @@ impl World {
 
     fn wait(&mut self, seconds: i64) {
         self.now = self.now.plus_seconds(seconds);
-        for site in &mut self.sites {
-            site.process(Input::Tick, self.now);
+        for site in 0..3 {
+            self.server(site).process(Input::Tick);
         }
         self.settle();
     }
 
     fn report(&self, site: usize) -> Version {
-        Reader::new("mcdns").read(&self.sites[site].report).unwrap().unwrap()
-    }
-
-    /// Returns the last octets of the addresses at a name.
-    fn addresses(&self, site: usize, name: &OwnerName) -> Vec<u8> {
-        let zone = self.sites[site].state.engine().snapshot().zone(&OwnerName::parse("example.com").unwrap()).unwrap();
-        let rrsets = zone.entry(name).map(|entry| entry.rrsets).unwrap_or_default();
-        let data = rrsets.iter().filter(|rrset| rrset.record_type == RecordType::A).flat_map(mcdns_dns::Rrset::data);
-        data.map(|address| address[3]).collect()
+        site::decode(&self.sites[site].report).unwrap()
     }
 
     /// Asserts the addresses of the discovered name and of the record object at some sites.
@@ -307,11 +240,7 @@ impl World {
     fn assert_addresses(&mut self, sites: &[usize], addresses: &[u8]) {
         self.settle();
         for (site, service) in sites.iter().flat_map(|site| [(*site, "web"), (*site, "api")]) {
-            assert_eq!(self.addresses(site, &name(service)), addresses, "{service} at {}", NAMES[site]);
+            assert_eq!(self.sites[site].server.last_octets(&name(service)), addresses, "{service} at {}", NAMES[site]);
         }
-    }
-
-    fn has_finding(&self, site: usize, reason: Reason) -> bool {
-        self.sites[site].state.diagnostics().iter().any(|finding| finding.reason == reason)
     }
 }

@@ -6,9 +6,9 @@ use mcdns_model::{
     site::Contact,
     traffic::{FailoverPolicy, Policy, Tier},
 };
+use mcdns_runtime::internal::{Audience, Extent};
 
 use super::*;
-use crate::internal::{Audience, Extent};
 
 /// A policy for the ServiceDNSRecord `shop/api`, with one tier for each cluster.
 fn policy(clusters: [&str; 2]) -> Vec<Observation> {
@@ -23,7 +23,7 @@ fn policy(clusters: [&str; 2]) -> Vec<Observation> {
 /// The owner and the reason of each alert at a site, sorted. The warnings that the fixture always has are left out,
 /// and so are the panics that other tests of this process cause.
 fn alerts(world: &World, site: usize) -> Vec<String> {
-    let problems = world.sites[site].state.problems(world.now);
+    let problems = world.sites[site].server.state.problems(world.now);
     let is_of_fixture =
         |reason: Reason| ["locality-missing", "nacos-id-missing", "internal-error"].contains(&reason.as_str());
     let alerts = problems.iter().filter(|one| one.needs_alert() && !is_of_fixture(one.reason));
@@ -36,8 +36,9 @@ fn alerts(world: &World, site: usize) -> Vec<String> {
 /// The verdict of `mcdns status -n NAMESPACE` at both servers.
 fn verdicts(world: &World, namespace: &str) -> [Verdict; 2] {
     let audience = Audience::Namespaces(Some(namespace.to_owned()));
-    [OHIO, TOKYO]
-        .map(|site| Verdict::of(&world.sites[site].state.problems(world.now).checklist(&audience, Extent::Brief)))
+    [OHIO, TOKYO].map(|site| {
+        Verdict::of(&world.sites[site].server.state.problems(world.now).checklist(&audience, Extent::Brief))
+    })
 }
 
 #[test]

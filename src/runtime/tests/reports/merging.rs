@@ -1,7 +1,7 @@
 //! Tests how linked sites merge their reports, including outages, restores and held deletions.
 
 use mcdns_model::{
-    NamespacedName, RecordId, RecordKind, WorkloadKind, WorkloadRef,
+    NamespacedName, RecordId, RecordKind,
     discovery::{NacosFact, NacosInstance},
     export::Export,
     report::{Entry, Exporter, SiteReport},
@@ -11,15 +11,9 @@ use mcdns_sites::facts::admit;
 use proptest::{collection::vec, prelude::*};
 
 use super::*;
+use crate::site::{deleted, workload};
 
 const SERVERS: &[usize] = &[OHIO, TOKYO];
-
-fn workload(namespace: &str, name: &str) -> RecordId {
-    RecordId::of_workload(
-        &WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new(namespace, name) },
-        None,
-    )
-}
 
 fn keys(report: &SiteReport) -> Vec<String> {
     report.shards.iter().flat_map(|shard| shard.keys()).map(ToString::to_string).collect()
@@ -30,11 +24,11 @@ fn links_make_a_server_wait_until_it_has_compared_its_keys() {
     let compared = |is_done| SiteEvent::Records(mcdns_sites::records::Event::KeysCompared(name("zone"), is_done));
     let mut world = World::unlinked();
     world.send(OHIO, compared(false));
-    assert_eq!(world.sites[OHIO].state.unready_reason(), None);
+    assert_eq!(world.sites[OHIO].server.state.unready_reason(), None);
     world.link();
-    assert!(world.sites[OHIO].state.unready_reason().is_some_and(|reason| reason.contains("DNSSEC")));
+    assert!(world.sites[OHIO].server.state.unready_reason().is_some_and(|reason| reason.contains("DNSSEC")));
     world.send(OHIO, compared(true));
-    assert_eq!(world.sites[OHIO].state.unready_reason(), None);
+    assert_eq!(world.sites[OHIO].server.state.unready_reason(), None);
 }
 
 #[test]
@@ -46,7 +40,7 @@ fn servers_answer_with_the_clusters_of_all_sites_and_report_only_their_own() {
     world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert!(keys(&world.report(OHIO).report).iter().all(|key| key.ends_with("ohio")));
     for service in ["web", "api"] {
-        let clusters = world.sites[OHIO].state.engine().explain(&name(service)).record.unwrap().clusters;
+        let clusters = world.sites[OHIO].server.state.engine().explain(&name(service)).record.unwrap().clusters;
         let sites: Vec<_> = clusters.iter().map(|cluster| cluster.reason.split("reported by site ").nth(1)).collect();
         assert_eq!(sites, [Some("factory"), None, Some("tokyo")]);
     }
@@ -79,13 +73,13 @@ fn an_ingress_and_the_networks_of_nodes_reach_other_sites() {
             member(ResourceKind::NodeNetworks, "", Resource::NodeNetworks(vec!["10.2.0.0/16".parse().unwrap()])),
         ],
     );
-    world.sites[OHIO].process(Input::Tick, world.now.plus_seconds(1));
     world.now = world.now.plus_seconds(1);
-    let before = Arc::clone(world.sites[OHIO].state.clients());
+    world.server(OHIO).process(Input::Tick);
+    let before = Arc::clone(world.sites[OHIO].server.state.clients());
     world.settle();
     world.wait(2);
-    assert_eq!(world.addresses(OHIO, &"www.example.com".parse().unwrap()), [9]);
-    let [ohio, tokyo] = [OHIO, TOKYO].map(|site| Arc::clone(world.sites[site].state.clients()));
+    assert_eq!(world.sites[OHIO].server.last_octets(&"www.example.com".parse().unwrap()), [9]);
+    let [ohio, tokyo] = [OHIO, TOKYO].map(|site| Arc::clone(world.sites[site].server.state.clients()));
     assert!(ohio == tokyo && ohio != before);
 }
 
@@ -108,7 +102,7 @@ fn a_cluster_with_two_names_counts_once_and_outlives_a_reader() {
     let mut world = World::new();
     world.join(TOKYO, "columbus", "ohio", 11);
     world.assert_addresses(SERVERS, &[1, 2, 3]);
-    assert!(world.has_finding(TOKYO, Reason::ClusterNamesDiffer));
+    assert!(world.sites[TOKYO].server.has_finding(Reason::ClusterNamesDiffer));
     world.set_lists(OHIO, "ohio", ListState::Stale);
     world.observe(OHIO, Vec::new());
     world.assert_addresses(SERVERS, &[2, 3, 11]);
@@ -119,7 +113,7 @@ fn different_clusters_of_one_name_are_not_mixed() {
     let mut world = World::new();
     world.join(TOKYO, "ohio", "another", 11);
     world.assert_addresses(SERVERS, &[1, 2, 3]);
-    assert!(world.has_finding(OHIO, Reason::ClusterNameTaken));
+    assert!(world.sites[OHIO].server.has_finding(Reason::ClusterNameTaken));
 }
 
 #[test]
@@ -147,7 +141,7 @@ fn a_missing_report_or_list_leaves_names_unknown_and_unpublished() {
     let mut world = World::new();
     let records = [workload("shop", "web"), RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"))];
     let waits = |world: &World| {
-        let state = &world.sites[OHIO].state;
+        let state = &world.sites[OHIO].server.state;
         (state.unread().next().is_some(), records.each_ref().map(|record| state.engine().awaits_resolver(record)))
     };
     world.sites[TOKYO].report.clear();
@@ -169,7 +163,7 @@ fn an_agent_leaves_out_what_its_site_does_not_list() {
     world.observe(AGENT, service("factory", "bank", "web", 12));
     world.set_address(AGENT, "factory", 13);
     world.assert_addresses(SERVERS, &[1, 2, 13]);
-    assert!(world.has_finding(AGENT, Reason::OutsideSite));
+    assert!(world.sites[AGENT].server.has_finding(Reason::OutsideSite));
 }
 
 #[test]
@@ -177,10 +171,13 @@ fn a_server_reports_a_mistyped_limit_that_excludes_an_agent() {
     for typo in ["shpo", "factroy"] {
         let mut world = World::new();
         let hints = |world: &World, service| {
-            let state = &world.sites[OHIO].state;
+            let state = &world.sites[OHIO].server.state;
             state.sites().explain(&state.engine().inspect(), state.engine().explain(&name(service))).hints.concat()
         };
-        assert!(!world.has_finding(OHIO, Reason::OutsideSite) && !hints(&world, "web").contains("Site factory"));
+        assert!(
+            !world.sites[OHIO].server.has_finding(Reason::OutsideSite)
+                && !hints(&world, "web").contains("Site factory")
+        );
         let link = world.links.get_mut("factory").unwrap();
         let limit = if typo == "shpo" { link.namespaces.as_mut().unwrap() } else { &mut link.clusters };
         *limit = [typo.into()].into();
@@ -188,7 +185,7 @@ fn a_server_reports_a_mistyped_limit_that_excludes_an_agent() {
             world.send(site, SiteEvent::Links(world.links.clone()));
         }
         world.assert_addresses(SERVERS, &[1, 2]);
-        assert!(world.has_finding(OHIO, Reason::OutsideSite));
+        assert!(world.sites[OHIO].server.has_finding(Reason::OutsideSite));
         assert!(hints(&world, "web").contains(typo) && hints(&world, "missing").contains(typo));
     }
 }
@@ -232,18 +229,18 @@ fn a_report_gives_a_warning_from_80_percent_of_either_limit() {
         let shards = vec![Arc::new((0..entries).map(|number| (key(number), entry.clone())).collect())];
         let report = Arc::new(SiteReport { shards, ..(*world.report(AGENT).report).clone() });
         world.send(AGENT, SiteEvent::Report("factory".into(), Version { report, objects: Vec::new() }));
-        assert_eq!(world.has_finding(AGENT, Reason::SiteReportLarge), warns, "{entries} entries");
+        assert_eq!(world.sites[AGENT].server.has_finding(Reason::SiteReportLarge), warns, "{entries} entries");
     }
 }
 
 #[test]
 fn the_owner_of_an_object_that_does_not_fit_into_a_report_is_told() {
     let mut world = World::new();
-    assert!(!world.has_finding(AGENT, Reason::NotReported));
+    assert!(!world.sites[AGENT].server.has_finding(Reason::NotReported));
     let withheld = vec![ObjectKey::member(&"factory".into(), ResourceKind::DiscoveredService, "shop", "web")];
     let report = Arc::new(SiteReport { withheld, ..(*world.report(AGENT).report).clone() });
     world.send(AGENT, SiteEvent::Report("factory".into(), Version { report, objects: Vec::new() }));
-    assert!(world.has_finding(AGENT, Reason::NotReported));
+    assert!(world.sites[AGENT].server.has_finding(Reason::NotReported));
 }
 
 #[test]
@@ -261,8 +258,9 @@ fn the_uid_that_an_agent_reports_displaces_no_cluster() {
 fn an_agents_claim_keeps_its_first_seen_time_across_restarts() {
     let mut world = World::new();
     let ages = |world: &World| {
-        [OHIO, TOKYO]
-            .map(|site| world.sites[site].state.engine().record_object(&workload("shop", "new")).unwrap().created)
+        [OHIO, TOKYO].map(|site| {
+            world.sites[site].server.state.engine().record_object(&workload("shop", "new")).unwrap().created
+        })
     };
     world.observe(AGENT, service("factory", "shop", "new", 9));
     let seen = Some(Timestamp(world.now.0 + 1));
@@ -285,12 +283,12 @@ fn with_many_services() -> (World, Vec<Observation>) {
 
 fn serves(world: &mut World, service: &str) -> [bool; 2] {
     world.settle();
-    [OHIO, TOKYO].map(|site| !world.addresses(site, &name(service)).is_empty())
+    [OHIO, TOKYO].map(|site| !world.sites[site].server.last_octets(&name(service)).is_empty())
 }
 
 fn release(world: &mut World, site: usize) {
-    for hold in world.sites[site].state.holds() {
-        world.sites[site].process(Input::Release(hold.checksum), world.now);
+    for hold in world.sites[site].server.state.holds() {
+        world.server(site).process(Input::Release(hold.checksum));
     }
 }
 
@@ -304,7 +302,7 @@ fn the_loss_of_a_rebuilt_site_is_held_across_new_pods_until_any_server_releases_
         world.restart(OHIO, |_| true);
         world.wait(3600);
         assert_eq!(serves(&mut world, "s0"), [true; 2]);
-        assert!(world.has_finding(OHIO, Reason::ReportLossHeld));
+        assert!(world.sites[OHIO].server.has_finding(Reason::ReportLossHeld));
         release(&mut world, TOKYO);
         assert_eq!(serves(&mut world, "s0"), [false; 2]);
         world.restart(OHIO, |_| true);
@@ -357,9 +355,9 @@ fn a_loss_that_its_own_site_has_released_is_not_held_again() {
 #[test]
 fn the_first_site_keeps_ns1_and_another_inherits_it() {
     let mut world = World::new();
-    let servers = |world: &World, site| {
+    let servers = |world: &World, site: usize| {
         ["ns1", "ns-ohio", "ns-tokyo", "ns-factory"]
-            .map(|label| world.addresses(site, &format!("{label}.example.com").parse().unwrap()).pop())
+            .map(|label| world.sites[site].server.last_octets(&format!("{label}.example.com").parse().unwrap()).pop())
     };
     assert_eq!([servers(&world, OHIO), servers(&world, TOKYO)], [[Some(1), None, Some(2), None]; 2]);
     world.links.remove("ohio");
@@ -398,15 +396,15 @@ fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
     // Current data from an agent never replaces another site's stale data.
     for ids in [[None; 3], [Some("a"), Some("b"), Some("b")]] {
         let mut world = with_nacos(ids);
-        assert_eq!(world.has_finding(OHIO, Reason::NacosIdMissing), ids[0].is_none());
+        assert_eq!(world.sites[OHIO].server.has_finding(Reason::NacosIdMissing), ids[0].is_none());
         register(&mut world, AGENT, None, ListState::Current);
         register(&mut world, TOKYO, Some(21), ListState::Current);
         register(&mut world, OHIO, Some(21), ListState::Current);
         register(&mut world, TOKYO, Some(22), ListState::Current);
         world.send(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
-        assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
+        assert_eq!(world.sites[OHIO].server.last_octets(&name("cart")), [21, 22]);
         register(&mut world, OHIO, None, ListState::Current);
-        assert_eq!(world.addresses(OHIO, &name("cart")), [22]);
+        assert_eq!(world.sites[OHIO].server.last_octets(&name("cart")), [22]);
     }
 }
 
@@ -423,7 +421,7 @@ fn stale_data_of_a_shared_nacos_is_ignored_even_by_new_pods() {
     register(&mut world, TOKYO, Some(21), ListState::Stale);
     assert_eq!(serves(&mut world, "cart"), [false; 2]);
     register(&mut world, OHIO, Some(22), ListState::Current);
-    assert_eq!([OHIO, TOKYO].map(|site| world.addresses(site, &name("cart"))), [[22]; 2]);
+    assert_eq!([OHIO, TOKYO].map(|site| world.sites[site].server.last_octets(&name("cart"))), [[22]; 2]);
 }
 
 #[test]
@@ -491,8 +489,9 @@ fn records(numbers: std::ops::Range<u8>) -> Vec<Observation> {
 fn count_records(world: &mut World) -> [usize; 2] {
     world.settle();
     world.wait(60);
-    [OHIO, TOKYO]
-        .map(|site| world.sites[site].state.engine().record_ids().filter(|id| id.workload().is_none()).count() - 1)
+    [OHIO, TOKYO].map(|site| {
+        world.sites[site].server.state.engine().record_ids().filter(|id| id.workload().is_none()).count() - 1
+    })
 }
 
 /// Returns a world in which tokyo has deleted some of its 24 records one by one, while ohio received no reports.
@@ -577,7 +576,7 @@ fn a_hold_loses_the_records_whose_deletion_turns_out_to_be_final() {
     assert_eq!(count_records(&mut world), [24, 12]);
     world.disconnected = None;
     assert_eq!(count_records(&mut world), [12; 2]);
-    assert_eq!(world.sites[OHIO].state.holds(), world.sites[TOKYO].state.holds());
+    assert_eq!(world.sites[OHIO].server.state.holds(), world.sites[TOKYO].server.state.holds());
 }
 
 #[test]
@@ -605,7 +604,7 @@ fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_rele
         world.disconnected.take_if(|_| returns_first);
         assert_eq!(serves(&mut world, "s1"), [true; 2]);
         if returns_first {
-            let [ohio, tokyo] = [OHIO, TOKYO].map(|site| world.sites[site].state.holds().remove(0).checksum);
+            let [ohio, tokyo] = [OHIO, TOKYO].map(|site| world.sites[site].server.state.holds().remove(0).checksum);
             assert_eq!(ohio, tokyo);
         }
         release(&mut world, TOKYO);
@@ -631,11 +630,11 @@ fn a_loss_is_held_if_the_report_was_lost_or_restored_with_the_objects() {
 fn the_dnsendpoint_of_a_record_follows_known_addresses_while_a_report_is_missing() {
     let mut world = World::new();
     let record = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"));
-    let published = world.sites[OHIO].state.engine().endpoints_of(&record).unwrap();
+    let published = world.sites[OHIO].server.state.engine().endpoints_of(&record).unwrap();
     world.sites[AGENT].report.clear();
     world.restart(OHIO, |_| true);
     world.set_address(OHIO, "ohio", 4);
-    let (engine, endpoint) = (world.sites[OHIO].state.engine(), record.system_endpoint_name());
+    let (engine, endpoint) = (world.sites[OHIO].server.state.engine(), record.system_endpoint_name());
     assert!(engine.amends_endpoint(&endpoint));
     assert_eq!(engine.amend_endpoint(&endpoint, &published)[0].targets, ["192.0.2.2", "192.0.2.3", "192.0.2.4"]);
 }
@@ -669,7 +668,8 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.wait(60);
     world.set_address(TOKYO, "tokyo", 12);
     world.assert_addresses(SERVERS, &[1, 3, 12]);
-    let encoded = |world: &World| mcdns_report::Encoded::read(&world.sites[TOKYO].report, "mcdns").unwrap();
+    let encoded =
+        |world: &World| mcdns_report::Encoded::read(&world.sites[TOKYO].report, mcdns_report::COPY_NAME).unwrap();
     let copy = Objects::from_iter(encoded(&world).plan_copy(&Objects::new()).unwrap());
 
     world.sites[TOKYO].report = backup;
@@ -679,35 +679,11 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.assert_addresses(&[OHIO], &[1, 3, 12]);
 
     let version = Version { report: encoded(&world).merged_with_copy(&copy).unwrap(), objects: Vec::new() };
-    world.sites[TOKYO].process(Input::Source(event(vec![Change::Report(version)], true)), world.now);
+    world.server(TOKYO).send(vec![Change::Report(version)]);
     world.assert_addresses(SERVERS, &[1, 3, 12]);
     assert!(encoded(&world).merged_with_copy(&copy).is_none());
     world.restart(OHIO, |_| true);
     world.assert_addresses(SERVERS, &[1, 3, 12]);
     world.join(TOKYO, "tokyo", "tokyo", 2);
     world.assert_addresses(SERVERS, &[1, 2, 3]);
-}
-
-#[test]
-fn saved_state_from_before_a_link_is_not_reported_as_new_after_it() {
-    let mut world = World::unlinked();
-    world.settle();
-    let list = ListId { scope: Scope::Member("tokyo".into()), kind: ResourceKind::DiscoveredService };
-    let saved = serde_json::json!({"sequence": world.report(TOKYO).report.sequence, "behind": []});
-    let (mut reports, engine) = (crate::reports::Reports::default(), world.sites[TOKYO].state.engine());
-    reports.recover(serde_json::from_value(saved).unwrap());
-    reports.set_report(world.report(TOKYO).report, false);
-    reports.set_lists(
-        SourceId("kubernetes"),
-        Lists { states: [(list.clone(), ListState::Stale)].into(), ..Lists::default() },
-    );
-    reports.resolve(engine);
-    let mut objects = world.sites[TOKYO].report.clone();
-    let mut planner = Planner::resume("mcdns", &objects, 0);
-    planner.set_lists("galactic".into(), reports.states().clone());
-    planner.set_list_versions(reports.dates());
-    objects.extend(planner.plan(Timestamp(9_000_000), Duration::ZERO).unwrap());
-    reports.set_report(Reader::new("mcdns").read(&objects).unwrap().unwrap().report, true);
-    reports.set_link(Some(&Link::default()));
-    assert!(reports.dates()[&list] < 2_000_000);
 }

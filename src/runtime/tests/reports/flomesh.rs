@@ -1,8 +1,9 @@
 //! Tests Flomesh (ErieCanal) imports that list a cluster which another site reads.
 
-use mcdns_model::discovery::{FlomeshFact, FlomeshTarget};
+use mcdns_model::discovery::{FlomeshFact, FlomeshTarget, SliceFact};
 
 use super::*;
+use crate::site::deleted;
 
 fn gateway(site: usize) -> Observation {
     let fact = FlomeshFact::Gateway { host: Some(format!("192.0.2.{}", site + 1).into()), is_managed: true };
@@ -40,7 +41,7 @@ fn importing_from(site: usize) -> World {
 #[track_caller]
 fn assert_mesh(world: &mut World, expected: &[u8]) {
     world.settle();
-    assert_eq!([OHIO, TOKYO].map(|site| world.addresses(site, &name("mesh"))), [expected; 2]);
+    assert_eq!([OHIO, TOKYO].map(|site| world.sites[site].server.last_octets(&name("mesh"))), [expected; 2]);
 }
 
 #[test]
@@ -50,12 +51,12 @@ fn an_import_counts_only_until_the_exports_of_its_cluster_are_read() {
     for state in [ListState::Unread, ListState::Stale] {
         set_lists(&mut world, TOKYO, state);
         assert_mesh(&mut world, &[1, 2]);
-        assert!(world.has_finding(OHIO, Reason::ExportsUnread));
+        assert!(world.sites[OHIO].server.has_finding(Reason::ExportsUnread));
     }
     set_lists(&mut world, TOKYO, ListState::Current);
-    assert_eq!(world.addresses(TOKYO, &name("mesh")), [1], "Ohio still reports the import");
+    assert_eq!(world.sites[TOKYO].server.last_octets(&name("mesh")), [1], "Ohio still reports the import");
     assert_mesh(&mut world, &[1]);
-    assert!(!world.has_finding(OHIO, Reason::ExportsUnread));
+    assert!(!world.sites[OHIO].server.has_finding(Reason::ExportsUnread));
     world.observe(TOKYO, export(TOKYO, 1));
     assert_mesh(&mut world, &[1, 2]);
     world.observe(TOKYO, deleted(export(TOKYO, 1)));
