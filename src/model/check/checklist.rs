@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Finding, Severity};
+use super::Severity;
 use crate::Timestamp;
 
 /// The most problems that one check lists, unless all are asked for.
@@ -161,15 +161,6 @@ impl Check {
         self.problems.insert(index, problem);
         self.more += self.problems.len().saturating_sub(limit);
         self.problems.truncate(limit);
-    }
-
-    /// Adds a finding as a problem.
-    pub fn add_finding(&mut self, finding: &Finding) {
-        self.add(
-            finding.severity.into(),
-            finding.headline(),
-            finding.help.as_deref().unwrap_or("run `mcdns findings`"),
-        );
     }
 }
 

@@ -110,11 +110,6 @@ impl ClientRules {
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
-
-    /// Whether the clients of any rule must never get another pool.
-    pub fn has_strict_rule(&self) -> bool {
-        self.iter().any(ClientRule::is_strict)
-    }
 }
 
 impl ClientRule {
