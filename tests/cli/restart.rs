@@ -24,7 +24,7 @@ fn after_a_kill_it_serves_what_it_knew_says_so_and_catches_up_when_the_source_is
 
     let away = fixture.scratch.path("away");
     fs::rename(&fixture.directory, &away).expect("a folder that can be moved");
-    let second = fixture.start();
+    let second = fixture.start_with_hosts();
     assert_eq!(second.data(CHECKOUT), ["192.0.2.42"]);
     assert_eq!(second.data(WEB).len(), 4);
     assert_eq!(second.data("www.example.com"), ["192.0.2.51", "198.51.100.61"]);
@@ -153,7 +153,7 @@ fn a_damaged_journal_is_reported_and_costs_the_damaged_lines_alone() {
     fs::write(&journal, octets).expect("a journal that can be written");
     fs::rename(&fixture.directory, fixture.scratch.path("away")).expect("a folder that can be moved");
 
-    let second = fixture.start();
+    let second = fixture.start_with_hosts();
     second.until_log_has("state ignored");
     assert!(second.log().contains("observations.journal"), "{}", second.log());
     assert_eq!(second.data(CHECKOUT), ["192.0.2.41"]);
@@ -260,6 +260,13 @@ impl Fixture {
     #[track_caller]
     fn start(&self) -> Program {
         Program::run_with_state(&self.directory, &self.state)
+    }
+
+    /// Names the hosts file. A server cannot find it in an unreadable directory, and would ask the resolver.
+    #[track_caller]
+    fn start_with_hosts(&self) -> Program {
+        let hosts = self.directory.join("hosts");
+        Program::run_with(&[text(&self.directory), "--state-dir", text(&self.state), "--hosts", text(&hosts)])
     }
 
     #[track_caller]
