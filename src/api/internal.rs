@@ -96,12 +96,25 @@ pub struct FailoverSpec {
     /// A tier with a smaller share of healthy pools is joined by the next. The default is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_healthy_percent: Option<i64>,
+    /// With `failback: Manual`, pins the workloads at once and at all sites. `mcdns pin` writes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin: Option<PinSpec>,
     /// The ID of the pin to end, from `status.pins`; several are separated by commas. `mcdns failback` writes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resume: Option<String>,
     /// Sets of pools in order of preference. Pools in no tier form a last one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tiers: Vec<Tier>,
+}
+
+/// `spec.failover.pin`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct PinSpec {
+    /// The cluster or external target. All tiers before its own are removed.
+    pub cluster: String,
+    /// When the pin was made, such as `2027-01-01T10:02:11Z`. Only the newest pin of a workload counts.
+    pub time: String,
 }
 
 /// `spec.readiness`.
@@ -175,6 +188,9 @@ pub struct PolicyStatus {
     /// `Accepted`, `Conflict`, `Degraded` and `Healthy`, among others.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// With `failback: Manual`, the time by which the workloads that have just failed over will be pinned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_pin_time: Option<String>,
     /// `metadata.generation` of the spec in force.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
@@ -184,7 +200,10 @@ pub struct PolicyStatus {
     /// The leader's view of each record that the policy governs. Zone transfers and publishers follow it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<RecordStatus>,
-    /// The same within each of the leader's `serve.views`.
+    /// With `failback: Manual`, the pools that every workload has after the first tier. `mcdns pin` accepts these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standbys: Option<Vec<String>>,
+    /// The `records` within each of the leader's `serve.views`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub views: Vec<ViewStatus>,
 }
@@ -193,6 +212,9 @@ pub struct PolicyStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct PinStatus {
+    /// True if a person has made the pin. No site refuses such a pin.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub by_person: bool,
     /// When the pin was made.
     pub creation_time: String,
     /// When the workload failed over.

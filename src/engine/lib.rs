@@ -51,9 +51,9 @@ pub use engine::{Engine, Memory};
 pub use facts::{CORDON_ANNOTATION, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
 pub use inspect::{
-    AddressExplanation, ClusterEntry, ClusterExplanation, DrainReport, Explanation, Inspector, LevelRouting,
-    NameRouting, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
-    StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
+    AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector,
+    LevelRouting, NameRouting, PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus,
+    RecordSummary, StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
 #[doc(hidden)]
 pub use inspect::{PoolHealth, RecordHealth};
@@ -75,4 +75,4 @@ pub use traffic::{
     AppliedDrain, DrainCheckpoint, FailbackRole, RemainingAddress, SharedDrain, SiteContacts, Traffic, TrafficChanges,
     TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
 };
-pub use update::{Causes, NameChange, Update, ZoneDigests, both_zone_digests, zone_digest};
+pub use update::{Causes, HolderChange, NameChange, Update, ZoneDigests, both_zone_digests, zone_digest};

@@ -7,7 +7,12 @@
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, SiteContacts};
-use mcdns_model::{RecordId, collections::SortedMap, site::SiteName, traffic::failback::FailbackReport};
+use mcdns_model::{
+    RecordId,
+    collections::SortedMap,
+    site::SiteName,
+    traffic::{Policy, failback::FailbackReport},
+};
 
 use crate::{EngineChanges, Roster};
 
@@ -42,12 +47,13 @@ impl SharedFailbacks {
             SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };
         for (site, peer) in roster.servers() {
             let Some(header) = peer.header() else { continue };
+            if header.policy_schema < Some(Policy::SCHEMA) {
+                contacts.outdated.insert(site.clone(), header.policy_schema);
+            }
             // A header without `policy_schema` comes from an mcdns release that makes no failback statements. After a
             // rollback to it, old statements may remain, because a report is stored in pieces and only changed pieces
-            // are rewritten. Such a site therefore counts as outdated, not as in contact.
-            if header.policy_schema.is_none() {
-                contacts.outdated.insert(site.clone());
-            } else if peer.is_in_contact() && header.is_complete {
+            // are rewritten. Such a site therefore does not count as in contact.
+            if header.policy_schema.is_some() && peer.is_in_contact() && header.is_complete {
                 contacts.in_contact.insert(site.clone());
             }
         }

@@ -161,6 +161,34 @@ fn the_timeline_says_who_has_cordoned_drained_and_released() {
 }
 
 #[test]
+fn the_timeline_has_edits_pins_and_new_holders() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = start(&federation, &scratch);
+    let apply = |failover: Value| {
+        let policy = json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy",
+            "metadata": {"name": "web", "namespace": "shop"},
+            "spec": {"targetRefs": [{"kind": "Service", "name": "web"}], "failover": failover}});
+        replace(&federation.join("host/policy.json"), &policy.to_string());
+    };
+    let [ohio, tokyo] = ["ohio-1", "tokyo-1"].map(|cluster| json!({"clusters": [cluster]}));
+    apply(json!({"tiers": [ohio, tokyo]}));
+    until_prints(&program, "history", "shop/web moved towards ohio-1\tTrafficPolicy shop/web has changed");
+    let pin = json!({"cluster": "tokyo-1", "time": "2027-01-01T10:00:00Z"});
+    apply(json!({"tiers": [ohio, tokyo], "failback": "Manual", "pin": pin}));
+    until_prints(&program, "history -n shop", "keeps shop/web on tokyo-1\ta person made the pin");
+    apply(json!({"tiers": [tokyo, ohio], "failback": "Manual"}));
+    until_prints(&program, "history", "on tokyo-1, which is the first tier now");
+    apply(json!({"tiers": [tokyo, ohio]}));
+    until_prints(&program, "history", "the pin of ServiceDNSRecord shop/web ended");
+
+    replace(&federation.join("host/endpoints.json"), &endpoints(1));
+    until_prints(&program, "names", "n0.example.com");
+    replace(&federation.join("host/endpoints.json"), &endpoints(1).replace("shop", "blog"));
+    until_prints(&program, "history -n shop", "n0.example.com moved from namespace shop to blog");
+}
+
+#[test]
 fn a_drain_hides_no_outage_and_a_cordon_is_named_as_a_cause() {
     let scratch = Scratch::new();
     let federation = scratch.copy_of(DEMO);

@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "13"
+    mcdns.io/crd-version: "14"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -290,6 +290,25 @@ spec:
                     maximum: 100
                     minimum: 0
                     type: integer
+                  pin:
+                    description: "With `failback: Manual`, pins the workloads at once and at all sites. `mcdns pin` writes it."
+                    properties:
+                      cluster:
+                        description: The cluster or external target. All tiers before its own are removed.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      time:
+                        description: >-
+                          When the pin was made, such as `2027-01-01T10:02:11Z`. Only the newest pin of a
+                          workload counts.
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                    required:
+                    - cluster
+                    - time
+                    type: object
                   resume:
                     description: >-
                       The ID of the pin to end, from `status.pins`; several are separated by commas.
@@ -607,6 +626,9 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
+              nextPinTime:
+                description: "With `failback: Manual`, the time by which the workloads that have just failed over will be pinned."
+                type: string
               observedGeneration:
                 description: "`metadata.generation` of the spec in force."
                 format: int64
@@ -616,6 +638,9 @@ spec:
                 items:
                   description: Keeps the traffic of a workload on a later tier until a person ends it.
                   properties:
+                    byPerson:
+                      description: True if a person has made the pin. No site refuses such a pin.
+                      type: boolean
                     creationTime:
                       description: When the pin was made.
                       type: string
@@ -841,8 +866,13 @@ spec:
                       type: array
                   type: object
                 type: array
+              standbys:
+                description: "With `failback: Manual`, the pools that every workload has after the first tier. `mcdns pin` accepts these."
+                items:
+                  type: string
+                type: array
               views:
-                description: The same within each of the leader's `serve.views`.
+                description: The `records` within each of the leader's `serve.views`.
                 items:
                   description: The verdicts and tiers within one of `serve.views`.
                   properties:

@@ -83,11 +83,18 @@ pub(super) fn entry_link(item: &TimelineItem) -> String {
 pub(super) fn tone(kind: EntryKind) -> Tone {
     use EntryKind as Kind;
     match kind {
-        Kind::Down | Kind::MemberLost | Kind::Hold | Kind::Problem => Tone::Bad,
-        Kind::Failover => Tone::Warn,
-        Kind::Failback | Kind::Recovered | Kind::MemberReturned | Kind::HoldEnded | Kind::ProblemEnded => Tone::Good,
-        Kind::Cordon | Kind::Drain | Kind::Drained => Tone::Paused,
-        Kind::Uncordon | Kind::Undrain | Kind::Release | Kind::Started | Kind::Other => Tone::Neutral,
+        Kind::Down | Kind::MemberLost | Kind::Hold | Kind::Problem | Kind::Dispute => Tone::Bad,
+        Kind::Failover | Kind::HolderChanged => Tone::Warn,
+        Kind::Failback
+        | Kind::Recovered
+        | Kind::MemberReturned
+        | Kind::HoldEnded
+        | Kind::ProblemEnded
+        | Kind::DisputeEnded => Tone::Good,
+        Kind::Cordon | Kind::Drain | Kind::Drained | Kind::Pin => Tone::Paused,
+        Kind::Uncordon | Kind::Undrain | Kind::Release | Kind::PinEnded | Kind::Edit | Kind::Started | Kind::Other => {
+            Tone::Neutral
+        }
     }
 }
 

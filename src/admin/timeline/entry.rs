@@ -47,6 +47,18 @@ pub enum EntryKind {
     ProblemEnded,
     /// This server has started. It records nothing while it is stopped.
     Started,
+    /// A workload was pinned, or its pin has another effect now.
+    Pin,
+    /// A pin has ended.
+    PinEnded,
+    /// Linked sites disagree about a pin.
+    Dispute,
+    /// They no longer do, or have lost contact.
+    DisputeEnded,
+    /// An edit of a TrafficPolicy has moved traffic.
+    Edit,
+    /// Names have moved to another namespace.
+    HolderChanged,
     // An entry that a newer version of mcdns has written, and whose kind this version does not know.
     /// A kind of a later release.
     #[serde(other)]
@@ -60,7 +72,7 @@ pub(super) struct Entry {
     pub(super) at: Timestamp,
     /// When the last cluster or record was added.
     pub(super) until: Timestamp,
-    /// Identifies a drain, a hold or a problem, so that its end can be recognized after a restart.
+    /// Identifies a drain, a hold, a pin or a problem, so that its end can be recognized after a restart.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) subject: String,
     /// Empty for entries about members and workloads, which are summarized when they are read.
@@ -87,9 +99,12 @@ pub(super) struct Entry {
 }
 
 impl EntryKind {
-    /// Whether the entries of this kind list records.
+    /// Whether the objects of teams cause the entries of this kind, which can be many.
     pub(crate) fn is_about_workloads(self) -> bool {
-        matches!(self, Self::Failover | Self::Failback | Self::Down | Self::Recovered)
+        matches!(
+            self,
+            Self::Failover | Self::Failback | Self::Down | Self::Recovered | Self::Edit | Self::HolderChanged
+        )
     }
 
     /// The words for people.
@@ -112,6 +127,12 @@ impl EntryKind {
             Self::Problem => "Error",
             Self::ProblemEnded => "Error ended",
             Self::Started => "Start",
+            Self::Pin => "Pin",
+            Self::PinEnded => "Pin ended",
+            Self::Dispute => "Dispute",
+            Self::DisputeEnded => "Dispute ended",
+            Self::Edit => "Edit",
+            Self::HolderChanged => "New holder",
             Self::Other => "Other",
         }
     }

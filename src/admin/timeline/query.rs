@@ -164,7 +164,7 @@ pub(crate) async fn check_filters(admin: &Admin, query: &TimelineQuery) -> Resul
     }
     let mut records = monitor.health.records.keys().chain(entries().flat_map(|one| &one.records).map(|(key, _)| key));
     if let Some(name) = &filter.name
-        && !records.any(|key| filter.has_record(key))
+        && !records.any(|key| filter.has_record(key, false))
     {
         return unknown("name", format!("workload with the name {}\n  help: `mcdns names` lists them", OneLine(name)));
     }
@@ -225,20 +225,21 @@ impl<'a> Filter<'a> {
         self.namespace.or(self.name.as_deref())?;
         let mut reach =
             Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect_btree(), clusters: BTreeSet::new() };
-        for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key)) {
+        for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key, false)) {
             reach.namespaces.insert(key.name.namespace.clone());
             reach.clusters.extend(record.pools.iter().map(|pool| pool.health.name.clone()));
         }
         Some(reach)
     }
 
-    fn has_record(&self, key: &RecordId) -> bool {
+    /// With `is_whole`, the key stands for all records of its workload.
+    fn has_record(&self, key: &RecordId, is_whole: bool) -> bool {
         let is_named = |name: &str| match name.split_once('/') {
             Some((namespace, name)) => *key.name.namespace == *namespace && *key.name.name == *name,
             None => {
                 *key.name.name == *name
                     || key.host().is_some_and(|host| **host == *name)
-                    || self.owner.as_ref() == Some(key)
+                    || self.owner.as_ref().is_some_and(|owner| owner == key || is_whole && owner.without_host() == *key)
             }
         };
         self.namespace.is_none_or(|namespace| *key.name.namespace == *namespace)
@@ -248,7 +249,10 @@ impl<'a> Filter<'a> {
     fn records<'e>(&self, entry: &'e Entry) -> impl Iterator<Item = &'e (RecordId, Vec<ClusterName>)> {
         let has_cluster =
             |pools: &[ClusterName]| self.cluster.is_none_or(|name| pools.iter().any(|pool| **pool == *name));
-        entry.records.iter().filter(move |(key, pools)| self.has_record(key) && has_cluster(pools))
+        entry
+            .records
+            .iter()
+            .filter(move |(key, pools)| self.has_record(key, !entry.kind.is_about_workloads()) && has_cluster(pools))
     }
 
     pub(super) fn matches(&self, id: u64, entry: &Entry, reach: Option<&Reach>) -> bool {
@@ -291,6 +295,7 @@ impl<'a> Filter<'a> {
             EntryKind::Down if clusters.is_empty() => format!("{who} went down"),
             EntryKind::Down => format!("{who} went down in {place}"),
             EntryKind::Recovered => format!("{who} {} served again by {place}", verb(workload_count, ["is", "are"])),
+            EntryKind::Edit => format!("the traffic of {who} moved towards {place}"),
             EntryKind::MemberLost => format!("{place} became unready"),
             EntryKind::MemberReturned => format!("{place} {} ready again", verb(clusters.len(), ["is", "are"])),
             _ => entry.summary.clone(),

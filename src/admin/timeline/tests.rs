@@ -36,6 +36,7 @@ fn record(pools: &[(&str, Option<PoolFault>)]) -> RecordHealth {
         name: name.into(),
         fault,
         is_served: fault.is_none(),
+        parts: fault.is_none().into(),
         is_preferred: true,
         is_cordoned_or_drained: false,
     };

@@ -19,12 +19,14 @@ pub(super) enum Condition {
     CompleteDrain,
     Hold,
     Problem,
+    Pin,
+    Dispute,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Unresolved {
     /// The entry that has begun each condition, by its *subject*: the name of the cluster or drain, the checksum of the
-    /// hold, or the key of the problem.
+    /// hold, the key of the problem, or the pinned workload.
     pub(super) conditions: SortedMap<(Condition, String), Entry>,
     pub(super) records: SortedMap<RecordId, RecordOutage>,
 }
@@ -70,7 +72,9 @@ impl Unresolved {
             Kind::Drained => (Condition::CompleteDrain, true),
             Kind::Hold | Kind::Release | Kind::HoldEnded => (Condition::Hold, entry.kind == Kind::Hold),
             Kind::Problem | Kind::ProblemEnded => (Condition::Problem, entry.kind == Kind::Problem),
-            Kind::Started | Kind::Other => return,
+            Kind::Pin | Kind::PinEnded => (Condition::Pin, entry.kind == Kind::Pin),
+            Kind::Dispute | Kind::DisputeEnded => (Condition::Dispute, entry.kind == Kind::Dispute),
+            Kind::Edit | Kind::HolderChanged | Kind::Started | Kind::Other => return,
         };
         if entry.kind == Kind::Undrain {
             self.forget(Condition::CompleteDrain, &entry.subject);

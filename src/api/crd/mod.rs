@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation, internal, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 13;
+pub const VERSION: u32 = 14;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";

@@ -15,7 +15,7 @@ use clap::{
 
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, History,
-    Host, Join, Listening, Lookup, Names, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites,
+    Host, Join, Listening, Lookup, Names, Pin, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites,
     SkyDns, Status, Try, Uncordon, Undrain, Unjoin, Version,
     examples::TOP_EXAMPLES,
     link::{Coordinator, Link, Unlink},
@@ -59,7 +59,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &["status", "history", "names", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"],
     ),
     ("Members and sites", &["clusters", "join", "unjoin", "sites", "link", "unlink", "coordinator"]),
-    ("Operate", &["drain", "undrain", "cordon", "uncordon", "failback", "release", "dnssec"]),
+    ("Operate", &["drain", "undrain", "cordon", "uncordon", "pin", "failback", "release", "dnssec"]),
     ("Configure", &["check", "settings", "completions", "version"]),
 ];
 
@@ -121,6 +121,7 @@ pub(crate) enum Command {
     Uncordon(WithDryRun<Uncordon>),
     Drain(Drain),
     Undrain(Undrain),
+    Pin(Pin),
     Failback(Failback),
     Release(Release),
     Dnssec(Dnssec),

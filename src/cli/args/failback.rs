@@ -1,4 +1,4 @@
-//! Arguments of `mcdns failback`.
+//! Arguments of `mcdns pin` and `mcdns failback`.
 
 use clap::Args;
 use mcdns_control::join::object_name;
@@ -15,8 +15,9 @@ Examples:
 /// Return traffic to the preferred tier of a TrafficPolicy with `failback: Manual`.
 ///
 /// Ends the pins in the policy's status by writing their IDs to spec.failover.resume, and waits until the status shows
-/// that. It needs only the rights to get and patch that policy. The exit code is 1 if it refuses, or if the pins do not
-/// end in time. If the policy is a file, write `resume` there instead; `mcdns findings` shows the ID.
+/// that. Just after a failover, it first waits for the pin. It needs only the rights to get and patch that policy. The
+/// exit code is 1 if it refuses, or if a pin does not form or end in time. If the policy is a file, write `resume` there
+/// instead; `mcdns findings` shows the ID.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Failback {
@@ -29,6 +30,39 @@ pub(crate) struct Failback {
     /// End the pins even if this site sees no healthy pool in an earlier tier
     #[arg(long)]
     pub(crate) force: bool,
+    /// Show what would move, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Where the host is.
+    #[command(flatten)]
+    pub(crate) host: Host,
+}
+
+const PIN_EXAMPLES: &str = "\
+Examples:
+  mcdns pin db -n shop --to tokyo --dry-run
+      Check that tokyo can be pinned
+  mcdns pin db -n shop --to tokyo
+      Keep clients away from the old primary, before you promote the standby";
+
+/// Move traffic to a standby of a TrafficPolicy with `failback: Manual`, and keep it there.
+///
+/// Writes the cluster and the time to spec.failover.pin, and waits until the status shows the pin. The earlier tiers
+/// leave the answers at once, even if the standby is not ready, and every site follows. `mcdns failback` ends the pin.
+/// It needs only the rights to get and patch that policy. The exit code is 1 if it refuses, or if the pin does not
+/// apply in time.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = PIN_EXAMPLES)]
+pub(crate) struct Pin {
+    /// Name of the TrafficPolicy
+    #[arg(value_name = "POLICY", value_parser = object_name)]
+    pub(crate) policy: String,
+    /// Its namespace [default: that of the context]
+    #[arg(long, short, value_name = "NAMESPACE", value_parser = object_name)]
+    pub(crate) namespace: Option<String>,
+    /// A cluster or external target after the first tier
+    #[arg(long, value_name = "CLUSTER", value_parser = object_name)]
+    pub(crate) to: String,
     /// Show what would move, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -48,7 +48,7 @@ use examples::{
     SERVE_EXAMPLES, SETTINGS_EXAMPLES,
 };
 pub use explain::Explain;
-pub(crate) use failback::Failback;
+pub(crate) use failback::{Failback, Pin};
 pub(crate) use lists::{History, Names, ServerFlags, Version};
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use release::Release;

@@ -28,9 +28,11 @@ mod load;
 mod lookup;
 mod members;
 mod names;
+mod pin;
 mod pinned_settings;
 mod plan;
 mod pod_proxy;
+mod policy_client;
 mod preflight;
 mod print_settings;
 mod publisher_keys;
@@ -209,6 +211,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Uncordon(uncordon) => cordon::uncordon(uncordon, settings, output),
         Command::Drain(drain) => drain::drain(drain, settings, output),
         Command::Undrain(undrain) => drain::undrain(&undrain.target, settings, output),
+        Command::Pin(pin) => pin::pin(pin, settings, output),
         Command::Failback(failback) => failback::failback(failback, settings, output),
         Command::Release(release) => release::release(release, settings, output),
         Command::Dnssec(dnssec) => dnssec::dnssec(dnssec, settings, output),

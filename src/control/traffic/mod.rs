@@ -200,7 +200,7 @@ impl Report {
         let status = limitations.is_empty();
         report.conditions.push(RecordCondition { condition_type: "Expressed", status, reason, message });
         Some(Self {
-            fields: wire::policy_status(&report.status, report.object.object_generation),
+            fields: wire::policy_status(&report),
             spec: spec::policy_spec(&report.policy),
             conditions: report.conditions.iter().map(|one| condition(one, &report.object)).collect(),
             is_published: is_published(engine, name, &report.status),

@@ -3,8 +3,9 @@
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,
-    internal::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PolicySpec, ReadinessSpec},
+    internal::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PinSpec, PolicySpec, ReadinessSpec},
     traffic as api,
+    traffic::format_time,
 };
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
@@ -69,12 +70,13 @@ fn client_rule(rule: &ClientRule) -> ClientRuleSpec {
 }
 
 fn failover_spec(failover: &FailoverPolicy) -> FailoverSpec {
-    let FailoverPolicy { tiers, min_healthy_percent, failback_delay, failback, resume } = failover;
+    let FailoverPolicy { tiers, min_healthy_percent, failback_delay, failback, resume, pin } = failover;
     let resume: Vec<&str> = resume.iter().map(AsRef::as_ref).collect();
     FailoverSpec {
         failback: (*failback == Failback::Manual).then(|| "Manual".to_owned()),
         failback_delay: Some(show_duration(*failback_delay)),
         min_healthy_percent: Some((*min_healthy_percent).into()),
+        pin: pin.as_ref().map(|pin| PinSpec { cluster: pin.cluster.to_string(), time: format_time(pin.time.0) }),
         resume: (!resume.is_empty()).then(|| resume.join(",")),
         tiers: tiers.iter().map(tier).collect(),
     }

@@ -7,29 +7,36 @@ use mcdns_api::{
     traffic::{format_time, parse_time},
 };
 use mcdns_config::parse::{duration, show_duration};
+use mcdns_engine::PolicyReport;
 use mcdns_model::{
     Timestamp,
     collections::CollectBTree as _,
-    traffic::{
-        AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool, TierState, failback::PinStatus,
-    },
+    traffic::{AddressVerdict, Drain, DrainStatus, RecordHealth, ReportedPool, TierState, failback::PinStatus},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// `status` of a TrafficPolicy, without conditions.
-pub(crate) fn policy_status(status: &PolicyStatus, observed_generation: Option<i64>) -> Value {
+pub(crate) fn policy_status(PolicyReport { object, status, outlook, .. }: &PolicyReport) -> Value {
     let records = status.records.iter().map(record_health).collect();
     let views = status.views.iter().map(|(name, records)| internal::ViewStatus {
         name: name.to_string(),
         records: records.iter().map(record_health).collect(),
     });
-    let pins = status.pins.iter().map(pin_status).collect();
-    json!(internal::PolicyStatus { conditions: Vec::new(), observed_generation, pins, records, views: views.collect() })
+    json!(internal::PolicyStatus {
+        conditions: Vec::new(),
+        next_pin_time: outlook.next_pin.map(|time| format_time(time.0)),
+        observed_generation: object.object_generation,
+        pins: status.pins.iter().map(pin_status).collect(),
+        records,
+        standbys: outlook.standbys.as_ref().map(|pools| pools.iter().map(ToString::to_string).collect()),
+        views: views.collect(),
+    })
 }
 
 fn pin_status(PinStatus { workload, pin, effect, next_pools }: &PinStatus) -> internal::PinStatus {
     internal::PinStatus {
+        by_person: pin.by_person,
         creation_time: format_time(pin.created.0),
         failover_time: format_time(pin.since.0),
         id: pin.id.to_string(),

@@ -153,7 +153,7 @@ macro_rules! convert_both_ways {
     };
 }
 
-convert_both_ways!(Update => crate::Update, without exporters, only_statuses, views, view);
+convert_both_ways!(Update => crate::Update, without exporters, holder_changes, only_statuses, views, view);
 convert_both_ways!(crate::Update => Update);
 
 impl From<crate::Update> for Update {
@@ -199,7 +199,7 @@ impl From<crate::DrainReport> for DrainReport {
 }
 
 impl From<crate::PolicyReport> for PolicyReport {
-    fn from(crate::PolicyReport { policy, object, status, conditions }: crate::PolicyReport) -> Self {
+    fn from(crate::PolicyReport { policy, object, status, conditions, .. }: crate::PolicyReport) -> Self {
         Self {
             policy: Arc::new(policy.as_ref().into()),
             object: Object::shared(&object),

@@ -289,7 +289,10 @@ impl EvaluationAtName<'_> {
             ("eligibility", self.eligibility()),
             ("health", self.health()),
             ("drain", self.drains(record)),
-            ("failover", or_skipped(!policy.failover.tiers.is_empty(), self.failover(record))),
+            (
+                "failover",
+                or_skipped(!policy.failover.tiers.is_empty() || self.audience.pinned_tier > 0, self.failover(record)),
+            ),
             ("proximity", or_skipped(policy.proximity, proximity)),
             ("weights", self.weights(client)),
             ("maxAddresses", limit.unwrap_or_else(|| "not configured".to_owned())),

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ClusterName, NamespacedName, RecordId,
+    ClusterName, NamespacedName, RecordId, Timestamp,
     check::{Diagnostic, Reason, Severity},
     collections::CollectBTree as _,
     traffic::{
@@ -13,23 +13,86 @@ use mcdns_model::{
     },
 };
 
-use super::Inspector;
+use super::{Inspector, health::abridged_list};
+use crate::traffic::{WorkloadFailback, is_known_pool};
 
-impl Inspector<'_> {
-    /// Returns `status.pins` of a policy.
-    pub(super) fn pins_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<PinStatus> {
-        let workloads: BTreeSet<RecordId> = policy.records().collect_btree();
-        let governed = workloads.iter().filter(|workload| self.traffic.governing_policy(workload) == Some(name));
-        let states = governed.filter_map(|workload| self.traffic.failbacks().of(workload));
-        states.flat_map(|state| state.statuses.iter().cloned()).collect()
+/// The pins that the workloads of a policy may get.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PinOutlook {
+    /// The pools that every workload has after the first tier; `None` unless the failback is manual.
+    pub standbys: Option<BTreeSet<ClusterName>>,
+    /// When the last of the pins that are about to form is due.
+    pub next_pin: Option<Timestamp>,
+}
+
+/// A pin that has not ended.
+#[derive(Debug, Clone)]
+pub struct CurrentPin<'a> {
+    /// The pinned workload.
+    pub workload: &'a RecordId,
+    /// The pin.
+    pub pin: &'a Pin,
+    /// What it does at this site; `None` while the workload has no policy.
+    pub effect: Option<PinEffect>,
+    /// Which sites disagree about it.
+    pub dispute: Option<String>,
+}
+
+impl<'a> Inspector<'a> {
+    /// Returns the pins that apply here, and those that this site refuses.
+    #[doc(hidden)]
+    pub fn current_pins(&self) -> Vec<CurrentPin<'a>> {
+        let mut all = Vec::new();
+        for (workload, state) in self.traffic.failbacks().workloads() {
+            for status in state.statuses.iter().filter(|status| status.effect != PinEffect::Ended) {
+                all.push(CurrentPin {
+                    workload,
+                    pin: &status.pin,
+                    effect: Some(status.effect),
+                    dispute: self.dispute(status),
+                });
+            }
+            if state.pins.orphaned_since.is_some() {
+                all.extend(state.pins.in_force().map(|pin| CurrentPin { workload, pin, effect: None, dispute: None }));
+            }
+        }
+        all
     }
 
-    /// Returns one finding for each pin of a policy that has not ended.
+    fn failbacks_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<&WorkloadFailback> {
+        let workloads: BTreeSet<RecordId> = policy.records().collect_btree();
+        let governed = workloads.iter().filter(|workload| self.traffic.governing_policy(workload) == Some(name));
+        governed.filter_map(|workload| self.traffic.failbacks().of(workload)).collect()
+    }
+
+    /// Returns `status.pins` of a policy.
+    pub(super) fn pins_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<PinStatus> {
+        self.failbacks_of(name, policy).iter().flat_map(|state| state.statuses.iter().cloned()).collect()
+    }
+
+    pub(super) fn pin_outlook(&self, name: &NamespacedName, policy: &Policy) -> PinOutlook {
+        if policy.failover.failback != Failback::Manual {
+            return PinOutlook::default();
+        }
+        let states = self.failbacks_of(name, policy);
+        let common = states.iter().filter_map(|state| state.standbys.clone()).reduce(|one, other| &one & &other);
+        PinOutlook {
+            standbys: Some(common.unwrap_or_default()),
+            next_pin: states.iter().filter_map(|state| state.pins.due).max(),
+        }
+    }
+
+    /// Returns the findings about each pin of a policy that has not ended.
     pub(super) fn pin_findings(&self, name: &NamespacedName, policy: &Policy) -> Vec<Diagnostic> {
         if policy.failover.failback != Failback::Manual {
             return Vec::new();
         }
-        self.pins_of(name, policy).iter().filter_map(|status| self.pin_finding(name, status)).collect()
+        let mut findings = Vec::new();
+        for state in self.failbacks_of(name, policy) {
+            findings.extend(state.statuses.iter().filter_map(|status| self.pin_finding(name, status)));
+            findings.extend(self.unpinned_finding(state));
+        }
+        findings
     }
 
     fn pin_finding(&self, policy: &NamespacedName, status: &PinStatus) -> Option<Diagnostic> {
@@ -40,17 +103,31 @@ impl Inspector<'_> {
         if let Some(dispute) = self.dispute(status) {
             let message = format!("{dispute}; {workload} {pinned}");
             let help = format!(
-                "if the earlier tier has the current data, {command}; if {pools} has, move its tier to the front of \
-                 spec.failover.tiers"
+                "if {pools} has the current data, run `mcdns pin {} -n {} --to {}` at the site that serves the earlier \
+                 tier; otherwise {command}",
+                policy.name,
+                policy.namespace,
+                pin.pools.first()?
             );
             return Some(Diagnostic::new(Reason::PinDisputed, message).with_severity(Severity::Error).help(help));
         }
         match effect {
+            PinEffect::Active if self.traffic.failbacks().lacks_pinned_pool(workload) => {
+                let state = if self.facts.may_lack_targets(workload) {
+                    "is missing or has not been read"
+                } else {
+                    "is missing"
+                };
+                let message =
+                    format!("{workload} has no address: pin {} keeps it on {pools}, where it {state}", pin.id);
+                let help = format!("restore it in {pools}; only if an earlier tier has the current data, {command}");
+                Some(Diagnostic::new(Reason::PinWithoutPool, message).with_severity(Severity::Error).help(help))
+            }
             PinEffect::Active => {
                 let message = format!("the failback is waiting: {workload} {pinned}");
                 let help = format!(
-                    "when the preferred tier has the current data, {command}; to keep {pools} as the primary, move its \
-                     tier to the front of spec.failover.tiers"
+                    "when the preferred tier has the current data, {command}; to keep {pools} as the primary, first move \
+                     its tier to the front of spec.failover.tiers at every site"
                 );
                 Some(Diagnostic::new(Reason::FailbackWaiting, message).with_severity(Severity::Warning).help(help))
             }
@@ -61,6 +138,63 @@ impl Inspector<'_> {
             }
             PinEffect::Refused | PinEffect::Ended => None,
         }
+    }
+
+    /// Names the DNS names of a pinned workload that still lead to an earlier tier.
+    fn unpinned_finding(&self, state: &WorkloadFailback) -> Option<Diagnostic> {
+        let pin = state.pins.in_force()?;
+        let records = state.unpinned_records.iter().filter_map(|key| self.layer.records().get(key));
+        let mut names = records.filter_map(|record| Some(record.claims.first()?.name.to_string())).peekable();
+        names.peek()?;
+        let pools = list(&pin.pools);
+        let message = format!(
+            "pin {} does not apply to {}, for which {pools} has no address",
+            pin.id,
+            abridged_list(names, ", ")
+        );
+        let help = format!(
+            "add the name to the object in {pools}, with an address in each view; until then, it leads to an earlier tier"
+        );
+        Some(Diagnostic::new(Reason::PinIgnored, message).with_severity(Severity::Warning).help(help))
+    }
+
+    /// Reports a `failover.pin` that names no pool.
+    pub(super) fn unknown_pin_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+        let request = policy.failover.pin.as_ref()?;
+        let is_taken_or_old = self.pins_of(name, policy).iter().any(|status| status.pin.created >= request.time);
+        if is_taken_or_old || is_known_pool(self.facts, policy, &request.cluster) {
+            return None;
+        }
+        let message = format!("{} is no member and no external target, so this pin is ignored", request.cluster);
+        let finding = Diagnostic::new(Reason::PinIgnored, message).field("spec.failover.pin.cluster");
+        Some(finding.with_severity(Severity::Error).help("correct the name; `mcdns clusters` lists the members"))
+    }
+
+    /// Reports each workload that still exists and has a pin, but no policy.
+    pub(super) fn orphaned_pin_findings(&self) -> impl Iterator<Item = Diagnostic> {
+        self.traffic.failbacks().workloads().iter().filter_map(|(workload, state)| {
+            state.pins.orphaned_since?;
+            let pin = state.pins.in_force()?;
+            let record = self
+                .layer
+                .model()
+                .records_of(workload)
+                .into_iter()
+                .rfind(|key| self.layer.records().contains_key(key))?;
+            let message = format!(
+                "its TrafficPolicy is missing; pin {} allows only {} until {}, and then every cluster gets traffic",
+                pin.id,
+                list(&pin.pools),
+                state.pins.deadline?.to_utc()
+            );
+            let help = "apply the policy again; to remove it for good, first end the pin with `mcdns failback POLICY`";
+            Some(
+                Diagnostic::new(Reason::PinWithoutPolicy, message)
+                    .with_severity(Severity::Error)
+                    .help(help)
+                    .with_subject(&record),
+            )
+        })
     }
 
     /// Whether linked sites disagree about the pin of a record's workload.
@@ -74,7 +208,7 @@ impl Inspector<'_> {
         let failbacks = self.traffic.failbacks();
         let own = &failbacks.sites().own;
         let (pinned, refusing) = match effect {
-            PinEffect::Active => {
+            PinEffect::Active | PinEffect::Void => {
                 let mut reports = failbacks.current_reports(workload);
                 (own, reports.find(|(_, report)| report.refused.as_ref() == Some(&pin.id))?.0)
             }
@@ -82,7 +216,7 @@ impl Inspector<'_> {
                 let mut reports = failbacks.foreign_reports(workload);
                 (reports.find(|(_, report)| report.pin.as_ref() == Some(pin))?.0, own)
             }
-            PinEffect::Void | PinEffect::Ended => return None,
+            PinEffect::Ended => return None,
         };
         Some(format!("site {refusing} has kept serving an earlier tier, and site {pinned} has not"))
     }
@@ -95,21 +229,26 @@ impl Inspector<'_> {
         }
     }
 
-    /// Warns of the linked sites whose version of mcdns ignores the policy's manual failback or its client rules. A
-    /// policy cannot have both, so one finding is enough.
+    /// Warns of the linked sites with the oldest release, if it ignores a part of the policy. Manual failback and client
+    /// rules exclude each other, so one finding is enough.
     pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
-        let sites = &self.traffic.failbacks().sites().outdated;
-        if sites.is_empty() || self.facts.policy_object(name)?.origin.is_some() {
+        let outdated = &self.traffic.failbacks().sites().outdated;
+        let oldest = outdated.values().min()?;
+        if self.facts.policy_object(name)?.origin.is_some() {
             return None;
         }
-        let (field, effect) = if policy.failover.failback == Failback::Manual {
-            ("spec.failover.failback", "fails back by itself")
-        } else if !policy.client_rules.is_empty() {
-            ("spec.clientRules", "gives every client all pools")
-        } else {
-            return None;
+        let (field, effect) = match (oldest, policy.failover.failback) {
+            (None, Failback::Manual) => ("spec.failover.failback", "fails back by itself"),
+            (None, _) if !policy.client_rules.is_empty() => ("spec.clientRules", "gives every client all pools"),
+            (Some(_), Failback::Manual) => (
+                "spec.failover.pin",
+                "can refuse a person's pin; it also ignores any pin while the pinned object or the policy is missing",
+            ),
+            _ => return None,
         };
-        let message = format!("site {} runs a release without this field, and {effect}", list(sites));
+        let sites =
+            outdated.iter().filter(|(_, schema)| *schema == oldest).map(|(site, _)| site.clone()).collect_btree();
+        let message = format!("site {} runs a release without this field, and {effect}", list(&sites));
         let finding = Diagnostic::new(Reason::FieldUnknownAtSite, message).field(field);
         Some(finding.with_severity(Severity::Warning).help("upgrade mcdns and its CRDs at every site"))
     }
@@ -117,7 +256,8 @@ impl Inspector<'_> {
 
 /// Returns the phrase that follows the name of a pinned workload in a message.
 pub(super) fn describe_pin(pin: &Pin) -> String {
-    format!("failed over at {}, and pin {} keeps it on {}", pin.since.to_utc(), pin.id, list(&pin.pools))
+    let event = if pin.by_person { "was pinned by a person" } else { "failed over" };
+    format!("{event} at {}, and pin {} keeps it on {}", pin.since.to_utc(), pin.id, list(&pin.pools))
 }
 
 pub(super) fn list(names: &BTreeSet<ClusterName>) -> String {

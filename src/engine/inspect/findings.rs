@@ -40,6 +40,7 @@ impl Inspector<'_> {
         findings.extend(self.facts.discovery().domain_finding());
         findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());
+        findings.extend(self.orphaned_pin_findings());
         findings.extend(self.drain_findings());
         findings.extend(self.guard.findings());
         findings.extend(self.layers.holder_findings());
@@ -83,6 +84,10 @@ impl Inspector<'_> {
         }
         let Some(why) = &state.no_targets else { return findings };
         let key = state.claimant.key();
+        if self.traffic.failbacks().lacks_pinned_pool(&key) {
+            // The pin has its own finding.
+            return findings;
+        }
         let covered = state
             .claims()
             .iter()

@@ -134,7 +134,7 @@ impl Inspector<'_> {
         let (reason, what, mut causes) = if state.usage.state == NameState::FailedOver && !preferred.is_empty() {
             (
                 Reason::FailedOver,
-                format!("failed over to {}", list(used.map(|pool| pool.name.to_string()), ", ")),
+                format!("failed over to {}", abridged_list(used.map(|pool| pool.name.to_string()), ", ")),
                 preferred,
             )
         } else if !standbys.is_empty() && standbys.iter().all(|pool| pool.fault.is_some() && !pool.can_answer) {
@@ -156,7 +156,8 @@ impl Inspector<'_> {
         }
         let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
         let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
-        let finding = Diagnostic::new(reason, format!("{what}: {}", list(why, "; "))).with_severity(Severity::Warning);
+        let finding =
+            Diagnostic::new(reason, format!("{what}: {}", abridged_list(why, "; "))).with_severity(Severity::Warning);
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
     }
 
@@ -247,7 +248,7 @@ fn lost_cluster<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<Ca
 }
 
 /// Joins at most [`MAX_NAMED`] items, and appends "and others" if there are more.
-fn list(mut items: impl Iterator<Item = String>, separator: &str) -> String {
+pub(super) fn abridged_list(mut items: impl Iterator<Item = String>, separator: &str) -> String {
     let mut named: Vec<_> = items.by_ref().take(MAX_NAMED).collect();
     named.extend(items.next().map(|_| "and others".to_owned()));
     named.join(separator)

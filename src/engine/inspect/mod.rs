@@ -39,6 +39,7 @@ pub use self::{
     drains::DrainReport,
     explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions},
     explain_traffic::{AddressExplanation, PoolExplanation, StepExplanation, TrafficCounts, TrafficExplanation},
+    failback::{CurrentPin, PinOutlook},
     policies::PolicyReport,
     record_health::{PoolHealth, RecordHealth, WorkloadState},
     records::RecordSummary,

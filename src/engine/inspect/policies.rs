@@ -13,7 +13,7 @@ use mcdns_model::{
     traffic::{Family, Policy, PolicyStatus, RecordHealth},
 };
 
-use super::Inspector;
+use super::{Inspector, failback::PinOutlook};
 use crate::{
     condition::{RecordCondition, condition, summarize},
     layer::WantedContent,
@@ -38,6 +38,8 @@ pub struct PolicyReport {
     pub object: Arc<Object>,
     /// The health of the records that it governs, according to this server.
     pub status: PolicyStatus,
+    /// What `mcdns pin` and `mcdns failback` need to know.
+    pub outlook: PinOutlook,
     /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`.
     pub conditions: Vec<RecordCondition>,
 }
@@ -140,6 +142,7 @@ impl Inspector<'_> {
             policy: policy.clone(),
             object: object.clone(),
             status: self.policy_health(name)?,
+            outlook: self.pin_outlook(name, policy),
             conditions,
         })
     }
@@ -268,6 +271,7 @@ impl Inspector<'_> {
             .collect();
         findings.extend(self.unmatched_references(policy));
         findings.extend(self.client_rule_findings(name, policy));
+        findings.extend(self.unknown_pin_finding(name, policy).map(|finding| ("PinIgnored", finding)));
         findings.extend(self.outdated_site_finding(name, policy).map(|finding| ("SiteOutdated", finding)));
         for (index, target) in policy.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");

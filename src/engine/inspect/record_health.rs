@@ -44,6 +44,8 @@ pub struct PoolHealth {
     pub fault: Option<PoolFault>,
     /// Whether the answers have its addresses.
     pub is_served: bool,
+    /// Its share of the traffic, as in [`PoolUsage::parts`].
+    pub parts: u32,
     /// Whether it is in the active tier or an earlier one, rather than a standby.
     pub is_preferred: bool,
     /// Whether a cordon or a drain keeps it out of the answers.
@@ -99,6 +101,7 @@ impl<'a> Inspector<'a> {
             PoolHealth {
                 fault,
                 is_served: pool.parts > 0,
+                parts: pool.parts,
                 is_preferred: active_tier.is_none_or(|active| pool.tier <= active),
                 is_cordoned_or_drained,
                 name: pool.name,

@@ -56,7 +56,8 @@ impl Layer {
         let host_names_changed = self.host_users.take_changed();
         let resettled = std::mem::take(&mut self.names_to_republish);
         let view = self.scope.view.as_ref().map(|view| view.name.clone());
-        Update { patch, changes, refused, host_names_changed, resettled, view, ..Update::default() }
+        let holder_changes = std::mem::take(&mut self.holders.changes);
+        Update { patch, changes, refused, host_names_changed, resettled, holder_changes, view, ..Update::default() }
     }
 
     /// Enables rotation of addresses in answers, except for static records, which keep their order.

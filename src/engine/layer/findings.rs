@@ -42,6 +42,7 @@ impl Context<'_> {
         let probes = probes
             .chain(self.evaluator().redirect_finding(&computed.traffic))
             .chain(computed.traffic.family_finding())
+            .chain(computed.traffic.passive_findings())
             .chain(self.evaluator().unusable_outside_pools(workload))
             .chain(self.replacement_findings(workload.record_id().as_ref()))
             .chain(self.hop_findings(workload, computed));

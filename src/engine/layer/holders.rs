@@ -31,6 +31,7 @@ use super::{
     recompute::StepInputs,
     suspended::SuspendedClaims,
 };
+use crate::update::HolderChange;
 
 /// How far a server can rely on its own observations of who has a name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -70,6 +71,8 @@ pub(super) struct Holders {
     pub(super) has_changed: bool,
     /// The names that have moved to another namespace since the data was last complete.
     pub(super) unconfirmed: BTreeSet<OwnerName>,
+    /// The names that have moved to another namespace since the last update.
+    pub(super) changes: Vec<HolderChange>,
     /// The names to decide again although their claims may be unchanged.
     pub(super) due: BTreeSet<OwnerName>,
     /// The names whose claims change in this step, as they were before it.
@@ -177,7 +180,12 @@ impl Layer {
         let in_force = holder.filter(|holder| is_unanswered || !contest.must_yield(holder, step.guard));
 
         let is_complete = step.is_complete();
-        let has_moved = before.is_some_and(|before| before.owner.as_ref() != in_force.or_else(|| contest.first()));
+        let owner = in_force.or_else(|| contest.first());
+        let has_moved = before.is_some_and(|before| before.owner.as_ref() != owner);
+        let previous_owner = before.map_or(self.scope.holders.get(name), |before| before.owner.as_ref());
+        if let Some((from, to)) = previous_owner.zip(owner).filter(|(from, to)| from != to) {
+            self.holders.changes.push(HolderChange { name: name.clone(), from: from.clone(), to: to.clone() });
+        }
         if has_moved && !is_complete && step.holders.was_complete {
             self.holders.unconfirmed.insert(name.clone());
         }

@@ -110,8 +110,8 @@ impl PoolFault {
         let mut families = traffic.general.own().families.iter().filter_map(|family| family.pool(index));
         let is_waiting = families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned)));
         let wait = match traffic.general.policy.failover.failback {
-            Failback::Automatic => Self::Recovering,
-            Failback::Manual => Self::AwaitsFailback,
+            Failback::Automatic if traffic.general.pinned_tier == 0 => Self::Recovering,
+            _ => Self::AwaitsFailback,
         };
         Self::of_choice(traffic.choice(index), pool.backends)
             .or_else(|| has_failing_address(traffic, pool).then_some(Self::CheckFailing))
@@ -146,7 +146,9 @@ impl PoolUsage {
     fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {
         let pool = &traffic.general.pools[index];
         let decided = &traffic.general.own().pools[index];
+        let is_passive = traffic.is_passive(pool);
         let is_down = match pool.backends {
+            _ if is_passive => false,
             Backends::Enough => is_down(traffic.choice(index)) || has_failing_address(traffic, pool),
             // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
             Backends::Blocked => !traffic.kept_pools().any(|kept| kept.name == pool.name),
@@ -156,7 +158,7 @@ impl PoolUsage {
             name: pool.name.clone(),
             parts: parts(percent),
             is_down,
-            fault: PoolFault::of_pool(traffic, index),
+            fault: if is_passive { None } else { PoolFault::of_pool(traffic, index) },
             can_answer: decided.is_in_levels() || decided.is_reserve(),
             tier: pool.tier.try_into().unwrap_or(u8::MAX),
         }

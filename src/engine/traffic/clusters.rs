@@ -6,8 +6,9 @@
 use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterName, LoadBalancerItem,
+    health::Participation,
     steering::{Choice, LoadBalancer, Target},
-    traffic::{BestCluster, Decision, Pool, PoolDecision},
+    traffic::{Backends, BestCluster, Decision, Pool, PoolDecision},
 };
 
 use super::pools::ClusterPool;
@@ -23,6 +24,8 @@ pub(crate) struct ClusterResult {
     pub(crate) choice: Choice,
     /// Whether the cluster is in the zone's content although its backends are down.
     is_last_resort: bool,
+    /// Whether the cluster is ready and the object has an address, but no endpoints at all.
+    pub(super) is_empty: bool,
 }
 
 impl ClusterResult {
@@ -46,14 +49,16 @@ impl ClusterResult {
     }
 
     fn new(cluster: ClusterPool, best: BestCluster, decided: Option<&PoolDecision>) -> Self {
-        let ClusterPool { pool, mut load_balancer, .. } = cluster;
+        let ClusterPool { pool, mut load_balancer, has_address, .. } = cluster;
         let choice = best.choice(&pool, decided.and_then(|decided| decided.removal.as_ref()));
         let is_last_resort = pool.backends.are_down() && decided.is_some_and(PoolDecision::is_in_levels);
         // Beside a ready cluster, a load balancer without backends is not needed, so its problems do not matter.
         if pool.backends.are_down() && best == BestCluster::Ready {
             load_balancer.problems.clear();
         }
-        Self { pool, load_balancer, choice, is_last_resort }
+        let has_no_endpoints = choice == Choice::NoReadyEndpoint { endpoints: 0 } && pool.backends != Backends::Blocked;
+        let is_empty = has_address && has_no_endpoints && pool.participation == Participation::Counted;
+        Self { pool, load_balancer, choice, is_last_resort, is_empty }
     }
 
     pub(crate) fn name(&self) -> &ClusterName {

@@ -14,7 +14,10 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
     collections::{CollectBTree as _, SortedMap},
-    traffic::{AddressVerdict, CheckPolicy, Decision, FamilyDecision, HealthView, Policy, Pool, Probe, Protocol},
+    traffic::{
+        AddressVerdict, CheckPolicy, Decision, Failback, FamilyDecision, HealthView, Policy, Pool, Probe, Protocol,
+        failback::Pin,
+    },
 };
 
 use super::{
@@ -43,6 +46,8 @@ pub(super) struct Rules<'a> {
     /// Whether the record's sources supply pools outside clusters, weights, or policies for the clients of single
     /// clusters, without a TrafficPolicy.
     pub(super) is_implied: bool,
+    /// The workload's pin, which also outlives its policy.
+    pub(super) pin: Option<&'a Pin>,
     drains: Vec<&'a DrainState>,
     pub(super) is_steered: bool,
 }
@@ -71,9 +76,10 @@ impl<'a> Evaluator<'a> {
         let for_rule = |rule| decide(Audience::Rule(rule, &general), self.narrow(&general, &rules, rule));
         let by_rule: Vec<_> = rules.policy.client_rules.iter().map(for_rule).collect();
         let for_cluster = |policy| decide(Audience::Cluster(policy, &general), general.candidates_under(policy));
-        let by_cluster = match rules.governing {
-            Some(_) => SortedMap::new(),
-            None => self.client_policies(key).map(|(cluster, policy)| (cluster.clone(), for_cluster(policy))).collect(),
+        let by_cluster = if rules.governing.is_some() || rules.pin.is_some() {
+            SortedMap::new()
+        } else {
+            self.client_policies(key).map(|(cluster, policy)| (cluster.clone(), for_cluster(policy))).collect()
         };
 
         let health = health_with_rules(&general, &by_rule);
@@ -101,9 +107,10 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// Whether a policy, a drain or the weights of a source apply to a record.
+    /// Whether a policy, a pin, a drain or the weights of a source apply to a record.
     pub(crate) fn has_rules(&self, key: &RecordId, workload: Workload<'_>) -> bool {
         self.governing(key).is_some()
+            || self.traffic.failbacks.pin_in_force(key).is_some()
             || self.implies_traffic(key, workload)
             || !self.traffic.drains.applying(key, self.model).is_empty()
     }
@@ -118,8 +125,10 @@ impl<'a> Evaluator<'a> {
         let is_implied = self.implies_traffic(key, workload);
         let drains = self.traffic.drains.applying(key, self.model);
         let is_drained = drains.iter().any(|drain| workload.is_in(&drain.spec.cluster));
-        let is_steered = governing.is_some() || is_implied || is_drained;
-        Rules { key, governing, policy, check, is_implied, drains, is_steered }
+        let is_automatic = governing.is_some() && policy.failover.failback == Failback::Automatic;
+        let pin = if is_automatic { None } else { self.traffic.failbacks.pin_in_force(key) };
+        let is_steered = governing.is_some() || pin.is_some() || is_implied || is_drained;
+        Rules { key, governing, policy, check, is_implied, pin, drains, is_steered }
     }
 
     /// Returns the decision for the zone's content by the health in the policy's status, and that health. All replicas

@@ -16,7 +16,8 @@ use mcdns_model::{
     collections::{SortedMap, StableSort as _},
     steering::{Choice, Terms},
     traffic::{
-        BestCluster, CheckPolicy, Decision, DrainEffect, Family, FamilyDecision, HealthView, Pool, PoolDecision, Probe,
+        BestCluster, CheckPolicy, Decision, DrainEffect, Failback, Family, FamilyDecision, HealthView, Pool,
+        PoolDecision, Probe,
     },
 };
 
@@ -54,7 +55,7 @@ pub(crate) struct Evaluation {
     /// What the clients in a cluster get at the global name, if another system has a routing policy for that cluster.
     /// Empty with a TrafficPolicy.
     pub(crate) by_cluster: SortedMap<ClusterName, AudienceResult>,
-    /// Set if the policy delays failbacks.
+    /// Set if the record has a pin, or its policy delays failbacks.
     pub(crate) failback: Option<Box<RecordFailback>>,
     /// This server's verdicts, and the active tiers of `general` and of each rule.
     pub(crate) health: HealthView,
@@ -131,6 +132,24 @@ impl Evaluation {
         let idle = self.general.pools.iter().filter(|pool| pool.backends.are_idle() && pool.exclusion.is_none());
         let while_idle = (idle.count() > 1 && self.is_idle()).then_some(IDLE_TTL);
         of_host_names.chain(while_idle).min()
+    }
+
+    /// Whether a pool is a standby that has no endpoints until a person promotes it.
+    pub(crate) fn is_passive(&self, pool: &Pool) -> bool {
+        let decided = self.general.own().pools.iter();
+        self.general.policy.failover.failback == Failback::Manual
+            && decided.filter(|one| one.is_live()).any(|one| one.tier < pool.tier)
+            && self.clusters.iter().any(|one| *one.name() == pool.name && one.is_empty)
+    }
+
+    /// Returns a note for each [passive](Self::is_passive) pool.
+    pub(crate) fn passive_findings(&self) -> impl Iterator<Item = Diagnostic> {
+        self.general.pools.iter().filter(|pool| self.is_passive(pool)).map(|pool| {
+            let message =
+                format!("the standby {} has no endpoints, so it takes over only after a promotion", pool.name);
+            let help = "nothing to do for a database replica; otherwise check the selector of the Service";
+            Diagnostic::new(Reason::StandbyPassive, message).with_severity(Severity::Info).help(help)
+        })
     }
 
     /// Warns if only standby pools have addresses of one family. Clients that prefer this family never reach the

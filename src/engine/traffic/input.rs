@@ -64,6 +64,8 @@ impl Traffic {
                     self.changes.policies.extend(self.policies.of(key).next().cloned());
                 }
                 Touched::Cluster(_) => {
+                    // A pin may name the cluster.
+                    self.failbacks.review_all();
                     self.changes.networks = true;
                     may_start_drains = true;
                 }

@@ -56,6 +56,7 @@ pub(crate) use self::{
     clusters::ClusterResult,
     drains::{DrainInputs, DrainScope, DrainState, RecordDrains, RecordEffect},
     evaluation::Evaluation,
+    failback::{WorkloadFailback, is_known_pool},
     health::probes_of,
     names::{Coverage, merge_addresses},
     pools::min_endpoints,
@@ -96,6 +97,8 @@ pub struct TrafficChanges {
     pub probe_lanes: SortedMap<Probe, mcdns_model::turns::Lane>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
+    /// The workloads whose policy was created, edited or deleted, each with that policy.
+    pub edits: SortedMap<RecordId, NamespacedName>,
     /// Drains whose [`crate::Inspector::report_drain`] may differ.
     pub drains: BTreeSet<Arc<str>>,
     /// Workloads whose [`Traffic::failback_report`] has changed.

@@ -132,6 +132,11 @@ impl Traffic {
         let digest =
             |entry: Option<&(PolicyRank, Arc<Policy>)>| entry.map_or(0, |(_, one)| one.client_rules.matches_digest());
         self.changes.networks |= digest(indexed.get(name)) != digest(current.as_ref());
+        let versions = [indexed.get(name), current.as_ref()].map(|entry| entry.map(|(_, policy)| policy));
+        if versions[0] != versions[1] {
+            let workloads = versions.into_iter().flatten().flat_map(|policy| policy.records());
+            self.changes.edits.extend(workloads.map(|workload| (workload, name.clone())));
+        }
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
                 if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {

@@ -32,6 +32,8 @@ use crate::{
 pub(super) struct ClusterPool {
     pub(super) pool: Pool,
     pub(super) load_balancer: LoadBalancer,
+    /// Whether the object has an address, even if the pool is excluded.
+    pub(super) has_address: bool,
     /// Whether statuses and explanations list the cluster.
     pub(super) is_listed: bool,
     /// Whether the decision considers the pool.
@@ -98,10 +100,11 @@ impl<'a> Evaluator<'a> {
             } else {
                 Err(Exclusion::NotPlaced)
             };
+            let has_address = export.as_ref().is_ok_and(|export| !export.addresses.is_empty());
             let (pool, load_balancer) = self.cluster_pool(workload, rules, name, state, export);
             let is_own = own.contains(name);
             let is_candidate = pool.exclusion != Some(Exclusion::NotPlaced) && (is_own || follows_placement);
-            pools.push(ClusterPool { pool, load_balancer, is_listed: is_own || lists_all, is_candidate });
+            pools.push(ClusterPool { pool, load_balancer, has_address, is_listed: is_own || lists_all, is_candidate });
         }
         pools
     }
@@ -202,7 +205,7 @@ impl<'a> Evaluator<'a> {
         }
         self.remove_pools_of_other_views(&mut candidates, workload, clusters);
         self.await_unknown_pools(&mut candidates, rules, None);
-        candidates.pinned_tier = self.pinned_tier(rules, &candidates);
+        self.apply_pin(rules, &mut candidates);
         candidates
     }
 

@@ -37,7 +37,7 @@ pub(crate) struct RecordTraffic {
     /// The regions that proximity may choose among.
     pub(crate) proximity_regions: BTreeSet<Box<str>>,
     policy: Option<NamespacedName>,
-    /// The record's new health, if it has a policy. [`Traffic::register`] takes the value.
+    /// The record's new health, if it has a policy or a pin. [`Traffic::register`] takes the value.
     tracked: Option<Box<TrackedHealth>>,
     probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
@@ -45,7 +45,7 @@ pub(crate) struct RecordTraffic {
     deadline: Option<Timestamp>,
 }
 
-/// The last health of a record with a policy. The next evaluation starts from it.
+/// The last health of a record with a policy or a pin. The next evaluation starts from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct TrackedHealth {
@@ -200,8 +200,8 @@ impl Traffic {
 
     /// Adds the new state of a record to the indexes. With `None`, forgets the record's health.
     pub(crate) fn register(&mut self, id: LayerId, key: &RecordId, state: Option<&mut RecordTraffic>) {
-        let Some(state) = state else { return self.track(id, key, None) };
-        self.track(id, key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
+        let Some(state) = state else { return self.track(id, key, None, None) };
+        self.track(id, key, state.policy.as_ref(), state.tracked.take().as_deref());
         let user = (key.clone(), id);
         state.probes.iter().for_each(|probe| self.probes.add(probe, &user));
         state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, &user, Some(effect.clone())));
@@ -212,21 +212,23 @@ impl Traffic {
         self.layer_mut(id).stale_names.extend(state.steered.keys().cloned());
     }
 
-    fn track(&mut self, id: LayerId, key: &RecordId, now: Option<(&NamespacedName, &TrackedHealth)>) {
+    fn track(&mut self, id: LayerId, key: &RecordId, policy: Option<&NamespacedName>, now: Option<&TrackedHealth>) {
         let before = match now {
-            Some((_, tracked)) => self.layer_mut(id).tracked.insert(key.clone(), tracked.clone()),
+            Some(tracked) => self.layer_mut(id).tracked.insert(key.clone(), tracked.clone()),
             None => self.layer_mut(id).tracked.remove(key),
         };
         let health_to_persist = |tracked: &TrackedHealth| tracked.must_persist.then(|| tracked.health.clone());
-        self.changes.memory |=
-            before.as_ref().and_then(health_to_persist) != now.and_then(|(_, tracked)| health_to_persist(tracked));
-        let failback = now.and_then(|(_, tracked)| tracked.failback.as_ref());
+        self.changes.memory |= before.as_ref().and_then(health_to_persist) != now.and_then(health_to_persist);
+        let failback = now.and_then(|tracked| tracked.failback.as_ref());
         if before.as_ref().and_then(|before| before.failback.as_ref()) != failback {
             self.failbacks.note_record(key);
         }
-        let Some((policy, tracked)) = now else { return };
+        let Some((policy, tracked)) = policy.zip(now) else { return };
         self.changes.policies.insert(policy.clone());
-        if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
+        if self.failbacks.lacks_pinned_pool(key) {
+            // The record ignored its pin until the review in this step, but that answer was never served.
+            self.changes.events.remove(key);
+        } else if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
             let event =
                 TrafficEvent { policy: policy.clone(), kind, active_pools: tracked.health.active_pools.clone() };
             self.changes.events.insert(key.clone(), event);
@@ -289,7 +291,7 @@ impl Evaluator<'_> {
             proximity_regions: general.proximity_regions(),
             refused,
             policy: evaluation.source.clone(),
-            tracked: evaluation.source.is_some().then(|| Box::new(tracked)),
+            tracked: (evaluation.source.is_some() || evaluation.failback.is_some()).then(|| Box::new(tracked)),
             probes,
             effects,
             backends: general.backends.clone(),

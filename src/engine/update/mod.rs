@@ -45,12 +45,25 @@ pub struct Update {
     pub all_records: bool,
     /// True if `all_records` is set only for a change of clusters, which leaves the RRsets of other records as they are.
     pub only_statuses: bool,
+    /// The names that have moved to another namespace.
+    pub holder_changes: Vec<HolderChange>,
     /// What made the names change.
     pub causes: Causes,
     /// The `patch`, `changes` and `resettled` of each view. The other fields of this update cover all views.
     pub views: Vec<Self>,
     /// Set in the elements of `views`.
     pub view: Option<Arc<str>>,
+}
+
+/// The move of a name between two namespaces.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HolderChange {
+    /// The name.
+    pub name: OwnerName,
+    /// The namespace that had it.
+    pub from: Arc<str>,
+    /// The namespace that has it now.
+    pub to: Arc<str>,
 }
 
 /// The change of one name.

@@ -372,6 +372,14 @@ reasons! {
         PinDisputed = "pin-disputed" [event: AtEverySite("PinDisputed")],
         /// The tiers of a pinned workload were reordered, so its pin removes nothing.
         PinVoid = "pin-void" [event: Never],
+        /// The pinned clusters no longer have a workload, so its global names and hosts have no address.
+        PinWithoutPool = "pin-without-pool" [event: AtEverySite("PinWithoutPool")],
+        /// A pinned workload has lost its TrafficPolicy. The pin holds for an hour.
+        PinWithoutPolicy = "pin-without-policy" [event: AtEverySite("PinWithoutPolicy")],
+        /// A name ignores a pin, because the pinned clusters lack it, or `failover.pin` names an unknown cluster.
+        PinIgnored = "pin-ignored",
+        /// A standby of a workload with `failback: Manual` has no endpoints, as a database has before its promotion.
+        StandbyPassive = "standby-passive" [event: Never],
         /// Every standby of a workload is down or missing.
         NoStandby = "no-standby" [event: Named("NoStandby")],
         /// A client rule selects no pool of a workload.

@@ -182,14 +182,14 @@ impl Content {
 
     /// Returns the hash of a normalized spec. It follows the stored format, so all releases compute the same.
     ///
-    /// The hash excludes `failover.resume`. Ending a pin must not count as an edit, which could put a superseded copy
-    /// in force.
+    /// The hash excludes `failover.pin` and `failover.resume`. Making or ending a pin must not count as an edit, which
+    /// could put a superseded copy in force.
     pub fn hash(&self) -> Arc<str> {
         let mut spec = self.object.spec();
-        if let Resource::TrafficPolicy(policy) = &mut spec.resource
-            && !policy.failover.resume.is_empty()
-        {
-            Arc::make_mut(policy).failover.resume.clear();
+        if let Resource::TrafficPolicy(policy) = &mut spec.resource {
+            let failover = &mut Arc::make_mut(policy).failover;
+            failover.pin = None;
+            failover.resume.clear();
         }
         let spec = StoredObject::from(&spec);
         let digest = Sha256::digest(serde_json::to_vec(&(spec, &self.rules)).unwrap_or_default());

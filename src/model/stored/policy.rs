@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::traffic::{
-    AddedField, CheckPolicy, ClientRules, Failback, FailoverPolicy, Policy, ReadinessPolicy, failback::PinId,
+    AddedField, CheckPolicy, ClientRules, Failback, FailoverPolicy, Policy, ReadinessPolicy,
+    failback::{PinId, PinRequest},
 };
 
 /// The stored form of these fields. Omit each one while it is unset, and add new ones at the end: linked sites compare
@@ -23,6 +24,8 @@ pub(super) struct PolicyAdditions {
     resume: BTreeSet<PinId>,
     #[serde(skip_serializing_if = "ClientRules::is_empty")]
     client_rules: ClientRules,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pin: Option<PinRequest>,
 }
 
 impl PolicyAdditions {
@@ -38,7 +41,7 @@ impl PolicyAdditions {
             readiness: ReadinessPolicy { min_endpoints: _, when_none: _ },
             health_check,
             max_stale: _,
-            failover: FailoverPolicy { tiers: _, min_healthy_percent: _, failback_delay: _, failback, resume },
+            failover: FailoverPolicy { tiers: _, min_healthy_percent: _, failback_delay: _, failback, resume, pin },
             proximity: _,
             weights: _,
             affinity: _,
@@ -70,22 +73,24 @@ impl PolicyAdditions {
             manual_failback: *failback == Failback::Manual,
             resume: resume.clone(),
             client_rules: client_rules.clone(),
+            pin: pin.clone(),
         };
         (additions != Self::default()).then_some(additions)
     }
 
     /// Sets the fields in a policy that was read from the released form.
     pub(super) fn add_to(&self, policy: &mut Policy) {
-        let Self { manual_failback, resume, client_rules } = self;
+        let Self { manual_failback, resume, client_rules, pin } = self;
         policy.failover.failback = if *manual_failback { Failback::Manual } else { Failback::Automatic };
         policy.failover.resume.clone_from(resume);
+        policy.failover.pin.clone_from(pin);
         policy.client_rules.clone_from(client_rules);
     }
 
     /// Returns those of the fields that route traffic. Publishers are asked whether they can express them.
     #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
     fn routing_fields(self) -> Vec<AddedField> {
-        let Self { manual_failback, resume: _, client_rules } = self;
+        let Self { manual_failback, resume: _, client_rules, pin: _ } = self;
         let mut fields = Vec::new();
         if manual_failback {
             fields.push(AddedField { path: "spec.failover.failback", varies_by_query: false });

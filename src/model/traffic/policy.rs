@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     CheckPolicy, ClientRules, HealthView, Selection,
-    failback::{PinId, PinStatus},
+    failback::{PinId, PinRequest, PinStatus},
 };
 use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind, collections::SortedMap};
 
@@ -102,6 +102,8 @@ pub struct FailoverPolicy {
     pub failback: Failback,
     /// The pins to end.
     pub resume: BTreeSet<PinId>,
+    /// The pin that a person has asked for.
+    pub pin: Option<PinRequest>,
 }
 
 /// `spec.failover.failback`.
@@ -193,7 +195,7 @@ impl Policy {
     pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
 
     /// Counts the releases that have added fields to the spec since 660c9e76. Linked sites compare it.
-    pub const SCHEMA: u32 = 1;
+    pub const SCHEMA: u32 = 2;
 
     /// Returns a copy whose `last_valid` is the given version from the policy's status.
     #[must_use]

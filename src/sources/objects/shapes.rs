@@ -143,8 +143,14 @@ const CLIENT_RULE: Shape = Only(&[
     ("to", TIER),
     ("whenDown", Any),
 ]);
-const FAILOVER: Shape =
-    Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any), ("failback", Any), ("resume", Any)]);
+const FAILOVER: Shape = Only(&[
+    ("tiers", TIER),
+    ("minHealthyPercent", Any),
+    ("failbackDelay", Any),
+    ("failback", Any),
+    ("resume", Any),
+    ("pin", Only(&[("cluster", Any), ("time", Any)])),
+]);
 const HEALTH_CHECK: Shape = Only(&[
     ("protocol", Any),
     ("port", Any),

@@ -49,6 +49,9 @@ impl Recorder {
         if is_review || !drains.eq(self.unresolved.subjects(Condition::Drain).map(|(name, _)| name)) {
             self.record_drains(timeline, &DrainSummary::all(engine, Some(now)), now);
         }
+        if is_review || !commit.traffic.policies.is_empty() {
+            self.record_pins(timeline, &engine.inspect().current_pins(), now);
+        }
         // A script can release a hold before the next review.
         let holds_revision = engine.guard().holds_revision();
         if is_review || holds_revision != self.holds_revision {
@@ -189,7 +192,7 @@ impl Recorder {
     }
 
     /// Returns the entries that have begun a condition that no longer lasts.
-    fn ended(&self, condition: Condition, lasts: impl Fn(&str) -> bool) -> Vec<Entry> {
+    pub(super) fn ended(&self, condition: Condition, lasts: impl Fn(&str) -> bool) -> Vec<Entry> {
         self.unresolved
             .subjects(condition)
             .filter(|(subject, _)| !lasts(subject))
@@ -198,13 +201,14 @@ impl Recorder {
     }
 }
 
-/// Returns the entry that ends what `begun` has reported. It has the same clusters and namespaces, so that a filter
+/// Returns the entry that ends what `begun` has reported. It has the same clusters and workloads, so that a filter
 /// finds both entries.
-fn following(begun: &Entry, kind: EntryKind, now: Timestamp) -> Entry {
+pub(super) fn following(begun: &Entry, kind: EntryKind, now: Timestamp) -> Entry {
     Entry {
         subject: begun.subject.clone(),
         clusters: begun.clusters.clone(),
         namespaces: begun.namespaces.clone(),
+        records: begun.records.clone(),
         ..Entry::new(kind, now)
     }
 }

@@ -4,7 +4,9 @@
 //! recorder compares the current state with what the timeline has reported, and adds an entry for each difference.
 //! Entries with the same cause that are close together in time are merged.
 
+mod edits;
 mod installation;
+mod pins;
 mod workloads;
 
 use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
@@ -96,6 +98,8 @@ impl Recorder {
         self.actions.retain(|action| now.0 - action.at.0 <= ACTION_MILLIS);
         if self.has_started {
             self.record_installation(timeline, observed, changes.has_read_clusters);
+            self.record_edits(timeline, observed, &changes.records);
+            self.record_holders(timeline, observed);
             self.record_workloads(timeline, health, &changes.records, now);
         } else if crate::readiness::of(admin).is_ready {
             timeline.push(Entry { summary: "this server started".to_owned(), ..Entry::new(EntryKind::Started, now) });

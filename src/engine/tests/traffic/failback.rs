@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use mcdns_answer::clients::ClientMap;
-use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator};
+use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, WorkloadState};
 use mcdns_model::{
-    NamespacedName, Observation, RecordKind, Resource, ResourceKind, Timestamp,
+    NamespacedName, ObjectKey, Observation, RecordKind, Resource, ResourceKind, Timestamp,
     check::Reason,
     traffic::{
         AddressVerdict, Drain, Failback, FailoverPolicy, Policy,
-        failback::{PinEffect, PinStatus},
+        failback::{PinEffect, PinRequest, PinStatus},
     },
 };
 use rstest::rstest;
 
-use super::{THREE, checked, federation, file_policy, host_policy, in_host, level, nginx, tiers, with_policy};
-use crate::federation::{Federation, base_objects, gone, service_alone, slice};
+use super::{THREE, checked, federation, file_policy, host_policy, in_host, level, nginx, record, tiers, with_policy};
+use crate::federation::{Federation, SYSTEM, base_objects, gone, service_alone, slice};
 
 fn manual(text: &str) -> Policy {
     Policy { failover: FailoverPolicy { failback: Failback::Manual, ..tiers(text) }, ..checked() }
@@ -37,6 +37,17 @@ fn pinned(clusters: &str, failing: &[&str]) -> Federation {
 impl Federation {
     fn pins(&self) -> Vec<PinStatus> {
         self.engine.inspect().policy_health(&NamespacedName::new("test", "web")).expect("a policy").pins
+    }
+
+    fn pin(&mut self, cluster: &str, time: i64) {
+        let mut policy = manual("a | b | c");
+        policy.failover.pin = Some(PinRequest { time: Timestamp(time), cluster: cluster.into() });
+        self.load(vec![file_policy(policy)]);
+    }
+
+    fn reasons(&self) -> Vec<Reason> {
+        let problems = self.engine.inspect().problems();
+        problems.iter().map(|one| one.reason).filter(|reason| *reason != Reason::TtlDefeatsCheck).collect()
     }
 
     fn resume(&mut self, text: &str) {
@@ -93,7 +104,61 @@ fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
     federation.load(vec![slice("b", "nginx-1", &[false]), slice("c", "nginx-1", &[false])]);
     assert_eq!(federation.content(""), "", "a ServiceDNSRecord denies a name without ready endpoints");
     federation.load(["b", "c"].map(|cluster| gone(service_alone(cluster, &[]).key)).into());
-    assert_eq!(federation.content(""), "A 1", "a name without any remaining pool ignores the pin");
+    assert_eq!(federation.content(""), "", "the pin outlives the pinned objects");
+    assert_eq!(federation.content("us"), "A 1");
+    assert_eq!(federation.reasons(), [Reason::PinWithoutPool]);
+    federation.load(vec![gone(ObjectKey::host(ResourceKind::Cluster, SYSTEM, "b"))]);
+    assert_eq!(federation.content(""), "A 1", "the pinned cluster is no member any more");
+}
+
+#[test]
+fn a_person_pins_a_standby_that_is_not_ready_and_only_the_newest_pin_counts() {
+    let mut federation = with_policy(THREE, manual("a | b | c"));
+    federation.fail(&["10.0.0.3"]);
+    federation.pin("c", 2);
+    assert_eq!(federation.content(""), "A 3");
+    federation.fail(&[]);
+    federation.pin("b", 1);
+    federation.pin("typo", 3);
+    assert_eq!(federation.content(""), "A 3");
+    assert!(federation.reasons().contains(&Reason::PinIgnored));
+    federation.pin("b", 4);
+    federation.load(vec![file_policy(manual("a | b | c"))]);
+    assert_eq!(federation.content(""), "A 2");
+    federation.resume("a | b | c");
+    federation.pin("b", 4);
+    assert_eq!(federation.content(""), "A 1");
+}
+
+#[test]
+fn a_pin_outlives_its_policy_for_an_hour() {
+    let mut federation = pinned(THREE, &["10.0.0.1"]);
+    federation.load(vec![gone(file_policy(manual("a")).key)]);
+    federation.wait_until(3629);
+    assert_eq!(federation.content(""), "A 2");
+    assert_eq!(federation.reasons(), [Reason::PinWithoutPolicy]);
+    assert!(federation.engine.inspect().problems()[0].message.contains("until 1970-01-01T01:00:30Z"));
+    federation.load(vec![gone(service_alone("b", &[]).key)]);
+    assert_eq!(federation.content(""), "");
+    federation.wait_until(3630);
+    assert_eq!(federation.content(""), "A 1 3");
+    assert_eq!(federation.reasons(), []);
+}
+
+#[rstest]
+#[case::without_endpoints(manual("a | b"), &[], Reason::StandbyPassive, WorkloadState::Healthy)]
+#[case::with_an_unready_one(manual("a | b"), &[false], Reason::NoStandby, WorkloadState::Reduced)]
+#[case::with_an_automatic_failback(delayed("a | b"), &[], Reason::NoStandby, WorkloadState::Reduced)]
+fn only_a_standby_that_awaits_its_promotion_is_no_fault(
+    #[case] policy: Policy,
+    #[case] endpoints: &[bool],
+    #[case] reason: Reason,
+    #[case] state: WorkloadState,
+) {
+    let mut federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2", policy);
+    federation.load(vec![slice("b", "nginx-1", endpoints)]);
+    assert_eq!(federation.reasons(), [reason]);
+    assert_eq!(federation.engine.inspect().health_of(&record()).expect("a record").state, state);
 }
 
 #[test]
@@ -175,8 +240,14 @@ fn the_status_tells_a_new_replica_of_a_pin_and_a_command_where_traffic_would_go(
     leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
     leader.fail(&[]);
     leader.fail(&["10.0.0.1"]);
+    let outlook = |leader: &Federation| {
+        leader.engine.inspect().report_policy(&NamespacedName::new("test", "web")).expect("a policy").outlook
+    };
+    assert_eq!(outlook(&leader).standbys, Some(["b".into(), "c".into()].into()));
     leader.wait_until(30);
+    assert_eq!(outlook(&leader).next_pin, Some(Timestamp(30_000)), "it is due until it is read back");
     leader.load(vec![leader.policy_status()]);
+    assert_eq!(outlook(&leader).next_pin, None);
     assert_eq!(leader.pins()[0].next_pools, ["b".into()].into());
     leader.fail(&[]);
     assert_eq!(leader.pins()[0].next_pools, ["a".into()].into());

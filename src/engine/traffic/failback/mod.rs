@@ -12,13 +12,13 @@ mod review;
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{
-    RecordId, Timestamp,
+    ClusterName, RecordId, Timestamp,
     collections::{SortedMap, SortedSet},
     site::SiteName,
     traffic::failback::{FailbackReport, Pin, PinState, PinStatus},
 };
 
-pub(crate) use self::record::RecordFailback;
+pub(crate) use self::{record::RecordFailback, review::is_known_pool};
 use super::Traffic;
 
 /// The role of this server in the failbacks of its site.
@@ -44,8 +44,8 @@ pub struct SiteContacts {
     pub is_running: bool,
     /// The other servers whose leaders have recently confirmed their reports.
     pub in_contact: BTreeSet<SiteName>,
-    /// The other servers whose version of mcdns ignores `failback` and `clientRules`.
-    pub outdated: BTreeSet<SiteName>,
+    /// The other servers that run an older release, each with its `Policy::SCHEMA`.
+    pub outdated: SortedMap<SiteName, Option<u32>>,
 }
 
 /// The state of all workloads whose policies delay failbacks, or that have had a pin.
@@ -71,6 +71,12 @@ pub(crate) struct WorkloadFailback {
     pub(crate) pins: PinState,
     /// The workload's entries of `status.pins`.
     pub(crate) statuses: Vec<PinStatus>,
+    /// Whether the workload has no pool that its pin allows. Its global names and hosts then have no address.
+    pub(crate) lacks_pinned_pool: bool,
+    /// The records that ignore the pin, because only other records or views have a pool that it allows.
+    pub(crate) unpinned_records: BTreeSet<RecordId>,
+    /// Its pools after the first tier; `None` if it has no pool at all.
+    pub(crate) standbys: Option<BTreeSet<ClusterName>>,
     /// This site's report about the workload.
     report: Option<Arc<FailbackReport>>,
 }
@@ -83,6 +89,14 @@ impl Failbacks {
     /// Returns the pin of a record's workload, unless it has ended.
     pub(crate) fn pin_in_force(&self, record: &RecordId) -> Option<&Pin> {
         self.of(&record.without_host())?.pins.in_force()
+    }
+
+    pub(crate) fn lacks_pinned_pool(&self, record: &RecordId) -> bool {
+        self.of(&record.without_host()).is_some_and(|state| state.lacks_pinned_pool)
+    }
+
+    pub(crate) fn workloads(&self) -> &SortedMap<RecordId, WorkloadFailback> {
+        &self.workloads
     }
 
     pub(crate) fn sites(&self) -> &SiteContacts {

@@ -10,7 +10,7 @@ use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     collections::{CollectBTree as _, SortedMap},
     traffic::{
-        Decider, Decision, Exclusion, Failback, Family, FamilyDecision, HealthView, Policy, Pool,
+        Decider, Decision, Exclusion, Family, FamilyDecision, HealthView, Policy, Pool,
         failback::{Delays, Failover, FamilyReport, LeaderDelays, Pin, RecordReport, SharedTiers},
     },
 };
@@ -20,6 +20,9 @@ use crate::{
     facts::Facts,
     traffic::{AudienceResult, Evaluator, RecordDrains, evaluate::Rules, pools::Candidates},
 };
+
+/// The tier of the pinned pools while their workload has no policy. All other pools are in tier 0 then.
+const TIER_WITHOUT_POLICY: usize = 1;
 
 /// What a record whose policy delays failbacks serves at this server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,7 +59,13 @@ fn within<'a>(report: &'a FamilyReport, client_rule: Option<&str>) -> Option<&'a
 }
 
 /// Returns the tier that a pin's pools have in a policy. `tiers` has the pools of the workload.
-pub(super) fn tier_of_pin(facts: &Facts, policy: &Policy, pin: &Pin, tiers: &SortedMap<ClusterName, usize>) -> usize {
+pub(super) fn tier_of_pin(
+    facts: &Facts,
+    policy: Option<&Policy>,
+    pin: &Pin,
+    tiers: &SortedMap<ClusterName, usize>,
+) -> usize {
+    let Some(policy) = policy else { return TIER_WITHOUT_POLICY };
     let listed = |name: &ClusterName| {
         let cluster = facts.clusters().states.get(name);
         let region = cluster.and_then(|cluster| cluster.locality.region.as_deref());
@@ -82,16 +91,22 @@ fn serving_tiers(report: &FamilyReport, pools: &[Pool]) -> BTreeSet<usize> {
 }
 
 impl Evaluator<'_> {
-    /// Returns the first tier that the workload's pin allows. A record without any pool from there on ignores the pin.
-    pub(in crate::traffic) fn pinned_tier(&self, rules: &Rules<'_>, candidates: &Candidates) -> usize {
-        if rules.policy.failover.failback != Failback::Manual {
-            return 0;
+    /// Sets the first tier that the workload's pin allows. A record without a pool from there on ignores the pin, unless
+    /// the whole workload has none.
+    pub(in crate::traffic) fn apply_pin(&self, rules: &Rules<'_>, candidates: &mut Candidates) {
+        let Some(pin) = rules.pin else { return };
+        let policy = rules.governing.as_ref().map(|governing| &**governing.policy);
+        if policy.is_none() {
+            for pool in candidates.pools.iter_mut().filter(|pool| pin.pools.contains(&pool.name)) {
+                pool.tier = TIER_WITHOUT_POLICY;
+            }
         }
-        let Some(pin) = self.traffic.failbacks.pin_in_force(rules.key) else { return 0 };
         let tiers = tiers_of(&candidates.pools);
-        let pinned = tier_of_pin(self.facts, &rules.policy, pin, &tiers);
+        let pinned = tier_of_pin(self.facts, policy, pin, &tiers);
         let has_remaining = !candidates.has_all_pools || tiers.values().any(|tier| *tier >= pinned);
-        if has_remaining { pinned } else { 0 }
+        if has_remaining || self.traffic.failbacks.lacks_pinned_pool(rules.key) {
+            candidates.pinned_tier = pinned;
+        }
     }
 
     /// Returns the tiers that this server and the others have served for a record, or for one of its client rules.
@@ -147,7 +162,7 @@ impl Evaluator<'_> {
         reports.collect()
     }
 
-    /// Describes what a record serves, if its policy delays failbacks.
+    /// Describes what a record serves, if it has a pin or its policy delays failbacks.
     pub(in crate::traffic) fn record_failback(
         &self,
         rules: &Rules<'_>,
@@ -156,7 +171,7 @@ impl Evaluator<'_> {
         unprobed: &BTreeSet<IpAddr>,
         drains: &RecordDrains<'_>,
     ) -> Option<Box<RecordFailback>> {
-        if !rules.policy.failover.delays_failback() {
+        if !rules.policy.failover.delays_failback() && rules.pin.is_none() {
             return None;
         }
         let pools = &general.pools;

@@ -5,20 +5,19 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
+    ClusterName, NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{
-        Failback, Policy,
-        failback::{FailbackReport, Failover, Pin, PinEffect, PinId, PinInputs, PinRole, PinState, PinStatus},
+        Failback, FailoverPolicy, Policy,
+        failback::{FailbackReport, Failover, Pin, PinEffect, PinInputs, PinRole, PinState, PinStatus},
     },
 };
 
 use super::{FailbackRole, RecordFailback, WorkloadFailback, record::tier_of_pin};
 use crate::{facts::Facts, store::Touched, traffic::Traffic};
 
-/// The records of one workload in each view and in all views together, each with the name of its view and its host
-/// name.
-struct Records<'a>(Vec<(&'a str, Arc<str>, &'a RecordFailback)>);
+/// The records of one workload in each view and in all views together, each with the name of its view.
+struct Records<'a>(Vec<(&'a str, RecordId, &'a RecordFailback)>);
 
 impl Traffic {
     /// Reviews the queued workloads. Returns the records to evaluate again, or `None` if none was queued.
@@ -51,13 +50,20 @@ impl Traffic {
         let in_status = name.and_then(|name| pin_in_status(facts, name, workload));
         let stored = in_status.max(own_report.and_then(|report| report.pin.as_ref()));
         let foreign = failbacks.foreign_reports(workload).filter_map(|(_, report)| report.pin.as_ref()).max();
-        let tiers = records.iter().flat_map(|record| record.tiers.clone()).collect();
-        let tier_of = |pin: &Pin| policy.map_or(0, |policy| tier_of_pin(facts, policy, pin, &tiers));
+        let tiers: SortedMap<_, _> = records.iter().flat_map(|record| record.tiers.clone()).collect();
+        let tier_of = |pin: &Pin| tier_of_pin(facts, policy, pin, &tiers);
+        let is_known = |pool: &ClusterName| {
+            policy.is_none_or(|policy| is_known_pool(facts, policy, pool)) || tiers.contains_key(pool)
+        };
+        let copies = governing.map(|(object, _)| failover_of_copies(object)).unwrap_or_default();
+        let requests = copies.iter().filter_map(|copy| copy.pin.as_ref()).filter(|pin| is_known(&pin.cluster));
         let failover = records.failover();
         let inputs = PinInputs {
             workload,
             policy,
-            resumed: &governing.map(|(object, _)| resumed_pins(object)).unwrap_or_default(),
+            resumed: &copies.iter().flat_map(|copy| &copy.resume).cloned().collect_btree(),
+            // A target of kind Service also stands for a record object, which usually does not exist.
+            requested: if records.0.is_empty() { None } else { requests.max() },
             role: pin_role(failbacks.role, is_file),
             stored: if is_file { None } else { stored },
             foreign: if is_file { None } else { foreign },
@@ -72,7 +78,8 @@ impl Traffic {
         if facts.now().is_none() {
             pins.deadline = None;
         }
-        if records.0.is_empty() && pins.to_share().is_none() && pins.awaited.is_none() && stored.is_none() {
+        // An expired pin stays known while any report has it, so that it is not taken again.
+        if records.0.is_empty() && pins.to_share().or(stored).or(foreign).is_none() {
             return None;
         }
         let report = match failbacks.role {
@@ -85,10 +92,18 @@ impl Traffic {
         };
         let report = report.filter(|report| *report != FailbackReport::default()).map(Arc::new);
         let statuses = policy.map(|policy| records.statuses(workload, policy, &pins, &tier_of)).unwrap_or_default();
-        Some(WorkloadFailback { pins, statuses, report })
+        let is_automatic = policy.is_some_and(|policy| policy.failover.failback == Failback::Automatic);
+        let pin = if is_automatic { None } else { pins.in_force() };
+        let pinned_tier = pin.map_or(0, tier_of);
+        let lacks_pinned_pool = tiers.values().max().is_some_and(|last| *last < pinned_tier)
+            && pin.is_some_and(|pin| pin.pools.iter().any(is_known));
+        let unpinned_records = if lacks_pinned_pool { BTreeSet::new() } else { records.ending_before(pinned_tier) };
+        let later = tiers.iter().filter(|(_, tier)| **tier > 0).map(|(pool, _)| pool.clone());
+        let standbys = (!tiers.is_empty()).then(|| later.collect_btree());
+        Some(WorkloadFailback { pins, statuses, lacks_pinned_pool, unpinned_records, standbys, report })
     }
 
-    /// Stores the state of a workload, and notes what that changes. Returns whether another pin is in force.
+    /// Stores the state of a workload, and notes what that changes. Returns whether its answers may differ.
     fn replace_workload(&mut self, workload: &RecordId, state: Option<WorkloadFailback>) -> bool {
         let before = self.failbacks.workloads.remove(workload).unwrap_or_default();
         let empty = WorkloadFailback::default();
@@ -101,12 +116,13 @@ impl Traffic {
         if before.report != after.report {
             self.changes.failbacks.insert(workload.clone());
         }
-        if before.statuses != after.statuses {
+        if before.statuses != after.statuses || before.pins.due != after.pins.due || before.standbys != after.standbys {
             self.changes.policies.extend(self.policies.of(workload).next().cloned());
         }
-        let has_other_pin = before.pins.in_force() != after.pins.in_force();
+        let affects_records =
+            before.pins.in_force() != after.pins.in_force() || before.lacks_pinned_pool != after.lacks_pinned_pool;
         self.failbacks.workloads.extend(state.map(|state| (workload.clone(), state)));
-        has_other_pin
+        affects_records
     }
 
     fn records_of(&self, facts: &Facts, workload: &RecordId) -> Records<'_> {
@@ -116,7 +132,7 @@ impl Traffic {
         for (view, layer) in layers {
             for key in &keys {
                 if let Some(record) = layer.tracked.get(key).and_then(|tracked| tracked.failback.as_deref()) {
-                    records.push((view, key.host().cloned().unwrap_or_default(), record));
+                    records.push((view, key.clone(), record));
                 }
             }
         }
@@ -127,6 +143,12 @@ impl Traffic {
 impl Records<'_> {
     fn iter(&self) -> impl Iterator<Item = &RecordFailback> {
         self.0.iter().map(|(.., record)| *record)
+    }
+
+    /// Returns the records whose last pool is before a tier, in any view.
+    fn ending_before(&self, tier: usize) -> BTreeSet<RecordId> {
+        let found = self.0.iter().filter(|(.., record)| record.tiers.values().max().is_some_and(|last| *last < tier));
+        found.map(|(_, key, _)| key.clone()).collect_btree()
     }
 
     fn first_serving_tier(&self) -> Option<usize> {
@@ -146,8 +168,9 @@ impl Records<'_> {
 
     fn report(&self, pins: &PinState) -> FailbackReport {
         let mut records = SortedMap::<Arc<str>, SortedMap<_, _>>::new();
-        for (view, host, record) in &self.0 {
-            records.entry((*view).into()).or_default().insert(host.clone(), record.report.clone());
+        for (view, key, record) in &self.0 {
+            let host = key.host().cloned().unwrap_or_default();
+            records.entry((*view).into()).or_default().insert(host, record.report.clone());
         }
         let refused = pins.refused.as_ref().map(|pin| pin.id.clone());
         FailbackReport { records, pin: pins.to_share().cloned(), refused, served: pins.served }
@@ -197,16 +220,19 @@ fn pin_in_status<'a>(facts: &'a Facts, policy: &NamespacedName, workload: &Recor
     (entry.effect != PinEffect::Refused).then_some(&entry.pin)
 }
 
-/// Returns the pins that a policy lists in `resume`. If the copy in force comes from another site, the entries of this
-/// site's own copy count too.
-fn resumed_pins(object: &Object) -> BTreeSet<PinId> {
+/// Returns `spec.failover` of a policy. If the copy in force comes from another site, this site's own copy can make and
+/// end pins too.
+fn failover_of_copies(object: &Object) -> Vec<&FailoverPolicy> {
     let local = object.sharing.as_ref().and_then(|sharing| sharing.displaced.as_ref());
     let copies = local.map(|local| &*local.object).into_iter().chain([object]);
-    let mut resumed = BTreeSet::new();
-    for copy in copies {
-        if let Resource::TrafficPolicy(policy) = &copy.resource {
-            resumed.extend(policy.failover.resume.iter().cloned());
-        }
-    }
-    resumed
+    let failovers = copies.filter_map(|copy| match &copy.resource {
+        Resource::TrafficPolicy(policy) => Some(&policy.failover),
+        _ => None,
+    });
+    failovers.collect()
+}
+
+/// Whether a name is that of a member or an external target.
+pub(crate) fn is_known_pool(facts: &Facts, policy: &Policy, name: &ClusterName) -> bool {
+    facts.clusters().states.contains_key(name) || policy.external_targets.iter().any(|target| target.name == *name)
 }

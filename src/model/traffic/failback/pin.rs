@@ -5,7 +5,7 @@
 //! contact* while its leader confirms that its report is current.
 //!
 //! Only the leader makes a pin, and it applies once it is read back. Otherwise one replica with a broken route could
-//! pin a workload for good.
+//! pin a workload for good. A person's pin applies at once, because every replica derives it from the policy.
 
 #[cfg(test)]
 mod tests;
@@ -46,12 +46,24 @@ pub struct Pin {
     pub id: PinId,
     /// Whether a person has ended it.
     pub is_ended: bool,
+    /// Whether a person has made it. Older releases pass a pin on without this mark, so the marked one is greater.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_person: bool,
     /// When the workload failed over.
     pub since: Timestamp,
     /// The pools that served then.
     pub pools: BTreeSet<ClusterName>,
     /// The tier of those pools at that time. It is used only if all of them have since been removed.
     pub tier: usize,
+}
+
+/// `spec.failover.pin`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PinRequest {
+    /// Its place among the other pins.
+    pub time: Timestamp,
+    /// The cluster or external target.
+    pub cluster: ClusterName,
 }
 
 /// The role of a server in deciding about the pins of one workload.
@@ -103,6 +115,8 @@ pub struct PinState {
     pub served: Option<ServedSince>,
     /// The tier that this server has failed over to, unless a pin covers it.
     pub unpinned: Option<ServedSince>,
+    /// When the pin for that failover is due. It stays set until the pin applies.
+    pub due: Option<Timestamp>,
     /// Since when no policy has referred to the workload.
     pub orphaned_since: Option<Timestamp>,
     /// The time at which the state changes even if no input does.
@@ -118,6 +132,8 @@ pub struct PinInputs<'a> {
     pub policy: Option<&'a Policy>,
     /// The IDs in `resume`, both of the policy's copy that is in force and of this site's own copy.
     pub resumed: &'a BTreeSet<PinId>,
+    /// The newest `pin` in these two copies.
+    pub requested: Option<&'a PinRequest>,
     /// The role of this server.
     pub role: PinRole,
     /// The greatest pin in the policy's status and in this site's report.
@@ -134,6 +150,21 @@ pub struct PinInputs<'a> {
     pub tier_of: &'a dyn Fn(&Pin) -> usize,
     /// The current time.
     pub now: Timestamp,
+}
+
+impl PinRequest {
+    /// Returns the ID of its pin. All workloads of the policy share it, so one `resume` also covers those added later.
+    pub fn id(&self) -> PinId {
+        pin_id(&self.cluster, self.time)
+    }
+}
+
+/// The ID begins with a letter, so that YAML reads it as text without quotes.
+fn pin_id(subject: &str, created: Timestamp) -> PinId {
+    let digest = Sha256::digest(format!("{subject} {}", created.0));
+    let letter = char::from(b'a' + digest[0] % 6);
+    let digits = data_encoding::HEXLOWER.encode(&digest[1..4]);
+    format!("{letter}{}", &digits[..5]).into()
 }
 
 impl Pin {
@@ -167,7 +198,7 @@ impl Failover {
 }
 
 impl PinState {
-    /// Returns the pin that applies if the policy has `failback: Manual`.
+    /// Returns the pin that applies if the policy has `failback: Manual`, or is missing.
     pub fn in_force(&self) -> Option<&Pin> {
         self.awaited.as_ref().or(self.taken.as_ref()).filter(|pin| !pin.is_ended)
     }
@@ -198,6 +229,7 @@ impl PinInputs<'_> {
         }
         if is_manual {
             state.served = self.served(before.served);
+            state.taken = state.taken.max(self.requested_pin(policy));
         }
         self.end_pins(&mut state, is_manual);
         if is_manual {
@@ -207,6 +239,7 @@ impl PinInputs<'_> {
         if is_manual && self.role != PinRole::Starting {
             self.pin_long_failover(&mut state, before.unpinned, policy);
         }
+        state.due = state.due.max(state.proposed.as_ref().map(|pin| pin.created));
         state
     }
 
@@ -214,11 +247,32 @@ impl PinInputs<'_> {
         matches!(self.role, PinRole::Alone | PinRole::Leader)
     }
 
+    fn requested_pin(&self, policy: &Policy) -> Option<Pin> {
+        let request = self.requested?;
+        let pin = Pin {
+            created: request.time,
+            id: request.id(),
+            is_ended: false,
+            by_person: true,
+            since: request.time,
+            pools: [request.cluster.clone()].into(),
+            tier: policy.failover.tiers.len(),
+        };
+        Some(Pin { tier: (self.tier_of)(&pin), ..pin })
+    }
+
+    /// Keeps the newest pin for [`ORPHAN_TIME`]. That may be another site's, unless this site has refused it.
     fn without_policy(&self, before: &PinState, taken: Option<Pin>) -> PinState {
         let since = before.orphaned_since.unwrap_or(self.now);
         let end = after(since, ORPHAN_TIME);
         let orphaned = PinState { orphaned_since: Some(since), ..PinState::default() };
-        if self.now < end { PinState { taken, deadline: Some(end), ..orphaned } } else { orphaned }
+        if self.now >= end {
+            orphaned
+        } else if self.foreign == before.refused.as_ref() {
+            PinState { taken, refused: before.refused.clone(), deadline: Some(end), ..orphaned }
+        } else {
+            PinState { taken: taken.max(self.foreign.cloned()), deadline: Some(end), ..orphaned }
+        }
     }
 
     /// Returns since when any replica of this site has served the tier. The site's report preserves that time across
@@ -245,12 +299,14 @@ impl PinInputs<'_> {
     }
 
     /// A site takes another site's pin, unless it has served an earlier tier continuously since before the pin was
-    /// created. In that case one of the two sites was cut off, and neither can know which.
+    /// created. In that case one of the two sites was cut off, and neither can know which. A person can.
     fn consider_foreign_pin(&self, state: &mut PinState) {
         let Some(pin) = self.foreign.filter(|pin| Some(*pin) > state.taken.as_ref()) else { return };
         let tier = (self.tier_of)(pin);
         let mut served = state.served.into_iter().chain(self.served_by_site);
-        if served.any(|served| served.tier < tier && after(served.since, CROSSING_TIME) <= pin.created) {
+        if !pin.by_person
+            && served.any(|served| served.tier < tier && after(served.since, CROSSING_TIME) <= pin.created)
+        {
             state.refused = Some(pin.clone());
         } else if self.decides() {
             state.taken = Some(pin.clone());
@@ -270,6 +326,7 @@ impl PinInputs<'_> {
 
         let detection = policy.health_check.as_ref().map(|check| check.detection_time()).unwrap_or_default();
         let due = after(since, PIN_DELAY.max(detection.saturating_mul(2)));
+        state.due = Some(due);
         if self.now < due {
             state.deadline = Some(due);
             return;
@@ -279,6 +336,7 @@ impl PinInputs<'_> {
         }
         let pin = self.new_pin(state, failover, since);
         state.unpinned = None;
+        state.due = None;
         if self.role == PinRole::Alone {
             state.taken = Some(pin);
         } else {
@@ -289,11 +347,15 @@ impl PinInputs<'_> {
     fn new_pin(&self, state: &PinState, failover: &Failover, since: Timestamp) -> Pin {
         let known = state.to_share().into_iter().chain(self.foreign);
         let created = known.map(|pin| Timestamp(pin.created.0.saturating_add(1))).fold(self.now, Timestamp::max);
-        let digest = Sha256::digest(format!("{} {}", self.workload, created.0));
-        // The ID begins with a letter, so that YAML reads it as text without quotes.
-        let letter = char::from(b'a' + digest[0] % 6);
-        let digits = data_encoding::HEXLOWER.encode(&digest[1..4]);
-        let id = format!("{letter}{}", &digits[..5]).into();
-        Pin { created, id, is_ended: false, since, pools: failover.pools.clone(), tier: failover.tier }
+        let id = pin_id(&self.workload.to_string(), created);
+        Pin {
+            created,
+            id,
+            is_ended: false,
+            by_person: false,
+            since,
+            pools: failover.pools.clone(),
+            tier: failover.tier,
+        }
     }
 }

@@ -162,7 +162,8 @@ impl Process {
         objects.retain(|one| one.key.scope == Scope::Host || watches(one.key.kind) && reads(one.key.kind));
         self.objects.retain(|key, _| key.scope == Scope::Host || has_member);
         let is_gone = |key: &ObjectKey| {
-            let is_listed = key.scope == Scope::Host || world.simulates_teams && key.scope == member;
+            let may_be_deleted = world.simulates_teams || key.kind.is_discovered();
+            let is_listed = key.scope == Scope::Host || may_be_deleted && key.scope == member;
             is_listed && !existing.contains(key) || key.kind.is_discovered() && !self.discovers
         };
         let gone = self.objects.remove_if(|key, _| is_gone(key)).map(|(key, _)| key);

@@ -126,6 +126,10 @@ pub(super) struct World {
     pub(super) members: [SortedMap<ObjectKey, Arc<Object>>; 4],
     /// The host names of load balancers that resolve.
     pub(super) host_names: BTreeMap<String, Vec<IpAddr>>,
+    /// The sites whose Service `web` is deleted.
+    pub(super) deleted_services: BTreeSet<usize>,
+    /// The sites whose Services have no endpoints.
+    pub(super) passive: BTreeSet<usize>,
     /// The addresses that refuse probes.
     pub(super) refusing: BTreeSet<IpAddr>,
     /// A running site whose backends fail their health checks.
@@ -292,6 +296,12 @@ impl World {
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
         for name in ["web", SITES[site]].into_iter().filter(|_| !self.simulates_teams) {
             all.extend(service(SITES[site], "shop", name, load_balancer(self.address(site), self.has_views)));
+        }
+        if self.deleted_services.contains(&site) {
+            all.retain(|one| !one.key.kind.is_discovered() || *one.key.name != *"web");
+        }
+        if self.passive.contains(&site) {
+            all.retain(|one| one.key.kind != ResourceKind::DiscoveredSlice);
         }
         for (namespace, name) in RECORDS.into_iter().filter(|_| self.has_records) {
             let service = Resource::LoadBalancer(load_balancer(self.address(site), self.has_views));

@@ -1,6 +1,6 @@
 //! Copies of a policy at sites whose release lacks `failback` and `clientRules`.
 
-use mcdns_model::traffic::{ClientRule, ClientRules, Failback, FailoverPolicy, Policy};
+use mcdns_model::traffic::{ClientRule, ClientRules, Failback, FailoverPolicy, Policy, failback::PinRequest};
 
 use super::*;
 
@@ -92,6 +92,7 @@ fn ending_a_pin_does_not_put_a_superseded_copy_in_force() {
     settle(&mut servers, &ALL);
     let mut resumed = policy(Failback::Manual, 10);
     resumed.failover.resume.insert("f3a9c7".into());
+    resumed.failover.pin = Some(PinRequest { time: Timestamp(1), cluster: "tokyo".into() });
     apply(&mut servers[0], resumed);
     settle(&mut servers, &ALL);
     assert_eq!(servers.each_ref().map(in_force), [(Failback::Manual, Some(20)); 3]);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_api::{
-    internal::{FailoverSpec, PolicySpec, ReadinessSpec},
+    internal::{FailoverSpec, PinSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse;
@@ -21,13 +21,13 @@ use mcdns_model::{
     level_label,
     traffic::{
         Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone,
-        failback::PinId,
+        failback::{PinId, PinRequest},
     },
 };
 
 use super::{
     check::health_check, check_length, check_unique, client_rules::client_rules, duration, each, number, one_of,
-    read_spec,
+    read_spec, status::time,
 };
 use crate::objects::{
     field::{FieldError, Node, push_segment},
@@ -130,6 +130,7 @@ fn failover(spec: &FailoverSpec) -> Result<FailoverPolicy, FieldError> {
         failback_delay: delay.unwrap_or_default(),
         failback: failback.transpose()?.unwrap_or_default(),
         resume: resume(spec.resume.as_deref().unwrap_or_default())?,
+        pin: spec.pin.as_ref().map(pin).transpose()?,
     };
     if failover.failback == Failback::Manual {
         if !failover.failback_delay.is_zero() {
@@ -144,6 +145,13 @@ fn failover(spec: &FailoverSpec) -> Result<FailoverPolicy, FieldError> {
 
 fn excluded_by_manual_failback(field: &str) -> FieldError {
     FieldError::invalid(field, "cannot be combined with `failback: Manual`").help("remove one of the two")
+}
+
+fn pin(spec: &PinSpec) -> Result<PinRequest, FieldError> {
+    let cluster = pool_name("spec.failover.pin.cluster", &spec.cluster)?;
+    let time = time("spec.failover.pin.time", &spec.time);
+    let time = time.map_err(|error| error.help("write the current time, in the form 2027-01-01T10:02:11Z"))?;
+    Ok(PinRequest { time, cluster })
 }
 
 /// Parses the IDs of pins, which are separated by commas.

@@ -109,6 +109,7 @@ fn pin_status(namespace: &str, status: &internal::PinStatus) -> Result<PinStatus
         created: time(field, &status.creation_time)?,
         id: status.id.as_str().into(),
         is_ended: effect == PinEffect::Ended,
+        by_person: status.by_person,
         since: time(field, &status.failover_time)?,
         pools: names(&status.pools),
         tier: number(field, status.tier, 0..=usize::from(u16::MAX))?,
@@ -164,7 +165,7 @@ fn reported_pool(pool: api::RecordPool) -> ReportedPool {
     }
 }
 
-fn time(field: &str, text: &str) -> Result<Timestamp, FieldError> {
+pub(super) fn time(field: &str, text: &str) -> Result<Timestamp, FieldError> {
     let invalid = || FieldError::invalid(field, format!("`{}` is not an RFC 3339 time", shorten(text)));
     api::parse_time(text).map(Timestamp).ok_or_else(invalid)
 }

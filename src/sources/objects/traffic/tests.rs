@@ -161,6 +161,7 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
 #[case("failover: {failback: manual}", "failover.failback", "did you mean `Manual`?")]
 #[case("failover: {failback: Manual, failbackDelay: 1s}", "failover.failbackDelay", "cannot be combined")]
 #[case("failover: {failback: Manual, minHealthyPercent: 1}", "failover.minHealthyPercent", "cannot be combined")]
+#[case("failover: {pin: {cluster: a, time: now}}", "failover.pin.time", "not an RFC 3339 time")]
 #[case("failover: {resume: 'f3a9c7, yes'}", "failover.resume", "`yes` is not the ID of a pin")]
 #[case("failover: {tiers: [{regions: [us east]}]}", "failover.tiers[0].regions[0]", "not a DNS label")]
 #[case(

@@ -15,10 +15,19 @@ fn time(seconds: &str) -> Timestamp {
     Timestamp(seconds.parse::<i64>().unwrap() * 1000)
 }
 
-/// Parses `900`, a pin to tier 1 that was made at that second and has it as its ID; `900x` has ended.
+/// Parses `900`, a pin to tier 1 that was made at that second and has it as its ID; `900x` has ended, and a
+/// person has made `900p`.
 fn pin(text: &str) -> Pin {
-    let id = text.trim_end_matches('x');
-    Pin { created: time(id), id: id.into(), is_ended: id != text, since: time(id), pools: ["b".into()].into(), tier: 1 }
+    let id = text.trim_end_matches(['x', 'p']);
+    Pin {
+        created: time(id),
+        id: id.into(),
+        is_ended: text.contains('x'),
+        by_person: text.contains('p'),
+        since: time(id),
+        pools: ["b".into()].into(),
+        tier: 1,
+    }
 }
 
 /// Parses `0@500`: tier 0 since second 500.
@@ -30,7 +39,7 @@ fn served(text: &str) -> Option<ServedSince> {
 /// Advances the state by one step.
 ///
 /// `facts` has these words for the previous state: `taken=PIN`, `proposed=PIN`, `served=TIER@SINCE`,
-/// `unpinned=TIER@SINCE` and `orphaned=SINCE`. The others are inputs.
+/// `refused=PIN`, `unpinned=TIER@SINCE` and `orphaned=SINCE`. The others are inputs.
 fn advance(role: PinRole, facts: &str) -> PinState {
     let values: BTreeMap<_, _> =
         facts.split_whitespace().map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
@@ -38,6 +47,7 @@ fn advance(role: PinRole, facts: &str) -> PinState {
     let before = PinState {
         taken: get("taken").map(pin),
         proposed: get("proposed").map(pin),
+        refused: get("refused").map(pin),
         served: get("served").and_then(served),
         unpinned: get("unpinned").and_then(served),
         orphaned_since: get("orphaned").map(time),
@@ -55,10 +65,12 @@ fn advance(role: PinRole, facts: &str) -> PinState {
         pools: ["b".into()].into(),
         is_contradicted: get("contradicted").is_some(),
     });
+    let requested = get("pin").map(|seconds| PinRequest { time: time(seconds), cluster: "b".into() });
     let inputs = PinInputs {
         workload: &RecordId::object(RecordKind::Service, NamespacedName::new("shop", "db")),
         policy: get("deleted").is_none().then_some(&policy),
         resumed: &get("resume").into_iter().map(Into::into).collect(),
+        requested: requested.as_ref(),
         role,
         stored: None,
         foreign: None,
@@ -82,7 +94,8 @@ fn describe(state: &PinState) -> String {
     ];
     let pins = pins.into_iter().filter_map(|(name, pin)| {
         let pin = pin.as_ref()?;
-        Some(format!("{name}={}{}", pin.created.0 / 1000, if pin.is_ended { "x" } else { "" }))
+        let mark = if pin.by_person { "p" } else { "" };
+        Some(format!("{name}={}{mark}{}", pin.created.0 / 1000, if pin.is_ended { "x" } else { "" }))
     });
     let deadline = state.deadline.map(|at| format!("deadline={}", at.0 / 1000));
     pins.chain(deadline).collect::<Vec<_>>().join(" ")
@@ -128,8 +141,17 @@ fn each_situation_has_its_pins() {
         ("and becomes the leader", Leader, "serves=0 site=0@1 foreign=900", "refused=900"),
         ("the primary fails in it", Leader, "served=0@1 foreign=900", "taken=900"),
         ("a person resumes in it", Leader, "serves=0 served=0@1 foreign=900 resume=900", "taken=900x"),
+        ("a person pins", Follower, "serves=0 served=0@1 pin=990", "taken=990p"),
+        ("in a dispute", Leader, "serves=0 served=0@1 foreign=900 pin=990", "taken=990p"),
+        ("at another site", Leader, "serves=0 served=0@1 foreign=990p", "taken=990p"),
+        ("an older site repeats that pin", Leader, "taken=990p foreign=990", "taken=990p"),
+        ("and ends it", Leader, "taken=990p foreign=990x", "taken=990x"),
+        ("an old field is applied again", Leader, "taken=900x pin=500", "taken=900x"),
+        ("the field has an automatic failback", Leader, "pin=990 automatic", ""),
+        ("a site returns while the policy is pruned", Starting, "foreign=900 deleted", "taken=900 deadline=4600"),
+        ("it is pruned in a dispute", Leader, "foreign=900 refused=900 deleted", "refused=900 deadline=4600"),
         ("the policy is pruned", Leader, "taken=900 deleted", "taken=900 deadline=4600"),
-        ("and stays away", Leader, "taken=900 stored=900 deleted orphaned=-2600", ""),
+        ("and stays away", Leader, "taken=900 stored=900 foreign=900 deleted orphaned=-2600", ""),
     ] {
         assert_eq!(describe(&advance(role, facts)), expected, "{situation}");
     }

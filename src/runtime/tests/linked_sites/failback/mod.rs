@@ -15,7 +15,7 @@ use mcdns_model::traffic::Failback;
 use network::{Network, PRIMARY, Pod, STANDBY};
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use super::world::PORT;
+use super::world::{PORT, name_of};
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -42,6 +42,12 @@ enum Step {
     CutOff(usize),
     Reconnect,
     SyncFromGit,
+    Pin(usize),
+    /// The standby's Service is missing for some seconds.
+    RecreateService(u64),
+    /// The policy is missing at all sites for some seconds.
+    RecreatePolicy(u64),
+    RestartAll,
     FailBack(usize),
     Wait(u64),
 }
@@ -86,6 +92,18 @@ fn maintenance() -> impl Strategy<Value = Step> {
         1 => seconds().prop_map(|seconds| Step::HostOutage(PRIMARY, seconds)),
         1 => Just(Step::SyncFromGit),
         2 => seconds().prop_map(Step::Wait),
+    ]
+}
+
+/// What may happen after a promotion.
+fn disruption() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        seconds().prop_map(Step::RecreateService),
+        seconds().prop_map(Step::RecreatePolicy),
+        seconds().prop_map(|seconds| Step::Outage(STANDBY, seconds)),
+        restart(0..2_usize),
+        Just(Step::RestartAll),
+        Just(Step::SyncFromGit),
     ]
 }
 
@@ -135,6 +153,24 @@ impl Network {
             Step::CutOff(site) => self.cut_off(site),
             Step::Reconnect => self.world.partitions.clear(),
             Step::SyncFromGit => self.sync_from_git(),
+            Step::Pin(site) => self.pin(site),
+            Step::RecreateService(seconds) => {
+                self.has_deleted_a_service = true;
+                self.world.deleted_services.insert(STANDBY);
+                wait(self, seconds);
+                self.world.deleted_services.clear();
+            }
+            Step::RecreatePolicy(seconds) => {
+                self.prune();
+                wait(self, seconds);
+                self.sync_from_git();
+            }
+            Step::RestartAll => {
+                for site in 0..self.sites {
+                    self.lose(site);
+                    self.start_site(site, true);
+                }
+            }
             Step::FailBack(site) => self.fail_back(site),
             Step::Wait(seconds) => wait(self, seconds),
             Step::Restart { .. } | Step::Lose(_) => {}
@@ -154,6 +190,14 @@ impl Network {
             self.fail_back(STANDBY);
         }
         self.wait_for_answers(PRIMARY, 90);
+    }
+
+    fn check_primary_is_out(&self) {
+        for (pod, replica) in self.replicas.iter().filter(|(_, replica)| replica.is_ready()) {
+            let addresses = replica.process.server.query(&name_of("web")).unwrap_or_default();
+            assert!(!addresses.contains(&self.world.address(PRIMARY)), "{pod:?} answers with the primary");
+        }
+        assert!(!self.published().contains(&PRIMARY));
     }
 
     /// Invariant 3.
@@ -180,6 +224,26 @@ proptest! {
         let mut network = Network::new(sites, failback, has_views, seed);
         for step in steps {
             network.run(step, |_| {});
+        }
+        network.heal();
+    }
+
+    #[test]
+    fn a_pin_by_a_person_holds_through_every_disruption(
+        loss in select(vec![Step::Lose(PRIMARY), Step::CutOff(PRIMARY), Step::Outage(PRIMARY, 8)]),
+        steps in vec(disruption(), 1..5),
+        has_state: bool,
+        has_views in proptest::bool::weighted(0.15),
+        seed: u64,
+    ) {
+        let mut network = Network::new(2, Failback::Manual, has_views, seed);
+        for step in [loss, Step::Pin(STANDBY), Step::Wait(10), Step::Reconnect, Step::Return { has_state }] {
+            network.run(step, |_| {});
+        }
+        network.wait_for_answers(STANDBY, 10);
+        network.wait(60);
+        for step in steps {
+            network.run(step, Network::check_primary_is_out);
         }
         network.heal();
     }

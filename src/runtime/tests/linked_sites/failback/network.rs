@@ -13,7 +13,7 @@ use mcdns_model::{
     check::Reason,
     traffic::{
         AddressVerdict, CheckPolicy, Failback, FailoverPolicy, Policy, Probe, Protocol, Tier,
-        failback::{Pin, PinEffect, PinStatus},
+        failback::{Pin, PinEffect, PinRequest, PinStatus},
     },
 };
 use tempfile::TempDir;
@@ -57,6 +57,8 @@ pub(super) struct Network {
     /// The second until which each Pod cannot reach the primary's application.
     pub(super) blips: BTreeMap<Pod, u64>,
     pub(super) replicas: BTreeMap<Pod, Replica>,
+    /// Whether a name may have lost its addresses with the pinned Service.
+    pub(super) has_deleted_a_service: bool,
     leases: Vec<Lease>,
     directories: BTreeMap<Pod, Option<TempDir>>,
     provider: Store,
@@ -93,6 +95,7 @@ impl Network {
             outages: BTreeMap::new(),
             blips: BTreeMap::new(),
             replicas: BTreeMap::new(),
+            has_deleted_a_service: false,
             leases: vec![Lease::Free(0); sites],
             directories: BTreeMap::new(),
             provider: Store::new([apex()]),
@@ -122,7 +125,7 @@ impl Network {
         !self.world.lost.contains(&site) && !self.world.down_hosts.contains(&site)
     }
 
-    /// Applies the policy from Git at every host that is up. That removes `resume`.
+    /// Applies the policy from Git at every host that is up. That removes `pin` and `resume`.
     pub(super) fn sync_from_git(&mut self) {
         for site in 0..self.sites {
             self.apply(site, self.policy.clone());
@@ -131,7 +134,9 @@ impl Network {
 
     fn apply(&mut self, site: usize, policy: Policy) {
         let resource = Resource::TrafficPolicy(policy.into());
-        if self.has_host(site) && self.world.hosts[site].objects[&policy_key()].resource != resource {
+        if self.has_host(site)
+            && self.world.hosts[site].objects.get(&policy_key()).is_none_or(|one| one.resource != resource)
+        {
             self.world.put(site, policy_key(), resource);
         }
     }
@@ -149,6 +154,22 @@ impl Network {
             return Vec::new();
         };
         status.pins.iter().filter(|entry| entry.effect != PinEffect::Ended).cloned().collect()
+    }
+
+    /// Deletes the policy at every site.
+    pub(super) fn prune(&mut self) {
+        for host in &mut self.world.hosts {
+            host.objects.retain(|key, _| key.namespaced_name() != policy_key().namespaced_name());
+        }
+    }
+
+    /// Does what `mcdns pin` does at a site, for the standby.
+    pub(super) fn pin(&mut self, site: usize) {
+        let known = self.pins(site).into_iter().map(|entry| entry.pin.created).chain(self.resumed);
+        let time = known.map(|time| Timestamp(time.0 + 1)).fold(self.world.now(site), Timestamp::max);
+        let mut policy = self.policy.clone();
+        policy.failover.pin = Some(PinRequest { time, cluster: SITES[STANDBY].into() });
+        self.apply(site, policy);
     }
 
     /// Does what `mcdns failback --force` does at a site.
@@ -358,8 +379,11 @@ impl Network {
     /// Invariant 4: as in release 660c9e76, an address leaves the answers in the step in which it begins to fail.
     fn check_failover(&self, answers: &BTreeMap<Pod, Option<usize>>) {
         for (pod, answer) in answers {
-            let answer = answer.unwrap_or_else(|| panic!("{pod:?} has no answer"));
             let replica = &self.replicas[pod];
+            let Some(answer) = *answer else {
+                assert!(self.has_deleted_a_service, "{pod:?} has no answer");
+                continue;
+            };
             let verdicts = replica.verdicts();
             let has = |site: usize, verdict| verdicts.get(&self.world.address(site).into()) == Some(&verdict);
             let Some(passing) = (0..self.sites).rfind(|site| has(*site, AddressVerdict::Passing)) else { continue };

@@ -108,6 +108,40 @@ fn a_dispute_is_reported_at_both_sites_and_has_two_ways_out() {
 }
 
 #[test]
+fn a_pin_by_a_person_ends_a_dispute_from_either_site() {
+    for site in [PRIMARY, STANDBY] {
+        let mut network = Network::new(2, Failback::Manual, false, 4);
+        run(&mut network, &[Step::CutOff(STANDBY), Step::Wait(45), Step::Reconnect, Step::Wait(5), Step::Pin(site)]);
+        network.wait_for_answers(STANDBY, 4);
+        network.wait(3);
+        assert!(all_report(&network, Reason::FailbackWaiting));
+    }
+}
+
+#[test]
+fn a_restart_of_the_primary_moves_nothing_to_a_passive_standby() {
+    let mut network = Network::new(2, Failback::Manual, false, 6);
+    network.world.passive.insert(STANDBY);
+    network.wait(3);
+    assert!(all_report(&network, Reason::StandbyPassive));
+    network.world.passive.insert(PRIMARY);
+    network.run(Step::Wait(45), Network::check_primary_site);
+    network.world.passive.remove(&PRIMARY);
+    network.wait_for_answers(PRIMARY, 0);
+    assert_eq!(network.pins(STANDBY), []);
+}
+
+#[test]
+fn a_pin_outlives_the_service_and_the_policy() {
+    let mut network = Network::new(2, Failback::Manual, false, 7);
+    run(&mut network, &[Step::Pin(STANDBY), Step::Wait(5)]);
+    for step in [Step::RecreateService(15), Step::RecreatePolicy(12), Step::RestartAll] {
+        network.run(step, Network::check_primary_is_out);
+        network.wait_for_answers(STANDBY, 40);
+    }
+}
+
+#[test]
 fn a_new_pod_beside_a_running_one_does_not_wait_for_a_lost_site() {
     let mut network = Network::new(2, Failback::Manual, false, 5);
     run(&mut network, &[Step::Lose(PRIMARY), Step::Wait(45)]);

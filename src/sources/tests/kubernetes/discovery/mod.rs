@@ -19,6 +19,7 @@ mod mixed_addresses;
 mod nacos;
 mod node_ports;
 mod own_targets;
+mod pins;
 mod policies;
 mod proxies;
 mod replaced_load_balancers;

@@ -1,0 +1,96 @@
+//! Reads and edits one TrafficPolicy for `mcdns pin` and `mcdns failback`.
+//!
+//! These commands use no other object, so that the team that owns the policy can run them.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail};
+use kube::{
+    Api,
+    api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams},
+};
+use mcdns_api::internal::{FailoverSpec, PinStatus, PolicyStatus};
+use mcdns_control::join::Failure;
+use mcdns_model::traffic::failback::PinEffect;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::{kube_clients, server_choice::ServerChoice};
+use crate::{args::Host, output::Output, settings::Settings};
+
+/// Field manager of `spec.failover.pin` and `spec.failover.resume`.
+const MANAGER: &str = "mcdns-failback";
+/// How long the leader may take to make or end a pin. It allows for one change of leader.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const POLL: Duration = Duration::from_millis(250);
+
+/// One TrafficPolicy in the host.
+pub(super) struct PolicyClient {
+    api: Api<DynamicObject>,
+    name: String,
+    /// `TrafficPolicy namespace/name`.
+    pub(super) title: String,
+}
+
+/// The parts of a TrafficPolicy that concern its pins.
+#[derive(Default)]
+pub(super) struct PolicyState {
+    pub(super) failover: FailoverSpec,
+    pub(super) status: PolicyStatus,
+}
+
+impl PolicyState {
+    /// Returns the pins that have not ended.
+    pub(super) fn current_pins(&self) -> Vec<PinStatus> {
+        self.status.pins.iter().filter(|pin| pin.state != PinEffect::Ended.as_str()).cloned().collect()
+    }
+}
+
+impl PolicyClient {
+    pub(super) async fn connect(
+        name: &str,
+        namespace: Option<String>,
+        host: &Host,
+        settings: &Settings,
+        output: Output,
+    ) -> Result<Self> {
+        let namespace = namespace.or_else(|| kube_clients::context_namespace(host, settings));
+        let namespace = namespace.as_deref().unwrap_or("default");
+        ServerChoice { admin: None, host, settings, output }.announce_host();
+        let client = kube_clients::host(host, settings, "").await?;
+        let kind = GroupVersionKind::gvk("mcdns.io", "v1alpha1", "TrafficPolicy");
+        let api = Api::namespaced_with(client, namespace, &ApiResource::from_gvk_with_plural(&kind, "trafficpolicies"));
+        Ok(Self { api, name: name.to_owned(), title: format!("TrafficPolicy {namespace}/{name}") })
+    }
+
+    pub(super) async fn read(&self) -> Result<PolicyState> {
+        let object = self.api.get(&self.name).await.map_err(|error| self.explain("read", error))?;
+        let unreadable = |part| format!("the {part} of {} cannot be read", self.title);
+        let failover = Option::deserialize(&object.data["spec"]["failover"]).with_context(|| unreadable("spec"))?;
+        let status = Option::deserialize(&object.data["status"]).with_context(|| unreadable("status"))?;
+        Ok(PolicyState { failover: failover.unwrap_or_default(), status: status.unwrap_or_default() })
+    }
+
+    /// Merges a patch into `spec.failover`, and checks that the API server has stored `field`.
+    pub(super) async fn edit(&self, failover: Value, field: &str) -> Result<()> {
+        let patch = json!({"spec": {"failover": failover}});
+        let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
+        let written = self.api.patch(&self.name, &params, &Patch::Merge(&patch)).await;
+        let written = written.map_err(|error| self.explain("edit", error))?;
+        if written.data["spec"]["failover"][field].is_null() {
+            bail!("the API server has dropped spec.failover.{field}\n  help: apply the current CRDs of mcdns");
+        }
+        Ok(())
+    }
+
+    fn explain(&self, verb: &str, error: kube::Error) -> anyhow::Error {
+        let code = if let kube::Error::Api(status) = &error { status.code } else { 0 };
+        let failure = Failure(error);
+        let help = match code {
+            403 => "\n  help: ask for the rights to get and patch this policy",
+            404 => "\n  help: check -n; if the policy was created at a linked site, name that site with --context",
+            _ => failure.help(),
+        };
+        anyhow!("cannot {verb} {}: {failure}{help}", self.title)
+    }
+}
