@@ -22,6 +22,8 @@ use crate::{
 
 /// The name prefix of the tests that fail and partition linked sites in network namespaces. A default run skips them.
 const SITE_OUTAGES: &str = "site_proofs::";
+/// The name prefix of the tests that fail over a real Postgres. A default run skips them.
+const DATABASE: &str = "database::";
 /// The name prefix of the test of the alerts with a real Prometheus. A default run skips it.
 const ALERTS: &str = "alerts::";
 /// The name prefix of the tests on a real Kubernetes node. They run only if a `NAME` argument starts with it.
@@ -82,6 +84,11 @@ impl Options {
         Self { names: vec![SITE_OUTAGES.to_owned()], at_once: Some(1), ..Self::default() }
     }
 
+    /// The options of the step `database`.
+    pub(crate) fn database() -> Self {
+        Self { names: vec![DATABASE.to_owned()], ..Self::default() }
+    }
+
     /// The options of the step `alerts`.
     pub(crate) fn alerts() -> Self {
         Self { names: vec![ALERTS.to_owned()], ..Self::default() }
@@ -92,14 +99,15 @@ impl Options {
         Self { names: vec![NODE.to_owned()], at_once: Some(2), ..Self::default() }
     }
 
-    fn selects_node(&self) -> bool {
-        self.names.iter().any(|name| name.starts_with(NODE))
+    fn selects(&self, group: &str) -> bool {
+        self.names.iter().any(|name| name.starts_with(group))
     }
 
     /// The groups of tests that a run without names leaves out. Each takes minutes to run, or to build its program.
     fn skipped(&self) -> impl Iterator<Item = &'static str> {
         let groups = [
             (SITE_OUTAGES, false),
+            (DATABASE, false),
             (ALERTS, false),
             ("traces::", self.traces),
             ("velero::", self.velero),
@@ -112,9 +120,14 @@ impl Options {
 
     fn configure(&self, tests: &mut Command) -> anyhow::Result<()> {
         tests.envs(self.at_once.map(|threads| ("RUST_TEST_THREADS", threads.to_string())));
-        // The tests on a node print how many queries each operation lost.
-        tests.args(if self.selects_node() { &["--show-output"][..] } else { &["--skip", NODE] });
-        let has_full_timers = self.long_outages || self.names.iter().any(|name| name.starts_with(SITE_OUTAGES));
+        // These tests print how many queries or writes each operation lost.
+        if self.selects(NODE) || self.selects(DATABASE) {
+            tests.arg("--show-output");
+        }
+        if !self.selects(NODE) {
+            tests.args(["--skip", NODE]);
+        }
+        let has_full_timers = self.long_outages || self.selects(SITE_OUTAGES) || self.selects(DATABASE);
         tests.args(&self.names).envs((!has_full_timers).then_some(("MCDNS_E2E_SHORT_TIMERS", "1")));
         tests.args(self.skipped().flat_map(|group| ["--skip", group]));
         for (variable, file) in
@@ -175,7 +188,10 @@ pub(crate) fn prepare(workspace_root: &Path, options: &Options) -> anyhow::Resul
         ];
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
-    if options.selects_node() {
+    if options.selects(DATABASE) {
+        tools::debian::provide_postgresql(workspace_root)?;
+    }
+    if options.selects(NODE) {
         let artifacts = node::prepare(workspace_root, options.other_version.clone())?;
         for binary in &mut binaries {
             binary.env("MCDNS_E2E_NODE_ARTIFACTS", &artifacts);

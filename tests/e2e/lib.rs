@@ -40,6 +40,7 @@ pub mod node;
 pub mod nsupdate;
 pub mod objects;
 pub mod peers;
+pub mod postgres;
 pub mod programs;
 pub mod prometheus;
 pub mod recorder;

@@ -157,6 +157,20 @@ pub fn provide_country_ranges() -> anyhow::Result<[PathBuf; 2]> {
     Ok([ipv4, ipv6])
 }
 
+/// Returns the directory of the Postgres programs, installing them first if necessary.
+pub fn provide_postgresql(work_dir: &Path) -> anyhow::Result<PathBuf> {
+    let server = Package { name: "postgresql", program: "postgres", purpose: "a database to fail over" };
+    // The directory has the major version in its name, and is not on the `PATH`.
+    let locate = || {
+        let versions = std::fs::read_dir("/usr/lib/postgresql").ok()?.flatten();
+        versions.map(|version| version.path().join("bin")).filter(|bin| bin.join(server.program).is_file()).max()
+    };
+    if locate().is_none() {
+        install(work_dir, &[server])?;
+    }
+    locate().context("/usr/lib/postgresql has no server")
+}
+
 /// Installs what a test node needs to run Pods.
 pub(crate) fn provide_container_runtime(work_dir: &Path) -> anyhow::Result<()> {
     provide_all(work_dir, CONTAINER_RUNTIME)

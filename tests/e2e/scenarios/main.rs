@@ -8,6 +8,7 @@ mod alerts;
 mod changes;
 mod cluster_set;
 mod common;
+mod database;
 mod delegation;
 mod deleted_crds;
 mod discovery;

@@ -1,4 +1,4 @@
-//! Two linked sites follow docs/guides/manual-failback.md, with its policy.
+//! Two linked sites have the policy of docs/guides/manual-failback.md, and a standby that is always ready.
 
 use std::{fs, net::SocketAddr};
 
@@ -18,14 +18,14 @@ use e2e::{
 use serde_json::{Value, json};
 use support::{
     primary::{KEY_SETTINGS, Kind, Primary},
-    process::installed,
+    process::{installed, run},
 };
 
 use super::{
     monitor::Monitor,
     proof::{APEX, BACKEND, answers},
 };
-use crate::traffic_guides::Guide;
+use crate::{site_configuration::until_printed, traffic_guides::Guide};
 
 const NAME: &str = "orders.shop.galactic.svc.example.com";
 const POLICY: &str = "shop/orders";
@@ -94,8 +94,7 @@ fn cutting_off_the_standby_never_changes_the_answers_of_the_primary() {
         let mut second = pair.sites["ohio"].mcdns.replicate();
         second.until_ready();
         let monitors = [&pair.sites["ohio"].mcdns, &second].map(|pod| answers_while_ready(pod, &pair.primary));
-        let between = |from, to| format!("ip saddr 127.{from}.0.0/16 ip daddr 127.{to}.0.0/16");
-        network.drop_packets(&[between(1, 2), between(2, 1)]);
+        separate_regions(network);
         pair.until_pin("tokyo", "Active", "tokyo");
 
         // A rolling restart changes the leader, and leaves no process that was running before the cut.
@@ -118,6 +117,65 @@ fn cutting_off_the_standby_never_changes_the_answers_of_the_primary() {
     });
 }
 
+#[test]
+fn a_person_settles_a_dispute_and_the_history_has_each_step() {
+    with_pair(|network, pair| {
+        separate_regions(network);
+        pair.until_pin("tokyo", "Active", "tokyo");
+        network.heal();
+        pair.until_in_history("the sites disagree about pin");
+        let command = "pin orders -n shop --to tokyo";
+        until_printed(&pair.sites, &format!("status -n shop --admin {}", pair.sites["ohio"].mcdns.admin), command);
+
+        pair.sites.run(&format!("{command} --context ohio"));
+        pair.until_everywhere(&pair.standby);
+        pair.until_in_history("a person made the pin");
+        pair.until_in_history("no site in contact disputes the pin");
+
+        pair.until_pin("tokyo", "Active", "ohio");
+        pair.sites.run("failback orders -n shop --context ohio");
+        pair.until_everywhere(&pair.primary);
+        pair.until_in_history("shop/orders ended");
+        assert_eq!(pair.read_policy("ohio")["spec"]["failover"]["pin"], Value::Null);
+
+        pair.policy["spec"]["failover"]["tiers"].as_array_mut().expect("tiers").reverse();
+        pair.sync_policy_with_ttl(3);
+        pair.until_everywhere(&pair.standby);
+        pair.until_in_history("TrafficPolicy shop/orders has changed");
+    });
+}
+
+#[test]
+fn pin_checks_its_target_and_failback_waits_for_a_pin_that_is_due() {
+    with_pair(|_, pair| {
+        until_equal("the standbys", &json!(["tokyo"]), || pair.read_policy("ohio")["status"]["standbys"].take());
+        pair.assert_changes_nothing("pin orders -n shop --to tokyo --dry-run", 0, "the tiers before tokyo leave");
+        pair.assert_changes_nothing("pin orders -n shop --to ohio", 1, "ohio is in the first tier");
+        pair.assert_changes_nothing("pin orders -n shop --to tokio", 1, "choose one of: tokyo");
+        pair.assert_changes_nothing("pin missing -n shop --to tokyo", 2, "shop/missing");
+        pair.assert_changes_nothing("failback orders -n shop", 0, "no failback is waiting");
+
+        pair.sites["ohio"].api().slice(POLICY, &["10.0.0.1"], false);
+        pair.until_everywhere(&pair.standby);
+        until_equal("a pin is due", &true, || pair.read_policy("ohio")["status"]["nextPinTime"].is_string());
+        pair.sites["ohio"].api().slice(POLICY, &["10.0.0.1"], true);
+        pair.assert_changes_nothing("failback orders -n shop --dry-run", 0, "waits for its pin");
+        let failback = run(&mut pair.sites.command("failback orders -n shop")).expect_code(0);
+        assert!(failback.stderr.contains("waits for its pin"), "{}", failback.summary());
+        pair.until_everywhere(&pair.primary);
+
+        pair.policy["spec"]["failover"]["failback"] = json!("Automatic");
+        pair.sync_policy_with_ttl(3);
+        pair.assert_changes_nothing("pin orders -n shop --to tokyo", 1, "its failback is automatic");
+    });
+}
+
+/// Drops all packets between the two regions. The test still reaches both.
+fn separate_regions(network: &Network) {
+    let between = |from, to| format!("ip saddr 127.{from}.0.0/16 ip daddr 127.{to}.0.0/16");
+    network.drop_packets(&[between(1, 2), between(2, 1)]);
+}
+
 fn with_pair(test: impl FnOnce(&Network, &mut Pair)) {
     let _installed = [programs::kube_apiserver(), programs::helm(), installed("nft")];
     network::isolated(2, |network| {
@@ -132,7 +190,7 @@ fn with_pair(test: impl FnOnce(&Network, &mut Pair)) {
 /// The guide's policy, with a check that the backends of the test pass.
 fn policy_of_guide() -> Value {
     let page = fs::read_to_string(programs::repository().join("docs/guides/manual-failback.md")).expect("the guide");
-    let mut policy = Guide::parse(&page).documents.swap_remove(0);
+    let mut policy = Guide::parse(&page).documents.swap_remove(1);
     policy["spec"]["healthCheck"] = json!({"protocol": "HTTP", "port": PORT, "interval": "3s", "timeout": "3s"});
     policy
 }
@@ -190,6 +248,25 @@ impl Pair {
         });
     }
 
+    fn read_policy(&self, site: &str) -> Value {
+        self.sites[site].api().read(kinds::TRAFFIC_POLICY, POLICY).unwrap_or_default()
+    }
+
+    /// Runs a command in Ohio, which must exit with this code, print these words, and leave the policy as it is.
+    #[track_caller]
+    fn assert_changes_nothing(&self, line: &str, code: i32, words: &str) {
+        let before = self.read_policy("ohio");
+        let output = run(&mut self.sites.command(line)).expect_code(code).summary();
+        assert!(output.contains(words), "{output}");
+        assert_eq!(self.read_policy("ohio")["spec"], before["spec"]);
+    }
+
+    fn until_in_history(&self, words: &str) {
+        for site in self.sites.all() {
+            until_printed(&self.sites, &format!("history {NAME} --admin {}", site.mcdns.admin), words);
+        }
+    }
+
     fn until_published(&self, address: &str) {
         until_equal("the address in BIND", &vec![address.to_owned()], || self.bind.data(APEX, NAME, "A"));
     }
@@ -204,7 +281,7 @@ impl Pair {
     /// Waits until the policy's status has a pin in this state, without which `next` would get the traffic.
     fn until_pin(&self, site: &str, state: &str, next: &str) {
         until_equal(&format!("the pin at {site}"), &json!([state, ["tokyo"], [next]]), || {
-            let policy = self.sites[site].api().read(kinds::TRAFFIC_POLICY, POLICY).unwrap_or_default();
+            let policy = self.read_policy(site);
             let pin = &policy["status"]["pins"][0];
             json!([pin["state"], pin["pools"], pin["nextPools"]])
         });
