@@ -48,7 +48,7 @@ mod wire;
 
 pub use condition::RecordCondition;
 pub use engine::{Engine, Memory};
-pub use facts::{CORDON_ANNOTATION, ClusterState, Facts, OwnReading};
+pub use facts::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
 pub use inspect::{
     AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector,

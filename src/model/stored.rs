@@ -76,6 +76,8 @@ pub struct StoredObject {
     retry_interval: Option<Duration>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_host: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cluster_check: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     ingress_backends: SortedMap<String, HostBackends>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -159,6 +161,7 @@ impl StoredObject {
             policy_ttl,
             retry_interval,
             is_host,
+            ref cluster_check,
             ref ingress_backends,
             status_lost,
             ref gateway_details,
@@ -205,6 +208,7 @@ impl StoredObject {
             }
             Resource::Cluster(mut cluster) => {
                 cluster.is_host = is_host;
+                cluster.check.clone_from(cluster_check);
                 Resource::Cluster(cluster)
             }
             Resource::Ingress(released) => Resource::Ingress(
@@ -263,6 +267,7 @@ impl From<&Object> for StoredObject {
             policy_ttl: None,
             retry_interval: None,
             is_host: false,
+            cluster_check: None,
             ingress_backends: SortedMap::new(),
             status_lost: None,
             gateway_details: None,
@@ -301,7 +306,9 @@ impl From<&Object> for StoredObject {
                     ..common
                 }
             }
-            Resource::Cluster(cluster) => Self { is_host: cluster.is_host, ..common },
+            Resource::Cluster(cluster) => {
+                Self { is_host: cluster.is_host, cluster_check: cluster.check.clone(), ..common }
+            }
             Resource::Ingress(ingress) => {
                 let Ingress { fact: _, backends, status_lost } = &**ingress;
                 Self { ingress_backends: backends.clone(), status_lost: *status_lost, ..common }

@@ -164,6 +164,8 @@ struct WireCluster {
     known_exports: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_host: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    check: Option<Arc<str>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -555,6 +557,7 @@ impl WireCluster {
             identity: fact.identity.clone(),
             known_exports: fact.has_known_exports,
             is_host: fact.is_host,
+            check: fact.check.clone(),
             secret,
             labels,
             region,
@@ -584,6 +587,7 @@ impl WireCluster {
             identity: self.identity,
             has_known_exports: self.known_exports,
             is_host: self.is_host,
+            check: self.check,
             ..ClusterFact::default()
         };
         let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };

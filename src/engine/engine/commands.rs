@@ -111,8 +111,17 @@ impl Engine {
         now: Option<Timestamp>,
     ) -> Update {
         self.facts.advance_clock(now);
+        let concerns_members = results.iter().any(|(probe, _)| self.traffic.probes().is_for_member(probe));
         let (touched, reason) = self.traffic.apply_probes(results, flags);
-        Update { asked: Some(reason), causes: Causes::all("health checks"), ..self.update(&touched, &[]) }
+        let update = if concerns_members {
+            let has_new_hosts = self.review_checks();
+            self.facts.stage(touched);
+            let update = self.load(&[], self.facts.now());
+            Update { host_names_changed: update.host_names_changed || has_new_hosts, ..update }
+        } else {
+            self.update(&touched, &[])
+        };
+        Update { asked: Some(reason), causes: Causes::all("health checks"), ..update }
     }
 
     /// Starts, changes or ends (`None`) a drain at this server only.

@@ -5,6 +5,7 @@
 //! store the objects, clusters and settings. The traffic state applies policies, health checks and drains. The *layers*
 //! build the names: one layer for each view, and one for all views together.
 
+mod checks;
 mod commands;
 mod memory;
 mod staged;
@@ -41,6 +42,8 @@ pub struct Engine {
     layers: Layers,
     /// False until the first observations.
     started: bool,
+    /// Whether the URLs or the addresses of the members' checks may have changed.
+    are_checks_due: bool,
     /// Caches the values that the methods in `compat` return by reference. Every update clears it.
     pub(crate) compat_cache: OnceLock<Box<dyn Any + Send + Sync>>,
 }
@@ -58,6 +61,7 @@ impl Engine {
             traffic,
             layers: Layers::default(),
             started: false,
+            are_checks_due: false,
             compat_cache: OnceLock::new(),
         }
     }

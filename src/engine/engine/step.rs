@@ -65,6 +65,9 @@ impl Engine {
         let (clusters, levels_changed) =
             if is_first || clusters_touched { self.facts.refresh_clusters() } else { (Vec::new(), false) };
         let zones_changed = self.facts.review_cluster_set(&clusters) || levels_changed || domains_changed;
+        let check_hosts = &self.facts.clusters().check_hosts;
+        let is_check_host = |one: &Touched| matches!(one, Touched::HostName(host) if check_hosts.contains(host));
+        self.are_checks_due |= clusters_touched || touched.iter().any(is_check_host);
 
         let update = if is_first || zones_changed {
             self.rebuild();
@@ -147,6 +150,7 @@ impl Engine {
 
     /// Computes all zones and records.
     pub(super) fn rebuild(&mut self) {
+        self.are_checks_due = true;
         self.layers.rebuild(&self.facts, self.guard.read(&self.facts), &mut self.traffic);
         self.recompute(&SortedSet::new(), &[]);
     }
@@ -175,7 +179,10 @@ impl Engine {
         self.compat_cache.take();
         self.traffic.reconcile_probes();
         let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
-        let update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
+        let mut update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
+        if self.are_checks_due {
+            update.host_names_changed |= self.review_checks();
+        }
         Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }
     }
 }

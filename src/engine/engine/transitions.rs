@@ -6,7 +6,7 @@ use std::{cmp::Ordering, collections::BTreeSet};
 use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::Participation, traffic::Family};
 
 use crate::{
-    facts::Facts,
+    facts::{CheckState, Facts},
     traffic::{Traffic, TrafficEventKind},
 };
 
@@ -18,7 +18,13 @@ pub(super) fn of_clusters(changed: &[ClusterName], facts: &Facts) -> Option<Stri
             .iter()
             .filter(|name| states.get(*name).is_some_and(|one| one.participation == Participation::Withdrawn)),
     );
-    (!lost.is_empty()).then(|| format!("{lost} stayed unready for the grace period"))
+    let has_failed_check = changed
+        .iter()
+        .filter_map(|name| states.get(name))
+        .any(|one| one.participation == Participation::Withdrawn && one.check_state() == Some(CheckState::Failing));
+    let why =
+        if has_failed_check { "became unready, with a failing check" } else { "stayed unready for the grace period" };
+    (!lost.is_empty()).then(|| format!("{lost} {why}"))
 }
 
 /// Describes the failover, failback or change of health that a policy's new status shows against the stored one.

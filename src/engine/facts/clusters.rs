@@ -3,7 +3,11 @@
 //! A cluster's *inventory entry* is the object that lists it: a KubeFedCluster, or its equivalent in a system such as
 //! Karmada or Argo CD.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::discriminant,
+    sync::Arc,
+};
 
 use mcdns_answer::Levels;
 use mcdns_model::{
@@ -11,8 +15,10 @@ use mcdns_model::{
     collections::SortedMap,
     health::{Health, Participation},
     site::SiteName,
+    traffic::{Policy, after},
 };
 
+use super::{CheckState, ClusterCheck};
 use crate::{
     adapters::Placement,
     options::Options,
@@ -28,6 +34,10 @@ pub struct ClusterState {
     pub health: Health,
     /// Whether its targets are used in answers: normally, only for a grace period, or not at all.
     pub participation: Participation,
+    /// The same without `check`, for the workloads that have a check of their own.
+    pub(crate) unchecked_participation: Participation,
+    /// The member's check, if it has one.
+    pub check: Option<ClusterCheck>,
     /// Taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
     /// Its region and availability zones.
@@ -36,6 +46,7 @@ pub struct ClusterState {
     pub observed: bool,
     /// The linked site whose data is used for this cluster, if any.
     pub site: Option<SiteName>,
+    is_kept_by_check: bool,
 }
 
 /// All clusters that the host knows.
@@ -53,6 +64,10 @@ pub(crate) struct Clusters {
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
     /// Cordons (true) and uncordons from linked sites. They also override the annotation.
     pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
+    /// The host names that the checks of the members need resolved.
+    pub(crate) check_hosts: BTreeSet<Arc<str>>,
+    /// Set if the state of a check has changed since the last refresh.
+    pub(super) refresh_at: Option<Timestamp>,
 }
 
 impl ClusterState {
@@ -62,6 +77,33 @@ impl ClusterState {
         match &self.object.resource {
             Resource::Cluster(fact) => fact,
             _ => &EMPTY,
+        }
+    }
+
+    /// Whether it is not Ready, and stays in the answers because its check passes.
+    pub fn is_kept_by_check(&self) -> bool {
+        self.is_kept_by_check
+    }
+
+    pub(crate) fn check_state(&self) -> Option<CheckState> {
+        self.check.as_ref().map(|check| check.state)
+    }
+
+    /// Lets the check of an unready cluster decide instead of the grace period. As with a policy's check, its last known
+    /// addresses expire, because they may have been given to someone else.
+    fn apply_check(&mut self, first_unready: Option<Timestamp>, now: Option<Timestamp>) {
+        if self.health == Health::Ready || self.cordoned || self.fact().is_under_traffic_control {
+            return;
+        }
+        let since = self.fact().readiness().since.into_iter().chain(first_unready).min();
+        let until = after(since.unwrap_or(Timestamp(0)), Policy::DEFAULT_MAX_STALE);
+        match self.check_state() {
+            Some(CheckState::Failing) => self.participation = Participation::Withdrawn,
+            Some(CheckState::Passing) if now.is_none_or(|now| now < until) => {
+                self.participation = Participation::InGrace { until };
+                self.is_kept_by_check = true;
+            }
+            _ => {}
         }
     }
 
@@ -82,13 +124,9 @@ impl ClusterState {
 
     /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
-        let participation = |state: &Self| match state.participation {
-            Participation::Counted => 0,
-            Participation::InGrace { .. } => 1,
-            Participation::Withdrawn => 2,
-            Participation::Cordoned => 3,
-        };
-        participation(self) == participation(other)
+        discriminant(&self.participation) == discriminant(&other.participation)
+            && discriminant(&self.unchecked_participation) == discriminant(&other.unchecked_participation)
+            && self.is_kept_by_check == other.is_kept_by_check
             && self.locality == other.locality
             && self.observed == other.observed
             && self.fact().labels == other.fact().labels
@@ -132,25 +170,32 @@ impl Clusters {
             }
             let cordoned =
                 self.asked_cordons.get(name).or(self.ordered_cordons.get(name)).copied().unwrap_or(cluster.cordoned);
-            let state = ClusterState {
+            let participation = if cordoned {
+                Participation::Cordoned
+            } else {
+                Participation::from_readiness(readiness, first_unready, now, options.grace_seconds)
+            };
+            let previous_check = self.states.get(name).and_then(|state| state.check.as_ref());
+            let mut state = ClusterState {
                 object: object.clone(),
                 health,
-                participation: if cordoned {
-                    Participation::Cordoned
-                } else {
-                    Participation::from_readiness(readiness, first_unready, now, options.grace_seconds)
-                },
+                participation,
+                unchecked_participation: participation,
+                check: cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check)),
+                is_kept_by_check: false,
                 cordoned,
                 locality,
                 observed: model.is_listed(name, ResourceKind::Member),
                 site: model.reported.remote.clusters.get(name).map(|cluster| cluster.site.clone()),
             };
+            state.apply_check(first_unready, now);
             states.insert(name.clone(), state);
         }
         self.first_unready.retain(|name, _| states.contains_key(name));
         let changed = changed(&self.states, &states);
         let levels = levels(&states);
         let levels_changed = levels != *self.levels;
+        self.refresh_at = None;
         self.states = states;
         self.last_localities = last_localities;
         if levels_changed {
@@ -159,13 +204,14 @@ impl Clusters {
         (changed, levels_changed)
     }
 
-    /// When the first grace period ends.
+    /// When the first grace period ends, or a changed check must be applied.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        let ends = self.states.values().filter_map(|state| match state.participation {
+        let all = self.states.values().flat_map(|state| [state.participation, state.unchecked_participation]);
+        let ends = all.filter_map(|participation| match participation {
             Participation::InGrace { until } => Some(until),
             Participation::Counted | Participation::Withdrawn | Participation::Cordoned => None,
         });
-        ends.min()
+        ends.chain(self.refresh_at).min()
     }
 }
 

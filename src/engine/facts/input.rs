@@ -14,7 +14,7 @@ use mcdns_model::{
     discovery::DiscoveryOptions,
 };
 
-use super::Facts;
+use super::{ClusterCheck, Facts};
 use crate::{
     adapters::Discovery,
     options::Options,
@@ -116,6 +116,21 @@ impl Facts {
         let (changed, levels_changed) = self.clusters.refresh(&self.model, &self.options, self.now);
         self.discovery.imports.change_exporters(&changed);
         (changed, levels_changed)
+    }
+
+    /// Stores the result of a member's check. A new state applies with the next batch, which is then due at once.
+    pub(crate) fn set_check(&mut self, name: &ClusterName, check: ClusterCheck) {
+        let Some(state) = self.clusters.states.get_mut(name) else { return };
+        if state.check_state() != Some(check.state) {
+            self.clusters.refresh_at = self.now.map(|now| Timestamp(now.0.saturating_add(1)));
+            self.staged.insert(Touched::Cluster(name.clone()));
+        }
+        state.check = Some(check);
+    }
+
+    /// Returns whether the names have changed.
+    pub(crate) fn set_check_hosts(&mut self, hosts: BTreeSet<Arc<str>>) -> bool {
+        std::mem::replace(&mut self.clusters.check_hosts, hosts) != self.clusters.check_hosts
     }
 
     /// Restores what was known about unready clusters before a restart.

@@ -3,6 +3,7 @@
 //!
 //! This file defines the type and its lookups, and `input.rs` changes it.
 
+mod check;
 mod cleared;
 mod clusters;
 mod cordon;
@@ -30,8 +31,13 @@ use mcdns_model::{
 
 pub(crate) use self::imports::ChangedImports;
 pub(crate) use self::unknown::UnknownSummary;
+pub use self::{
+    check::{CheckState, ClusterCheck},
+    clusters::ClusterState,
+    cordon::CORDON_ANNOTATION,
+    remote::OwnReading,
+};
 use self::{cleared::ClearedStatuses, clusters::Clusters};
-pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
     adapters::Discovery,
     options::{DEFAULT_TTL, Options},
@@ -87,6 +93,8 @@ impl Facts {
         model.reported.remote.displaced.clear();
         model.reported.lists.retain(|list| list.kind.inventory().is_none());
         let clusters = Clusters {
+            // The states have the results of the checks.
+            states: self.clusters.states.clone(),
             last_localities: self.clusters.last_localities.clone(),
             asked_cordons: self.clusters.asked_cordons.clone(),
             ordered_cordons: self.clusters.ordered_cordons.clone(),

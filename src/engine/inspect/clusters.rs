@@ -10,7 +10,11 @@ use mcdns_model::{
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, facts::ClusterState, store::Discovered};
+use crate::{
+    adapters::Workload,
+    facts::{CheckState, ClusterCheck, ClusterState},
+    store::Discovered,
+};
 
 const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubernetes.io/zone";
 
@@ -35,6 +39,7 @@ impl Inspector<'_> {
             let missing = state.locality.missing().into_iter().filter(|_| knows_nodes);
             let own = [
                 unready(state),
+                check_finding(state),
                 self.cordoned_finding(name, state),
                 unread.and_then(|count| unobserved(name, state, count)),
             ];
@@ -164,6 +169,29 @@ fn is_from_file(state: &ClusterState) -> bool {
     state.object.origin.is_some()
 }
 
+/// Reports a check that would not tell a lost cluster from a healthy one.
+fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
+    let ClusterCheck { state: result, reason, .. } = state.check.as_ref()?;
+    let finding = match result {
+        CheckState::Invalid => {
+            Diagnostic::new(Reason::ClusterCheckInvalid, format!("the check is ignored, because {reason}"))
+                .help("use a URL that only this cluster answers, such as https://lb-ohio.example.net/healthz")
+        }
+        CheckState::Unknown => {
+            Diagnostic::new(Reason::ClusterCheckFailing, format!("the check cannot be probed: {reason}"))
+                .help("correct the URL, or let this server reach it; until then, the grace period applies")
+        }
+        CheckState::Failing if state.health == Health::Ready && !state.cordoned => {
+            Diagnostic::new(Reason::ClusterCheckFailing, format!("the cluster is Ready, but its check fails: {reason}"))
+                .help(
+                    "correct the URL or repair what answers it; no traffic moves, but the cluster has no grace period",
+                )
+        }
+        _ => return None,
+    };
+    Some(finding.with_severity(Severity::Warning).field("metadata.annotations[mcdns.io/check]"))
+}
+
 fn unready(state: &ClusterState) -> Option<Diagnostic> {
     if state.health == Health::Ready {
         return None;
@@ -178,7 +206,13 @@ fn unready(state: &ClusterState) -> Option<Diagnostic> {
     }
     let reason = cluster.ready.as_ref().and_then(|ready| ready.reason.as_deref());
     let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
-    let finding = Diagnostic::new(Reason::ClusterNotReady, format!("the cluster is {}{reason}", state.health.as_str()));
+    let check = match state.check_state() {
+        _ if state.is_kept_by_check() => ", but keeps its traffic while its check passes",
+        Some(CheckState::Failing) => ", and its check fails",
+        _ => "",
+    };
+    let finding =
+        Diagnostic::new(Reason::ClusterNotReady, format!("the cluster is {}{reason}{check}", state.health.as_str()));
     if let Some(site) = &state.site {
         return Some(
             finding.help(format!("site {site} reads this cluster; `mcdns sites` shows the state of that site")),

@@ -18,6 +18,7 @@ use utoipa::ToSchema;
 use super::Inspector;
 use crate::{
     adapters::{NameTemplate, Workload},
+    facts::CheckState,
     layer::{Claimant, ComputedRecord, WantedContent, Winner},
     options::EmptyLevels,
     traffic::{ClusterResult, Coverage},
@@ -253,7 +254,7 @@ impl Inspector<'_> {
     }
 
     /// The wildcard that answers for the name, if one does (RFC 4592).
-    pub(super) fn wildcard_over(&self, name: &OwnerName) -> Option<OwnerName> {
+    pub(crate) fn wildcard_over(&self, name: &OwnerName) -> Option<OwnerName> {
         let encloser = self.in_zone(name, AuthoritativeZone::wildcard_above)??;
         std::iter::successors(Some(name.clone()), OwnerName::parent).nth(encloser)?.child(b"*").ok()
     }
@@ -444,6 +445,16 @@ impl Inspector<'_> {
             _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
                 "its load balancer has no address yet".to_owned()
             }
+            _ if one.choice == Choice::KeptInGrace && one.pool.is_kept_by_check => {
+                "the cluster is unready, but kept while its check passes".to_owned()
+            }
+            Some(state)
+                if one.choice == Choice::Withdrawn
+                    && computed.traffic.check.is_none()
+                    && state.check_state() == Some(CheckState::Failing) =>
+            {
+                "the cluster is unready, and its check fails".to_owned()
+            }
             _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
             // A status does not say why a cluster has no target.
             Some(state) if state.cordoned => Choice::Cordoned.to_string(),
@@ -484,6 +495,12 @@ impl Inspector<'_> {
             reason = format!("{reason}; {problem}");
         }
         let state = if one.choice == Choice::NotPlaced { None } else { self.facts.clusters().states.get(one.name()) };
+        if let Some(check) = state.and_then(|state| state.check.as_ref())
+            && computed.traffic.check.is_none()
+            && one.choice == Choice::Ready
+        {
+            reason = format!("{reason}; the member's check is {}", check.state.as_str());
+        }
         // Every discovered name depends on Services.
         let kinds = workload
             .map(Workload::member_kinds)

@@ -20,7 +20,7 @@ use super::Inspector;
 use crate::{
     layer::{Presence, RecordState, RecordUsage},
     store::Lookup,
-    traffic::min_endpoints,
+    traffic::{MEMBER_LANE, min_endpoints},
 };
 
 /// A record as an overview lists it.
@@ -156,16 +156,21 @@ impl<'a> Inspector<'a> {
             && self.facts.options().zones.iter().all(|zone| zone.static_zone.is_none())
     }
 
-    /// Returns the host names among the targets in all views, which a resolver must look up.
+    /// Returns the host names among the targets in all views and the checks of members, which a resolver must look up.
     pub fn host_names(&self) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
-        self.layers.host_names()
+        let of_checks = &self.facts.clusters().check_hosts;
+        self.layers.host_names().filter(|host| !of_checks.contains(*host)).chain(of_checks)
     }
 
     /// Returns [`Inspector::host_names`], each with its *lane*: the resolver's queue for the namespaces that use it.
     /// Lanes take turns, so that a busy namespace delays only itself.
     pub fn host_name_lanes(&self) -> impl Iterator<Item = (&'a Arc<str>, Lane)> + use<'a> {
         let layers = self.layers;
+        let of_checks = &self.facts.clusters().check_hosts;
         self.host_names().map(move |host| {
+            if of_checks.contains(host) {
+                return (host, MEMBER_LANE.into());
+            }
             let users: Users = layers.users_of_host_name(host).map(|record| &record.name.namespace).collect();
             (host, users.lane())
         })

@@ -186,6 +186,9 @@ impl Inspector<'_> {
                 continue;
             }
             let then = match one.choice {
+                Choice::KeptInGrace if one.pool.is_kept_by_check => {
+                    ", and its last known targets are kept while its check passes"
+                }
                 Choice::KeptInGrace => ", and its last known targets are kept during the grace period",
                 Choice::KeptAllDown => {
                     ", and its last known targets are kept because every cluster with targets is unready"

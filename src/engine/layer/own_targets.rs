@@ -133,7 +133,7 @@ impl LayerReader<'_> {
     }
 
     /// Returns what a name stands for as a target; `None` if this layer does not define it.
-    fn define(&self, name: &OwnerName) -> Option<OwnTarget> {
+    pub(crate) fn define(&self, name: &OwnerName) -> Option<OwnTarget> {
         let zones = self.zones();
         let zone = zones.zone_of(name).filter(|zone| zones.list[*zone].delegation_above(name).is_none())?;
         let mut target = OwnTarget::default();

@@ -26,6 +26,7 @@ pub use self::{
 };
 use crate::{
     engine::Engine,
+    facts::CheckState,
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
@@ -129,6 +130,7 @@ impl Simulator {
                 }
             });
         let unready: Vec<_> = unready.collect();
+        self.0.simulate_failed_checks(&failed);
         self.observe(&unready);
         self.set_failing(&failing(&failed));
         let is_lost =
@@ -329,7 +331,8 @@ impl Simulator {
         let grace = Duration::from_secs(self.0.facts().options().grace_seconds.try_into().unwrap_or(0));
         match record.checked.get(pool) {
             Some(time) => (Detection::HealthCheck, Some(*time)),
-            None if has_host && self.0.facts().clusters().states.contains_key(pool) => {
+            None if has_host && let Some(state) = self.0.facts().clusters().states.get(pool) => {
+                let grace = if state.check_state() == Some(CheckState::Failing) { Duration::ZERO } else { grace };
                 (Detection::ClusterStatus, until_unready.checked_add(grace))
             }
             None => (Detection::Undetected, None),
@@ -461,7 +464,9 @@ fn answering_pools(whole: &Evaluation, parts: &[&AudienceResult], at: &Coverage)
     let is_up = |pool: &Pool| {
         let index = whole.general.pools.iter().position(|other| other.name == pool.name);
         let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
-        index.is_some_and(|index| whole.choice(index) == Choice::Ready) || pool.addresses().iter().any(passes)
+        index.is_some_and(|index| whole.choice(index) == Choice::Ready)
+            || pool.is_kept_by_check
+            || pool.addresses().iter().any(passes)
     };
     let mut answers = SortedMap::new();
     for (part, (_, decision)) in parts.iter().flat_map(|part| repeat(part).zip(&part.stages)) {

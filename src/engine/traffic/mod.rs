@@ -42,7 +42,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    ClusterName, NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     report::UnknownList,
     traffic::{HealthView, Probe, ProbeLimits, failback::Pin},
@@ -60,6 +60,7 @@ pub(crate) use self::{
     health::probes_of,
     names::{Coverage, merge_addresses},
     pools::min_endpoints,
+    probes::MEMBER_LANE,
     remaining::remaining_addresses,
     track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };
@@ -95,6 +96,8 @@ pub struct TrafficChanges {
     ///
     /// A *lane* is the queue of a namespace; the lanes take turns, so that a busy namespace delays only itself.
     pub probe_lanes: SortedMap<Probe, mcdns_model::turns::Lane>,
+    /// The members whose check has turned from passing to failing.
+    pub failed_checks: BTreeSet<ClusterName>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// The workloads whose policy was created, edited or deleted, each with that policy.
@@ -227,6 +230,10 @@ impl Traffic {
     /// Returns the settings in force.
     pub fn options(&self) -> &TrafficOptions {
         &self.options
+    }
+
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.is_simulated
     }
 
     pub(crate) fn lacks_countries(&self) -> bool {

@@ -122,7 +122,11 @@ impl<'a> Evaluator<'a> {
             region: state.locality.region.clone(),
             availability_zones: state.locality.availability_zones.clone(),
         };
-        let pool = Pool::new(location, state.participation);
+        let pool = if rules.check.is_some() {
+            Pool::new(location, state.unchecked_participation)
+        } else {
+            Pool { is_kept_by_check: state.is_kept_by_check(), ..Pool::new(location, state.participation) }
+        };
         let (resolved, backends) = match export.and_then(|export| self.follow_export(workload, rules, &export)) {
             Ok(found) => found,
             Err(exclusion) => return (pool.excluded(exclusion), LoadBalancer::default()),

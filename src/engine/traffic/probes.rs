@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
+    ClusterName,
     check::{Diagnostic, Reason, Severity},
     collections::{SortedMap, SortedSet},
     traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
@@ -15,12 +16,17 @@ use mcdns_model::{
 use super::{Evaluator, LayeredRecord, Traffic, TrafficChanges, evaluation::Evaluation};
 use crate::store::Touched;
 
-/// The probes of all records.
+/// The lane of the checks of members. No namespace can have this name, so no team delays them.
+pub(crate) const MEMBER_LANE: &str = "(member checks)";
+
+/// The probes of all records and members.
 #[derive(Debug, Default)]
 pub(crate) struct Probes {
     probes: SortedMap<Probe, ProbeState>,
     /// Probes that may have gained their first user or lost their last.
     changed: BTreeSet<Probe>,
+    /// The probes that the checks of members use.
+    of_members: BTreeSet<Probe>,
 }
 
 #[derive(Debug, Default)]
@@ -41,6 +47,10 @@ impl Probes {
 
     pub(crate) fn is_held_down(&self, key: &Probe) -> bool {
         self.probes.get(key).is_some_and(|probe| probe.is_held_down)
+    }
+
+    pub(crate) fn is_for_member(&self, key: &Probe) -> bool {
+        self.of_members.contains(key)
     }
 
     fn is_redirected(&self, key: &Probe) -> bool {
@@ -69,7 +79,8 @@ impl Probes {
     fn reconcile(&mut self, changes: &mut TrafficChanges) {
         for key in std::mem::take(&mut self.changed) {
             let Some(probe) = self.probes.get_mut(&key) else { continue };
-            let is_wanted = !probe.users.is_empty();
+            let is_for_member = self.of_members.contains(&key);
+            let is_wanted = is_for_member || !probe.users.is_empty();
             if probe.lane.is_some() != is_wanted {
                 changes.probes.insert(key.clone(), is_wanted);
             }
@@ -77,7 +88,7 @@ impl Probes {
                 self.probes.remove(&key);
                 continue;
             }
-            let lane = probe.namespaces.lane();
+            let lane = if is_for_member { MEMBER_LANE.into() } else { probe.namespaces.lane() };
             if probe.lane.replace(lane.clone()).as_ref() != Some(&lane) {
                 changes.probe_lanes.insert(key, lane);
             }
@@ -124,6 +135,20 @@ impl Traffic {
             }
         });
         (records, reason)
+    }
+
+    /// Replaces the probes that the checks of members use.
+    pub(crate) fn set_member_probes(&mut self, wanted: BTreeSet<Probe>) {
+        for probe in wanted.symmetric_difference(&self.probes.of_members) {
+            self.probes.probes.entry(probe.clone()).or_default();
+            self.probes.changed.insert(probe.clone());
+        }
+        self.probes.of_members = wanted;
+        self.reconcile_probes();
+    }
+
+    pub(crate) fn note_failed_check(&mut self, cluster: ClusterName) {
+        self.changes.failed_checks.insert(cluster);
     }
 
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.

@@ -201,6 +201,10 @@ reasons! {
         TtlDelaysDrain = "ttl-delays-drain",
         /// An HTTP health check passes with a redirect to HTTPS, which a proxy sends even if the application is down.
         RedirectDefeatsCheck = "redirect-defeats-check",
+        /// The check of a Ready member fails, or the check of any member cannot be probed.
+        ClusterCheckFailing = "cluster-check-failing" [topic: Members],
+        /// The annotation `mcdns.io/check` is no HTTP or HTTPS URL, or has a name that can lead to another cluster.
+        ClusterCheckInvalid = "cluster-check-invalid" [topic: Members],
         /// A policy has `failback: Manual` but no health check, so an unreachable cluster can pin a healthy workload.
         ManualWithoutCheck = "manual-without-check",
         /// A client rule matches countries or continents, but this server has no database with countries.

@@ -95,6 +95,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
             unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
             is_host: false,
+            check: None,
             identity: None,
             is_partly_read: false,
             has_known_exports: false,

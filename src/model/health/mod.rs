@@ -14,9 +14,11 @@
 //! A cordon overrides all of that: a person has taken the cluster out, so there is no grace, and no last known targets
 //! stay.
 
+mod check_url;
 mod probe;
 mod state;
 
+pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use probe::{ProbeOutcome, Verdict, VerdictCondition};
 pub use state::{Monitor, Thresholds};
 
@@ -38,7 +40,7 @@ pub enum Health {
 pub enum Participation {
     /// Ready.
     Counted,
-    /// Not Ready, but still in the grace period.
+    /// Not Ready, but still in the grace period, or kept by its check.
     InGrace {
         /// When the targets are withdrawn.
         until: Timestamp,

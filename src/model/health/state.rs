@@ -70,6 +70,16 @@ impl Monitor {
     /// Records the result of a probe that ended at `at`. Returns whether anything but the time of the last probe
     /// changed.
     pub fn take(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
+        self.record(outcome, at, self.thresholds.failure)
+    }
+
+    /// Like [`Monitor::take`], but one failure suffices, because the member's check has just failed too.
+    #[doc(hidden)]
+    pub fn take_after_failed_check(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
+        self.record(outcome, at, 1)
+    }
+
+    fn record(&mut self, outcome: ProbeOutcome, at: Timestamp, failure_threshold: u32) -> bool {
         self.probed = Some(at);
         let ok = outcome == ProbeOutcome::Ready;
         let Some(current) = &mut self.current else {
@@ -92,7 +102,7 @@ impl Monitor {
         });
         self.streak = if continues_streak { self.streak.saturating_add(1) } else { 1 };
         self.last = Some(outcome.clone());
-        let needed = if ok { self.thresholds.success } else { self.thresholds.failure };
+        let needed = if ok { self.thresholds.success } else { failure_threshold };
         if self.streak < needed.max(1) {
             return false;
         }
@@ -245,6 +255,16 @@ mod tests {
         }
         assert!(monitor.take(bad(), Timestamp(5)));
         assert_eq!(said(&monitor), (ConditionStatus::False, 5, 5));
+    }
+
+    #[test]
+    fn a_failed_check_lowers_the_threshold_for_one_probe_only() {
+        let mut monitor = monitor();
+        monitor.take(ok(), Timestamp(1));
+        assert!(!monitor.take_after_failed_check(ok(), Timestamp(2)));
+        assert!(!monitor.take(lost(), Timestamp(3)));
+        assert!(monitor.take_after_failed_check(lost(), Timestamp(4)));
+        assert_eq!(said(&monitor), (ConditionStatus::Unknown, 4, 4));
     }
 
     #[test]

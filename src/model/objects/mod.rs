@@ -69,6 +69,8 @@ pub struct ClusterFact {
     pub is_under_traffic_control: bool,
     /// Whether it is known to be the host, by the annotation `mcdns.io/in-cluster`.
     pub is_host: bool,
+    /// Annotation `mcdns.io/check`, as written.
+    pub check: Option<Arc<str>>,
     /// The UID of its namespace `kube-system`, if that has been read. It is part of the site's report, but not of the
     /// saved state.
     pub identity: Option<Arc<str>>,

@@ -56,7 +56,7 @@ pub(super) enum Check {
 /// The best state among the clusters that have addresses and working backends for a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BestCluster {
-    /// One is ready.
+    /// One is ready, or passes the check of the member.
     Ready,
     /// None is ready, but one is in its grace period.
     InGrace,
@@ -72,6 +72,7 @@ impl BestCluster {
     pub fn of<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Self {
         let state = |pool: &Pool| match pool.participation {
             _ if pool.is_external || pool.exclusion.is_some() || pool.backends.are_down() => Self::None,
+            _ if pool.is_kept_by_check => Self::Ready,
             Participation::Counted => Self::Ready,
             Participation::InGrace { .. } => Self::InGrace,
             Participation::Withdrawn => Self::Withdrawn,

@@ -32,6 +32,8 @@ pub struct Pool {
     pub is_expired: bool,
     /// The state of its cluster. An external target counts as ready.
     pub participation: Participation,
+    /// Whether its cluster is unready, but passes the check of the member.
+    pub is_kept_by_check: bool,
     /// What is behind its addresses.
     pub backends: Backends,
     /// The index of its failover tier.
@@ -114,6 +116,7 @@ impl Pool {
             exclusion: Some(Exclusion::Absent),
             is_expired: false,
             participation,
+            is_kept_by_check: false,
             backends: Backends::Enough,
             tier: 0,
             weight: 1,

@@ -103,6 +103,7 @@ pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
         cordoned: cordon.is_some_and(|value| value != "false"),
         labels: input.meta.labels.as_ref().map(to_map).unwrap_or_default(),
         release: release(input.meta),
+        check: input.meta.annotations.as_ref().and_then(|one| one.check.as_deref()).map(|url| url.trim().into()),
         is_host: input.meta.annotations.as_ref().is_some_and(|one| one.in_cluster.as_deref() == Some("true")),
         ..ClusterFact::default()
     }

@@ -8,6 +8,7 @@ use std::{borrow::Cow, fmt, net::IpAddr};
 use mcdns_model::{
     ResourceKind,
     discovery::{HOSTNAME_ANNOTATION, TTL_ANNOTATION, UNREADY_ANNOTATION},
+    health::CHECK_ANNOTATION,
     site::config::STAMP_ANNOTATION,
     view::VIEW_ANNOTATION,
 };
@@ -147,6 +148,8 @@ pub(super) struct Annotations {
     pub(super) view: Option<String>,
     /// `mcdns.io/in-cluster`.
     pub(super) in_cluster: Option<String>,
+    /// `mcdns.io/check`.
+    pub(super) check: Option<String>,
     /// `mcdns.io/version`.
     pub(super) stamp: Option<String>,
 }
@@ -194,6 +197,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         }
                         STAMP_ANNOTATION => {
                             annotations.stamp = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        CHECK_ANNOTATION => {
+                            annotations.check = any_as_text(map.next_value()?).filter(|url| !url.trim().is_empty());
                             continue;
                         }
                         "mcdns.io/in-cluster" => {
