@@ -53,6 +53,9 @@ hostMember:
   name: ""
   # -- Write a Warning Event on each of the host's Services, Ingresses and routes that has a finding.
   events: false
+  # -- An HTTP or HTTPS URL that a Pod in the host answers. While this member is not Ready, the check decides whether it
+  # stays in the answers. See docs/guides/members.md.
+  check: ""
 
 # -- ServiceAccount tokens for members that trust the host's issuer, each `{name, server, audience, expirationSeconds}`.
 # `server` is the HOST or HOST:PORT of the member's API server. `audience` defaults to `https://SERVER`, and

@@ -291,9 +291,9 @@ impl Outage {
 
     /// Describes unready clusters. Several that make up a whole region are named by that region.
     fn of_clusters(mut self, health: &Health, now: Timestamp) -> Impact {
-        let is_past_grace =
+        let is_withdrawn =
             |name| health.clusters.get(name).is_some_and(|one| one.participation == Participation::Withdrawn);
-        let is_down = self.clusters.iter().any(is_past_grace);
+        let is_down = self.clusters.iter().any(is_withdrawn);
         if is_down || self.workloads.values().any(|effect| *effect == Effect::Down) {
             self.severity = Severity::Error;
         }

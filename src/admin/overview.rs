@@ -19,7 +19,7 @@ use crate::{Admin, attention, error::Result, impact, pools::Pools, readiness, si
 pub use crate::{
     attention::Attention,
     impact::{Impact, WorkloadCounts},
-    pools::{ClusterStatus, ClusterSummary},
+    pools::{ClusterStatus, ClusterSummary, MemberCheck},
 };
 
 /// The most outages that are listed, unless all are asked for.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_engine::ClusterState;
+use mcdns_engine::{CheckState, ClusterState};
 use mcdns_model::{
     Timestamp,
     collections::CollectBTree as _,
@@ -39,6 +39,9 @@ pub struct ClusterSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<i64>)]
     pub unready_since: Option<Timestamp>,
+    /// Its check. Absent without the annotation `mcdns.io/check`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<MemberCheck>,
     /// Whether it is cordoned, in the host or at this replica.
     pub cordoned: bool,
     /// Its region.
@@ -58,15 +61,49 @@ pub struct ClusterSummary {
     pub view: Option<String>,
 }
 
+/// The check that decides whether an unready member stays in the answers, as this server sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct MemberCheck {
+    /// The annotation, as written.
+    pub url: String,
+    /// `passing`, `failing`, `pending`, `unknown` or `invalid`.
+    pub state: String,
+    /// Why it does not pass.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// Whether the member is unready, and keeps its targets because the check passes.
+    pub keeps_targets: bool,
+}
+
+impl MemberCheck {
+    fn of(cluster: &ClusterState) -> Option<Self> {
+        let check = cluster.check.as_ref()?;
+        Some(Self {
+            url: check.url.to_string(),
+            state: check.state.as_str().to_owned(),
+            reason: (!check.reason.is_empty()).then(|| check.reason.clone()),
+            keeps_targets: cluster.is_kept_by_check(),
+        })
+    }
+
+    /// Parses `state`. A state of a later release is unknown.
+    #[doc(hidden)]
+    pub fn parsed_state(&self) -> CheckState {
+        CheckState::ALL.into_iter().find(|state| state.as_str() == self.state).unwrap_or(CheckState::Unknown)
+    }
+}
+
 /// The state of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub enum ClusterStatus {
     /// It is taken out of all answers.
     Cordoned,
-    /// It is unready, and its grace period is over.
+    /// It is unready, and its grace period is over or its check fails.
     Down,
-    /// It is unready, and keeps its targets during the grace period.
+    /// It is unready, and keeps its targets during the grace period or because its check passes.
     InGrace,
     /// A drain is not complete.
     Draining,
@@ -182,6 +219,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
             .to_owned(),
             reason: condition.and_then(|condition| condition.reason.as_deref()).map(str::to_owned),
             unready_since: None,
+            check: MemberCheck::of(cluster),
             cordoned: cluster.cordoned,
             region: cluster.locality.region.as_deref().map(str::to_owned),
             availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),

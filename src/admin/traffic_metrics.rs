@@ -1,7 +1,7 @@
-//! Metrics of traffic policies and drains.
+//! Metrics of traffic policies, member checks and drains.
 
-use mcdns_engine::{TrafficCounts, TrafficEventKind};
-use mcdns_model::{collections::SortedMap, traffic::DrainPhase};
+use mcdns_engine::{CheckState, TrafficCounts, TrafficEventKind};
+use mcdns_model::{ClusterName, collections::SortedMap, traffic::DrainPhase};
 use mcdns_runtime::{State, internal::Commit, now};
 
 use crate::{
@@ -22,12 +22,18 @@ pub(crate) struct TrafficMetrics {
     transitions: SortedMap<TrafficEventKind, u64>,
     counts: TrafficCounts,
     drain_phases: Vec<String>,
+    member_checks: Vec<(ClusterName, CheckState)>,
 }
 
 impl TrafficMetrics {
     pub(crate) fn note(&mut self, commit: &Commit, state: &State) {
         for event in commit.traffic.events.values() {
             *self.transitions.entry(event.kind).or_default() += 1;
+        }
+        if commit.review || commit.updates.iter().any(|update| update.all_records) {
+            let clusters = state.engine().facts().cluster_states();
+            self.member_checks =
+                clusters.filter_map(|(name, cluster)| Some((name.clone(), cluster.check.as_ref()?.state))).collect();
         }
         if commit.review {
             self.counts = state.engine().inspect().traffic_counts();
@@ -48,6 +54,12 @@ impl TrafficMetrics {
         let mut transitions = families.counter("mcdns_traffic_transitions_total", "Changes of a record's active tiers");
         for (kind, label) in TRANSITIONS {
             transitions.value(&[("kind", label)], self.transitions.get(&kind).copied().unwrap_or_default());
+        }
+        let mut checks = families.gauge("mcdns_member_check", "1 for the state of a member's check, 0 for the others");
+        for (cluster, current) in &self.member_checks {
+            for state in CheckState::ALL {
+                checks.value(&[("cluster", cluster), ("state", state.as_str())], (state == *current).into());
+            }
         }
         let mut drains = families.gauge("mcdns_drains", "Drains, by phase");
         for phase in [NOT_STARTED].into_iter().chain(DrainPhase::ALL.map(DrainPhase::as_str)) {

@@ -2,17 +2,17 @@
 
 use std::{
     collections::HashMap,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     pin::pin,
     sync::{Arc, LazyLock, Mutex, Weak},
 };
 
-use futures::FutureExt as _;
+use futures::{FutureExt as _, future::join_all};
 use http::{
     HeaderValue, Request, Uri, header,
     uri::{Authority, PathAndQuery},
 };
-use mcdns_model::traffic::{Probe, ProbeLimits, Protocol};
+use mcdns_model::traffic::{CheckPolicy, Probe, ProbeLimits, Protocol};
 use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
@@ -109,7 +109,7 @@ impl Client {
         Ok(config)
     }
 
-    /// Probes once, on a new connection. The caller holds a permit of `connections`.
+    /// Probes once, on a new connection. In a server, the caller holds a permit of `connections`.
     pub(crate) async fn probe(&self, target: &Target) -> Outcome {
         let attempt = pin!(async {
             let address = target.probe.socket_address();
@@ -157,6 +157,23 @@ impl Client {
             }
         }
     }
+}
+
+/// Makes one attempt at each address. Unless one of them passes, the error says why each did not.
+pub async fn attempt_once(check: &Arc<CheckPolicy>, addresses: &[IpAddr], limits: ProbeLimits) -> Result<(), String> {
+    let client = &Client::new(limits, None);
+    let attempts = addresses.iter().map(|&address| async move {
+        let target = client.prepare(&Probe { address, check: check.clone() }).await?;
+        client.probe(&target).await
+    });
+    let mut failures = Vec::new();
+    for (address, outcome) in addresses.iter().zip(join_all(attempts).await) {
+        match outcome {
+            Ok(_) => return Ok(()),
+            Err(failure) => failures.push(format!("{address}: {failure}")),
+        }
+    }
+    Err(failures.join("; "))
 }
 
 /// Ignores ports, case and a final dot.

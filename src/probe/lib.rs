@@ -58,6 +58,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
+#[doc(hidden)]
+pub use attempt::attempt_once;
 use attempt::{Client, Target};
 use connection::{Failure, Outcome};
 use peers::Exchange;

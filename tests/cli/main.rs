@@ -19,6 +19,7 @@ mod host_choice;
 mod manual;
 mod manual_quotes;
 mod master_files;
+mod member_checks;
 mod members;
 mod names;
 mod outage;

@@ -275,6 +275,7 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     let exposition = exposition + &site.start().page("/metrics").1;
     // Those of problems need a federation that has some.
     let exposition = exposition + &crate::program::Program::run_with(&["tests/federations/broken"]).page("/metrics").1;
+    let exposition = exposition + &crate::member_checks::metrics();
     assert_generated("metrics.md", &[("metrics", &reference::metrics(&exposition))]);
 }
 

@@ -47,6 +47,13 @@ fn flags_of_join_reach_the_objects() {
 }
 
 #[test]
+fn a_dry_run_prints_the_check_and_does_not_try_it() {
+    let printed = dry_run(&["--check", "http://127.0.0.1:1/healthz", "-o", "yaml"]).expect_code(0);
+    assert!(printed.stdout.contains("mcdns.io/check: http://127.0.0.1:1/healthz"), "{}", printed.stdout);
+    assert_eq!(printed.stderr, "");
+}
+
+#[test]
 fn what_is_odd_in_a_kubeconfig_is_said_and_passed_on() {
     // Flags may have their value, as kubefedctl takes them.
     let dry_run = ["--dry-run=true", "--output=yaml"];
@@ -72,6 +79,7 @@ fn faults_of_join_say_what_would_be_right() {
             &["join", "ohio-1", "--cluster-context", MEMBER, "--kubeconfig", KUBECONFIG, "--host-cluster-context", "x"],
             "name one with --host-cluster-context",
         ),
+        (&["join", "ohio-1", "--check", "127.0.0.1/healthz"], "does not start with http:// or https://"),
         (&["join", "ohio-1", "--timeout", "1y"], "write a time such as 30s"),
         (&["cordon", "ohio-1", "--reason", "false"], "means that there is no cordon"),
         (

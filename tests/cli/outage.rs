@@ -15,13 +15,13 @@ use crate::program::{
 const DEMO: &str = "deploy/demo/two-regions";
 const OUTAGE: &str = "us-east-2 is down since 10:02:11 UTC (2 clusters): 1 workload is down, 2 are served elsewhere\n";
 
-fn ask(program: &Program, line: &str) -> Finished {
+pub(crate) fn ask(program: &Program, line: &str) -> Finished {
     run(&line.split(' ').chain(["--admin", &program.admin.to_string()]).collect::<Vec<_>>())
 }
 
 /// Repeats a command until its output, with fixed times, has `part`.
 #[track_caller]
-fn until_prints(program: &Program, line: &str, part: &str) -> String {
+pub(crate) fn until_prints(program: &Program, line: &str, part: &str) -> String {
     eventually(&format!("`{line}` prints {part:?}"), || {
         let printed = without_times(&ask(program, line).stdout);
         if printed.contains(part) { Ok(printed) } else { Err(printed) }
@@ -29,7 +29,7 @@ fn until_prints(program: &Program, line: &str, part: &str) -> String {
 }
 
 /// The summaries of the matching entries, oldest first.
-fn history(program: &Program, filters: &str) -> Vec<String> {
+pub(crate) fn history(program: &Program, filters: &str) -> Vec<String> {
     let printed = ask(program, format!("history -o json {filters}").trim()).expect_code(0).stdout;
     let timeline: Value = serde_json::from_str(&printed).unwrap();
     timeline["items"].as_array().unwrap().iter().map(|item| item["summary"].as_str().unwrap().to_owned()).collect()

@@ -2,23 +2,22 @@
 
 use std::{
     fs,
-    io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
     sync::{
         Arc,
         atomic::{AtomicU16, Ordering},
     },
-    thread,
 };
 
 use crate::program::{
-    Program, Scratch, certificate::certify, edit, eventually, finish, replace, run, text, tool, until_equal,
+    Program, Scratch,
+    backend::{STOPPED, backend},
+    certificate::certify,
+    edit, eventually, finish, replace, run, text, tool, until_equal, until_page_has,
 };
 
 const WEB: &str = "web.shop.galactic.svc.example.com A";
 const ADDRESSES: [&str; 2] = ["127.0.0.2", "127.0.0.3"];
-/// The status of a backend that closes its connections without a response.
-const STOPPED: u16 = 0;
 
 /// A record with two external targets, each with a backend.
 struct Fixture {
@@ -73,30 +72,6 @@ spec:
             ["federation", "settings.yaml", "state"].map(|name| self.scratch.path(name));
         Program::run_with(&[text(&federation), "--settings", text(&settings), "--state-dir", text(&state)])
     }
-}
-
-/// Answers with the status that the returned value holds.
-fn backend(listener: TcpListener) -> Arc<AtomicU16> {
-    let status = Arc::new(AtomicU16::new(200));
-    let shared = status.clone();
-    thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            let status = shared.load(Ordering::Relaxed);
-            if status != STOPPED {
-                let _ = stream.write_all(format!("HTTP/1.1 {status} secret\r\n\r\nsecret").as_bytes());
-            }
-        }
-    });
-    status
-}
-
-#[track_caller]
-fn until_page_has(program: &Program, path: &str, part: &str) -> String {
-    eventually(&format!("{path} has {part:?}"), || {
-        let (_, page) = program.page(path);
-        if page.contains(part) { Ok(page) } else { Err(page) }
-    })
 }
 
 #[test]

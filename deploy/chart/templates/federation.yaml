@@ -45,6 +45,9 @@ metadata:
     {{- if $.Values.hostMember.events }}
     mcdns.io/events: "true"
     {{- end }}
+    {{- with $.Values.hostMember.check }}
+    mcdns.io/check: {{ . | quote }}
+    {{- end }}
     # Otherwise the pods would withdraw its addresses while the release is uninstalled.
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false

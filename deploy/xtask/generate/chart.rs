@@ -30,6 +30,7 @@ const SCHEMA_VIOLATIONS: &[(&str, &str)] = &[
     ("probes.peers[0]=http://tokyo.example", "peers"),
     ("clients.networks[0].cluster=ohio", "cidr"),
     ("domain.name=Not_A_Name,domain.zone=example.com", "domain"),
+    ("hostMember.name=a,hostMember.check=lb.example/healthz", "check"),
     ("memberTokens[0].name=a", "missing property 'server'"),
     ("memberTokens[0].name=../a,memberTokens[0].server=a.example", "name"),
     ("memberTokens[0].name=a,memberTokens[0].server=*.example", "server"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_engine::WorkloadState;
+use mcdns_engine::{CheckState, WorkloadState};
 use mcdns_model::check::{Cause, OneLine, Severity};
 use mcdns_runtime::{internal::Problem, now, plural};
 
@@ -17,7 +17,7 @@ use crate::{
     error::{ApiError, Result},
     names::{self, NamesQuery},
     paging::Limit,
-    pools::{ClusterStatus, ClusterSummary, Pools},
+    pools::{ClusterStatus, ClusterSummary, MemberCheck, Pools},
     timeline::TimelineQuery,
 };
 
@@ -74,6 +74,7 @@ fn details(admin: &Admin, cluster: &ClusterSummary) -> Markup {
         dl.facts {
             dt { "Health" } dd { (cluster.health) @if let Some(reason) = &cluster.reason { " (" (reason) ")" } }
             @if let Some(since) = cluster.unready_since { dt { "Not ready since" } dd { (widgets::time(since)) } }
+            @if let Some(check) = &cluster.check { dt { "Check" } dd { (check_details(check)) } }
             @for problem in problems.iter().filter(is_error_of_cluster).take(ERRORS) {
                 dt { @if problem.severity == Severity::Error { "Error" } @else { "Warning" } }
                 dd { (prose(&problem.message)) @if let Some(help) = &problem.help { (widgets::remedy(problem.severity, help)) } }
@@ -82,7 +83,30 @@ fn details(admin: &Admin, cluster: &ClusterSummary) -> Markup {
             dt { "Availability zones" }
             dd { @if cluster.availability_zones.is_empty() { "None" } @else { (cluster.availability_zones.join(", ")) } }
         }
-        @if cluster.status == ClusterStatus::InGrace { p.note { "It keeps its targets until its grace period ends." } }
+        @if let Some(note) = note_on_targets(cluster) { p.note { (note) } }
+    }
+}
+
+fn check_details(check: &MemberCheck) -> Markup {
+    let badge = match check.parsed_state() {
+        CheckState::Passing => Tone::Good.badge("Passing"),
+        CheckState::Failing => Tone::Bad.badge("Failing"),
+        CheckState::Pending => Tone::Warn.badge("Pending"),
+        CheckState::Unknown => Tone::Neutral.badge("Unknown"),
+        CheckState::Invalid => Tone::Bad.badge("Invalid"),
+    };
+    html! { (badge) " " code { (check.url) } @if let Some(reason) = &check.reason { " (" (reason) ")" } }
+}
+
+/// Says what decides whether an unready cluster stays in the answers.
+fn note_on_targets(cluster: &ClusterSummary) -> Option<&'static str> {
+    match (cluster.status, &cluster.check) {
+        (_, Some(check)) if check.keeps_targets => Some("It keeps its targets because its check passes."),
+        (ClusterStatus::Down, Some(check)) if check.parsed_state() == CheckState::Failing => {
+            Some("It gets no grace period because its check fails.")
+        }
+        (ClusterStatus::InGrace, _) => Some("It keeps its targets until its grace period ends."),
+        _ => None,
     }
 }
 

@@ -84,10 +84,11 @@ pub(super) fn tone(kind: EntryKind) -> Tone {
     use EntryKind as Kind;
     match kind {
         Kind::Down | Kind::MemberLost | Kind::Hold | Kind::Problem | Kind::Dispute => Tone::Bad,
-        Kind::Failover | Kind::HolderChanged => Tone::Warn,
+        Kind::Failover | Kind::HolderChanged | Kind::CheckFailed => Tone::Warn,
         Kind::Failback
         | Kind::Recovered
         | Kind::MemberReturned
+        | Kind::CheckCleared
         | Kind::HoldEnded
         | Kind::ProblemEnded
         | Kind::DisputeEnded => Tone::Good,

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
+use mcdns_engine::{ClusterCheck, ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
 use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health, health::Participation};
 use mcdns_runtime::internal::Commit;
 
@@ -35,6 +35,7 @@ pub(crate) struct ClusterHealth {
     pub(crate) reason: Option<Arc<str>>,
     /// False for a new member that has not been ready yet.
     pub(crate) has_been_ready: bool,
+    pub(crate) check: Option<ClusterCheck>,
 }
 
 #[derive(Debug, Clone)]
@@ -193,6 +194,7 @@ impl Health {
                 unready_since,
                 reason: condition.and_then(|condition| condition.reason.clone()),
                 has_been_ready: is_ready || known.is_some_and(|known| known.has_been_ready),
+                check: state.check.clone(),
             };
             self.clusters.insert(name.clone(), cluster);
         }

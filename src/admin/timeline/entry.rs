@@ -59,6 +59,10 @@ pub enum EntryKind {
     Edit,
     /// Names have moved to another namespace.
     HolderChanged,
+    /// The check of a member has begun to fail.
+    CheckFailed,
+    /// It passes again, or was removed.
+    CheckCleared,
     // An entry that a newer version of mcdns has written, and whose kind this version does not know.
     /// A kind of a later release.
     #[serde(other)]
@@ -133,6 +137,8 @@ impl EntryKind {
             Self::DisputeEnded => "Dispute ended",
             Self::Edit => "Edit",
             Self::HolderChanged => "New holder",
+            Self::CheckFailed => "Check failed",
+            Self::CheckCleared => "Check cleared",
             Self::Other => "Other",
         }
     }

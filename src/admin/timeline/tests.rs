@@ -51,6 +51,7 @@ impl World {
             unready_since: None,
             reason: None,
             has_been_ready: true,
+            check: None,
         };
         let clusters = CLUSTERS.map(|(name, region)| (name.into(), cluster(region))).into();
         let health = Health { clusters, ..Health::default() };

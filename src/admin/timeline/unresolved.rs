@@ -14,6 +14,7 @@ use super::entry::{Entry, EntryKind};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Condition {
     LostMember,
+    FailingCheck,
     Cordon,
     Drain,
     CompleteDrain,
@@ -67,6 +68,7 @@ impl Unresolved {
         let (condition, begins) = match entry.kind {
             Kind::Failover | Kind::Failback | Kind::Down | Kind::Recovered => return self.apply_to_records(entry),
             Kind::MemberLost | Kind::MemberReturned => (Condition::LostMember, entry.kind == Kind::MemberLost),
+            Kind::CheckFailed | Kind::CheckCleared => (Condition::FailingCheck, entry.kind == Kind::CheckFailed),
             Kind::Cordon | Kind::Uncordon => (Condition::Cordon, entry.kind == Kind::Cordon),
             Kind::Drain | Kind::Undrain => (Condition::Drain, entry.kind == Kind::Drain),
             Kind::Drained => (Condition::CompleteDrain, true),

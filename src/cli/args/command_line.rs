@@ -12,6 +12,7 @@ use clap::{
         styling::{AnsiColor, Styles},
     },
 };
+use mcdns_model::health::CheckUrl;
 
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, History,
@@ -237,6 +238,10 @@ impl From<Explain> for ExplainArguments {
 // Extends the public arguments of `join`.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArguments {
+    /// An HTTP or HTTPS URL that a Pod in the member answers. While the member is not Ready, this check decides whether
+    /// it stays in the answers, instead of the grace period [default: as before, else none]
+    #[arg(long, value_name = "URL", value_parser = check_url)]
+    pub(crate) check: Option<String>,
     /// Let mcdns write Warning Events on the member's Services, Ingresses and routes [default: as before, else false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub(crate) events: Option<bool>,
@@ -251,8 +256,12 @@ pub(crate) struct JoinArguments {
 
 impl From<Join> for JoinArguments {
     fn from(command: Join) -> Self {
-        Self { events: None, token_user: None, command }
+        Self { check: None, events: None, token_user: None, command }
     }
+}
+
+fn check_url(text: &str) -> Result<String, String> {
+    CheckUrl::parse(text).map(|_| text.to_owned())
 }
 
 // Extends the public arguments of `settings`.

@@ -229,6 +229,8 @@ Examples:
       Join the cluster of context ohio-1
   mcdns join ohio-1 --cluster-context me@Ohio-1.us-east-2.eksctl.io --host-cluster-context host
       Join a cluster whose context was created by eksctl
+  mcdns join ohio-1 --host-cluster-context host --check https://lb-ohio.example.net/healthz
+      Fail over within seconds when the cluster is lost, but not when only its API server is
   mcdns join ohio-1 --host-cluster-context host --dry-run -o yaml
       Print the manifests without applying them
   mcdns join ohio-1 --host-cluster-context host --error-on-existing=false

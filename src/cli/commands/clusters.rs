@@ -1,20 +1,27 @@
 //! `mcdns clusters`: the members, their health, and how much depends on them.
 
 use anyhow::Result;
-use mcdns_admin::drain::DrainSummary;
+use http::Method;
+use mcdns_admin::{drain::DrainSummary, overview::ClusterSummary};
 use mcdns_api::KubeFedCluster;
-use mcdns_engine::{CORDON_ANNOTATION, ClusterState, Engine};
+use mcdns_engine::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Engine};
 use mcdns_model::{
     ClusterName, Inventory, LoadBalancerItem, Timestamp,
+    check::OneLine,
     collections::{SortedMap, SortedSet},
     health::Health,
 };
 use mcdns_runtime::now;
 use serde::Serialize;
 
-use super::{Outcome, live, load};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, SHORT_TIMEOUT},
+    live, load,
+    member_check::paint_state,
+};
 use crate::{
-    args::{Clusters, ClustersOutput},
+    args::{Clusters, ClustersOutput, Host},
     output::{Output, Paint},
     settings::Settings,
 };
@@ -37,6 +44,8 @@ struct Row {
     /// Message of the same condition.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    check: Option<Check>,
     cordoned: bool,
     /// Reason in the cordon annotation, if it gives one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,13 +72,55 @@ struct Row {
     created_at: Option<Timestamp>,
 }
 
+/// The check of a member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Check {
+    url: String,
+    /// Only a server probes, so without one this is known only for an invalid check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    #[serde(skip)]
+    parsed_state: Option<CheckState>,
+}
+
+impl Check {
+    fn unprobed(check: &ClusterCheck) -> Self {
+        let mut unprobed = Self { url: check.url.to_string(), state: None, reason: None, parsed_state: None };
+        if check.state == CheckState::Invalid {
+            unprobed.set_state(check.state, Some(check.reason.clone()));
+        }
+        unprobed
+    }
+
+    fn set_state(&mut self, state: CheckState, reason: Option<String>) {
+        self.state = Some(state.as_str());
+        self.parsed_state = Some(state);
+        self.reason = reason;
+    }
+
+    fn cell(&self, wide: bool, output: Output) -> String {
+        let state = self.parsed_state.map_or_else(|| "set".to_owned(), |state| paint_state(state, output));
+        match &self.reason {
+            _ if !wide => state,
+            Some(reason) => format!("{state}: {} ({})", OneLine(&self.url), OneLine(reason)),
+            None => format!("{state}: {}", OneLine(&self.url)),
+        }
+    }
+}
+
 /// Prints the clusters of a directory or of a live host.
 pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (engine, live) = match live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings) {
+    let directory = live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings);
+    let (engine, live) = match directory {
         Some(path) => (load::load(path, settings, output)?.engine, SortedMap::new()),
         None => live::clusters(&arguments.host, settings, output)?,
     };
-    let rows = rows(&engine, &live);
+    let mut rows = rows(&engine, &live);
+    if directory.is_none() && rows.iter().any(|row| row.check.is_some()) {
+        add_check_states(&mut rows, &ask_replica(&arguments.host, settings).unwrap_or_default());
+    }
     let text = match arguments.output {
         ClustersOutput::Json => serde_json::to_string_pretty(&rows)? + "\n",
         ClustersOutput::Yaml => serde_saphyr::to_string(&rows)?,
@@ -79,7 +130,27 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
     if rows.is_empty() {
         output.say("there is no KubeFedCluster; add a cluster with `mcdns join NAME`");
     }
+    if rows.iter().filter_map(|row| row.check.as_ref()).any(|check| check.state.is_none()) {
+        output.say("note: only a server knows whether a check passes; ask one with `mcdns status`");
+    }
     Ok(Outcome::Fine)
+}
+
+fn ask_replica(host: &Host, settings: &Settings) -> Result<Vec<ClusterSummary>> {
+    AdminPort::in_cluster(host, settings)?.request(Method::GET, "clusters", &[], SHORT_TIMEOUT)
+}
+
+/// Copies the state of each check from a server, unless that server still probes another URL.
+fn add_check_states(rows: &mut [Row], at_server: &[ClusterSummary]) {
+    for row in rows {
+        let probed = at_server.iter().find(|cluster| cluster.name == row.name);
+        if let Some(probed) = probed.and_then(|cluster| cluster.check.as_ref())
+            && let Some(check) = &mut row.check
+            && check.url == probed.url
+        {
+            check.set_state(probed.parsed_state(), probed.reason.clone());
+        }
+    }
 }
 
 fn rows(engine: &Engine, live: &SortedMap<String, KubeFedCluster>) -> Vec<Row> {
@@ -138,6 +209,7 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         },
         reason: reason.map(str::to_owned),
         message,
+        check: state.check.as_ref().map(Check::unprobed),
         cordoned: state.cordoned,
         cordon_reason: annotation.filter(|reason| !matches!(reason.as_str(), "" | "true" | "false")).cloned(),
         drains: Vec::new(),
@@ -165,6 +237,8 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
     headers.extend(has_drains.then_some("DRAINS"));
     let has_inventories = rows.iter().any(|row| row.inventory.is_some());
     headers.extend(has_inventories.then_some("INVENTORY"));
+    let has_checks = rows.iter().any(|row| row.check.is_some());
+    headers.extend(has_checks.then_some("CHECK"));
     let dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
     let cells = |row: &Row| {
         let health = match row.health {
@@ -195,6 +269,7 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         let drains = row.drains.iter().map(|drain| format!("{}: {} {}%", drain.name, drain.phase, drain.percent));
         cells.extend(has_drains.then(|| dash(Some(drains.collect::<Vec<_>>().join(", ")))));
         cells.extend(has_inventories.then(|| row.inventory.unwrap_or("kubefed").to_owned()));
+        cells.extend(has_checks.then(|| dash(row.check.as_ref().map(|check| check.cell(wide, output)))));
         cells
     };
     output.table(&headers, &rows.iter().map(cells).collect::<Vec<_>>())

@@ -16,7 +16,7 @@ use mcdns_control::{
 use mcdns_model::collections::CollectBTree as _;
 use mcdns_sources::objects::{Rights, enabled_sources};
 
-use super::{Outcome, kube_clients, single_thread_runtime};
+use super::{Outcome, kube_clients, member_check, single_thread_runtime};
 use crate::{
     args::{Join, TwoClusters, Unjoin, command_line::JoinArguments},
     output::{Output, Paint, plural},
@@ -79,6 +79,9 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     if !sources.is_empty() {
         output.say(&format!("{} grants the rights of these sources: {}", request.member, sources.join(", ")));
     }
+    if let Some(url) = &all.check {
+        member_check::warn_unless_passing(url, settings, output);
+    }
     if let Some(why) = &joined.unanswered {
         output.say(&format!(
             "{}: {} has joined, but did not answer with its new token within {} s: {why}\n  help: check that {} can be \
@@ -137,6 +140,7 @@ fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
     access.events = events;
+    access.check.clone_from(&all.check);
     let rights = Rights::of(&access.sources);
     // The host may be linked later, and linked sites recognise a cluster by its identity.
     access.resources = rights.member;

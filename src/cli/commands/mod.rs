@@ -26,6 +26,7 @@ mod link;
 mod live;
 mod load;
 mod lookup;
+mod member_check;
 mod members;
 mod names;
 mod pin;

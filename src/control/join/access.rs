@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::DynamicObject;
+use mcdns_model::health::CHECK_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{
@@ -37,6 +38,8 @@ pub struct Access {
     pub revoke: bool,
     /// Whether Events may be created.
     pub events: bool,
+    /// The URL of the member's check. `None` keeps the current one.
+    pub check: Option<String>,
 }
 
 /// How mcdns authenticates to a member.
@@ -144,6 +147,11 @@ impl Access {
             }
             if object["kind"] == "KubeFedCluster" && self.events {
                 object["metadata"]["annotations"][crate::member_events::EVENTS_ANNOTATION] = "true".into();
+            }
+            if object["kind"] == "KubeFedCluster"
+                && let Some(url) = &self.check
+            {
+                object["metadata"]["annotations"][CHECK_ANNOTATION] = url.as_str().into();
             }
             if !self.has_account()
                 && let Some(data) = object.get_mut("stringData").and_then(Value::as_object_mut)

@@ -7,7 +7,7 @@ use kube::{
 };
 use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_engine::CORDON_ANNOTATION;
-use mcdns_model::collections::SortedMap;
+use mcdns_model::{collections::SortedMap, health::CHECK_ANNOTATION};
 use serde_json::{Value, json};
 
 use super::{
@@ -22,8 +22,10 @@ use super::{
 };
 use crate::cordon;
 
-/// Field manager of everything that join writes.
+/// Field manager of everything that join applies.
 pub(crate) const MANAGER: &str = "mcdns-join";
+/// Field manager of the annotation with the member's check.
+const CHECK_MANAGER: &str = "mcdns-check";
 
 /// Joins the member. `progress` gets a message for each step.
 ///
@@ -57,7 +59,8 @@ pub async fn join_with_access(
     let host = objects::identity(&clients.host, Place::Host).await?;
     let (request, previous) = &with_known_names(clients, request).await?;
     let credential = access.credential.as_ref().or(previous.as_ref()).cloned().unwrap_or(Credential::ExpiringToken);
-    let access = Access { credential: Some(credential.clone()), ..access.clone() };
+    let check = access.check.as_deref();
+    let access = Access { credential: Some(credential.clone()), check: None, ..access.clone() };
     if !access.has_account() && (request.endpoint.insecure || request.endpoint.proxy.is_some()) {
         let method = if access.is_iam() { "IAM authentication" } else { "a token file" };
         let reason = format!("{method} allows neither insecure-skip-tls-verify nor proxy-url");
@@ -102,6 +105,9 @@ pub async fn join_with_access(
             let applied = apply(&clients.host, Place::Host, &object).await?;
             remove_stale_keys(&clients.host, &object, &applied).await?;
         }
+    }
+    if let Some(url) = check {
+        set_check(&clients.host, request, url).await?;
     }
     if credential != Credential::NonExpiringToken {
         token::delete_secret(&clients.member, request).await?;
@@ -325,6 +331,15 @@ async fn update_cluster(
         return Ok(());
     }
     merge(client, &wanted, json!({"spec": stale})).await
+}
+
+/// Annotates the KubeFedCluster with its check. This is a merge patch, because server-side apply would remove the
+/// annotation at the next join without a check.
+async fn set_check(host: &kube::Client, request: &JoinRequest, url: &str) -> Result<(), ControlError> {
+    let patch = Patch::Merge(json!({"metadata": {"annotations": {CHECK_ANNOTATION: url}}}));
+    let params = PatchParams { field_manager: Some(CHECK_MANAGER.to_owned()), ..PatchParams::default() };
+    let patched = cordon::clusters(host, &request.namespace).patch(request.member.as_str(), &params, &patch).await;
+    patched.map(|_| ()).map_err(ControlError::api(format!("set the check of {}", request.member), Place::Host))
 }
 
 /// Removes keys that an earlier join left in the Secret: another kind of credential, or an outdated CA. Server-side

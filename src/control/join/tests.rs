@@ -200,6 +200,24 @@ async fn an_edited_endpoint_survives_a_rejoin_but_not_a_takeover() {
 }
 
 #[tokio::test]
+async fn only_a_join_with_a_check_changes_the_check() {
+    let host = new_host();
+    let member = new_member();
+    let clients = Clients { host: host.client(), member: member.client() };
+    let options = JoinOptions { existing: Existing::Repeat, timeout: Duration::ZERO };
+    let check = || host.get(CLUSTER).expect("a member")["metadata"]["annotations"]["mcdns.io/check"].clone();
+    for url in ["http://127.0.0.1:1/first", "http://127.0.0.1:1/second"] {
+        let access = Access { check: Some(url.to_owned()), ..Access::default() };
+        join_with_access(&clients, &request(), options, &access, &mut |_| {}).await.expect("it joins");
+        assert_eq!(check(), url);
+        join_with(&host, &member, Existing::Repeat).await.expect("it joins again");
+        join_with(&host, &member, Existing::TakeOver).await.expect("it takes over");
+        cordon::set(&clients.host, NS, "c1", Some("")).await.expect("it cordons");
+        assert_eq!(check(), url);
+    }
+}
+
+#[tokio::test]
 async fn a_rejoin_removes_a_ca_that_the_kubeconfig_no_longer_has() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");

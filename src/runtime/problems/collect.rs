@@ -88,8 +88,8 @@ impl ProblemList {
         self
     }
 
-    /// Adjusts the severity of cluster outages: an error once the grace period is over, and informational once the
-    /// cluster is cordoned.
+    /// Adjusts the severity of cluster outages: an error once the cluster is withdrawn, and informational once it is
+    /// cordoned.
     fn rate_clusters(&mut self, state: &State) {
         let facts = state.engine().facts();
         let clusters: SortedMap<_, _> = facts.cluster_states().collect();

@@ -7,6 +7,7 @@
 #![allow(clippy::panic, reason = "a test fails by a panic")]
 
 pub(crate) mod abused;
+pub(crate) mod backend;
 pub(crate) mod certificate;
 pub(crate) mod dig;
 pub(crate) mod dnssec;
@@ -111,6 +112,15 @@ pub(crate) fn replace(file: &Path, text: &str) {
     let draft = file.with_file_name(".draft");
     fs::write(&draft, text).expect("a file that can be written");
     fs::rename(&draft, file).expect("a file that can be renamed");
+}
+
+/// Requests a page of the admin port until it has `part`.
+#[track_caller]
+pub(crate) fn until_page_has(program: &Program, path: &str, part: &str) -> String {
+    eventually(&format!("{path} has {part:?}"), || {
+        let (_, page) = program.page(path);
+        if page.contains(part) { Ok(page) } else { Err(page) }
+    })
 }
 
 /// Path as text, for arguments.

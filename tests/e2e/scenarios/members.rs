@@ -1,21 +1,26 @@
 //! Members that come, go, and are taken out by hand, with the commands for it.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs};
 
 use data_encoding::BASE64;
 use e2e::{
     Api, Mcdns, World,
     api::kinds,
+    backend::Backend,
+    kubelet::Kubelet,
     manifests::{MEMBER_ACCOUNT, parse},
     mcdns::{Wanted, command},
     objects::{SYSTEM, domain, service_record},
     server::ADMINISTRATOR,
-    wait_for,
+    until_equal, wait_for,
 };
 use mcdns_api::token::SERVICE_ACCOUNT_ANNOTATION;
 use serde_json::{Value, json};
 
-use crate::common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic};
+use crate::{
+    admin::assert_contains,
+    common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic},
+};
 
 #[test]
 fn a_member_that_is_joined_is_answered_for_and_one_that_is_unjoined_is_withdrawn_first() {
@@ -65,6 +70,44 @@ fn a_member_that_is_joined_is_answered_for_and_one_that_is_unjoined_is_withdrawn
         other => Err(format!("{other:?}")),
     });
     mcdns.until_data(GLOBAL, &[ONE]);
+}
+
+#[test]
+fn join_sets_and_tries_a_check_and_clusters_asks_a_replica_for_its_state() {
+    let world = World::with_members(1);
+    let config = administrators(&world);
+    let mut backend = Backend::start(support::free_address());
+    let folder = world.folder("operator");
+    let hosts = folder.join("hosts");
+    fs::write(&hosts, format!("{} lb.test\n", backend.address.ip())).expect("a file");
+    let settings = json!({"version": 1, "allowLoopbackTargets": true, "sources": {"hosts": hosts}});
+    let file = folder.join("settings.yaml").to_string_lossy().into_owned();
+    fs::write(&file, settings.to_string()).expect("a file");
+    let host = ["--context", "host", "--kubeconfig", &config, "--settings", &file];
+    let join = |flags: &[&str]| {
+        let (fine, _, told) = command(&[&["join", "c1"], &host[..], flags].concat());
+        assert!(fine, "{told}");
+        told
+    };
+    let check = || {
+        let printed = run(&[&["clusters", "-o", "json"], &host[..]].concat());
+        serde_json::from_str::<Value>(&printed).expect("JSON")[0]["check"].clone()
+    };
+
+    let url = format!("http://lb.test:{}/healthz", backend.address.port());
+    assert_contains(&join(&["--check", "http://absent.test/"]), &["absent.test has no address"]);
+    backend.stop();
+    assert_contains(&join(&["--check", &url]), &["does not pass"]);
+    backend.revive();
+    let told = join(&["--check", &url]);
+    assert!(!told.contains("does not pass"), "{told}");
+    join(&[]);
+    assert_eq!(check(), json!({"url": url}));
+
+    let mcdns = Wanted::new(&world).settings(&settings).start();
+    let kubelet = Kubelet::start(&world);
+    kubelet.run(&format!("{SYSTEM}/mcdns-0"), mcdns.admin, &json!({}));
+    until_equal("the check passes", &json!({"url": url, "state": "passing"}), check);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Adds timeline entries for lost members, cordons, drains, holds and the other errors of the installation.
+//! Adds timeline entries for lost members, their checks, cordons, drains, holds and the other errors of the installation.
 //!
 //! Each of these is a *condition* that one entry begins and another ends. The recorder compares the current state with
 //! the conditions that the timeline has begun and not ended (`unresolved`). An entry's *subject* identifies its drain,
@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_engine::{Engine, HoldSummary};
+use mcdns_engine::{CheckState, Engine, HoldSummary};
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{FindingCode, Reason, Severity},
@@ -66,12 +66,35 @@ impl Recorder {
     pub(in crate::timeline) fn record_members(&mut self, timeline: &mut Timeline, health: &Health, now: Timestamp) {
         // A cluster that was unjoined has neither returned nor been uncordoned.
         self.unresolved.conditions.retain(|(condition, subject), _| {
-            !matches!(condition, Condition::LostMember | Condition::Cordon) || health.clusters.contains_key(&**subject)
+            !matches!(condition, Condition::LostMember | Condition::FailingCheck | Condition::Cordon)
+                || health.clusters.contains_key(&**subject)
         });
         for (name, cluster) in &health.clusters {
+            self.record_check(timeline, name, cluster, now);
             self.record_readiness(timeline, name, cluster, now);
             self.record_cordon(timeline, name, cluster, now);
         }
+    }
+
+    fn record_check(&mut self, timeline: &mut Timeline, name: &ClusterName, cluster: &ClusterHealth, now: Timestamp) {
+        let is_reported = self.unresolved.has(Condition::FailingCheck, name);
+        let about = |kind, event: &str| Entry {
+            subject: name.to_string(),
+            summary: format!("the check of {name} {event}"),
+            clusters: [name.clone()].into(),
+            ..Entry::new(kind, now)
+        };
+        let entry = match &cluster.check {
+            Some(check) if check.state == CheckState::Failing && !is_reported => {
+                Entry { cause: check.reason.clone(), ..about(EntryKind::CheckFailed, "began to fail") }
+            }
+            Some(check) if check.state == CheckState::Passing && is_reported => {
+                about(EntryKind::CheckCleared, "passes")
+            }
+            None if is_reported => about(EntryKind::CheckCleared, "was removed"),
+            _ => return,
+        };
+        self.add(timeline, entry);
     }
 
     fn record_readiness(
@@ -87,7 +110,8 @@ impl Recorder {
         let (kind, cause) = match cluster.unready_since {
             Some(_) if !is_reported && !is_joining => {
                 let reason = cluster.reason.as_ref().map(|reason| format!("Ready condition: {reason}"));
-                (EntryKind::MemberLost, reason.unwrap_or_default())
+                let check = cluster.check.as_ref().map(|check| format!("check: {}", check.state.as_str()));
+                (EntryKind::MemberLost, reason.into_iter().chain(check).collect::<Vec<_>>().join("; "))
             }
             None if is_reported => (EntryKind::MemberReturned, String::new()),
             _ => return,

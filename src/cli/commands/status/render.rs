@@ -14,7 +14,10 @@ use mcdns_model::{
 use mcdns_runtime::now;
 
 use super::gather::Filter;
-use crate::output::{Output, Paint, plural};
+use crate::{
+    commands::member_check::paint_state,
+    output::{Output, Paint, plural},
+};
 
 /// The width of a full bar, in characters.
 const BAR_WIDTH: u8 = 20;
@@ -111,6 +114,7 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
     };
     let mut clusters: Vec<&ClusterSummary> = clusters.iter().collect();
     clusters.stable_sort_by_key(|cluster| &cluster.region);
+    let has_checks = clusters.iter().any(|cluster| cluster.check.is_some());
     let cluster_rows = clusters.into_iter().map(|cluster| {
         let paint = match cluster.status {
             ClusterStatus::Ready => Paint::Good,
@@ -120,17 +124,23 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
         let region = cluster.region.as_deref().unwrap_or("-");
         let state = output.paint(paint, cluster.status.label());
         let counts = [cluster.records, cluster.records_down].map(|count| count.to_string());
-        [[region.to_owned(), cluster.name.clone(), state].as_slice(), &counts, &[share(cluster.share)]].concat()
+        let mut cells = vec![region.to_owned(), cluster.name.clone(), state];
+        cells.extend(counts);
+        cells.push(share(cluster.share));
+        cells.extend(cluster.check.as_ref().map(|check| paint_state(check.parsed_state(), output)));
+        cells
     });
     let external = overview.external_targets.iter();
     let external =
         external.map(|(name, percent)| ["-", name, "External", "-", "-", &share(*percent)].map(str::to_owned).into());
-    let rows: Vec<Vec<String>> = cluster_rows.chain(external).collect();
+    let mut headers = vec!["REGION", "CLUSTER", "STATE", "RECORDS", "DOWN", "SHARE"];
+    headers.extend(has_checks.then_some("CHECK"));
+    let mut rows: Vec<Vec<String>> = cluster_rows.chain(external).collect();
+    for row in &mut rows {
+        row.resize(headers.len(), "-".to_owned());
+    }
     if !rows.is_empty() {
-        lines.push(format!(
-            "\n{}",
-            output.table(&["REGION", "CLUSTER", "STATE", "RECORDS", "DOWN", "SHARE"], &rows).trim_end()
-        ));
+        lines.push(format!("\n{}", output.table(&headers, &rows).trim_end()));
     }
     lines.join("\n") + "\n"
 }
