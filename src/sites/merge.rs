@@ -47,6 +47,9 @@ pub enum SiteEvent {
     Refused(SiteName, String),
     /// The heartbeats of a site have stopped or resumed.
     Contact(SiteName, Contact),
+    /// The heartbeat of a site has been overdue since this time, or has arrived (`None`). This precedes
+    /// [`Contact::Silent`], and affects only the site's members whose check has turned from passing to failing.
+    Overdue(SiteName, Option<Timestamp>),
     /// Whether a leader of this site has recently confirmed the report that this replica has read.
     Running(bool),
     /// Whether the API server of another site rejects this site's token.
@@ -182,6 +185,9 @@ impl Sites {
             }
             SiteEvent::Contact(site, contact) => {
                 self.roster.peers.entry(site).and_modify(|peer| peer.set_contact(contact));
+            }
+            SiteEvent::Overdue(site, since) => {
+                self.roster.peers.entry(site).and_modify(|peer| peer.overdue_since = since);
             }
             SiteEvent::Running(is_running) => self.roster.is_running = is_running,
         }

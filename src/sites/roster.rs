@@ -13,6 +13,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
+    Timestamp,
     collections::{SortedMap, StableSort as _},
     report::SiteReport,
     site::{Contact, Link, Links, SiteHeader, SiteName, SiteOptions, SiteRole},
@@ -44,6 +45,8 @@ pub struct Peer {
     pub report: Option<Arc<SiteReport>>,
     /// Whether its heartbeats arrive.
     pub contact: Contact,
+    /// See [`SiteEvent::Overdue`](crate::SiteEvent::Overdue).
+    pub(crate) overdue_since: Option<Timestamp>,
     /// This replica need not wait for a newer report of the site. Either the site's report has been current at some
     /// time since this process started, or the state directory shows that the site had already stopped sending
     /// heartbeats or had no leader.

@@ -18,7 +18,10 @@ use mcdns_control::{
 };
 use mcdns_model::{ClusterName, site::SiteName};
 use mcdns_publish::Leadership;
-use mcdns_runtime::internal::{saved_report, saved_sites};
+use mcdns_runtime::{
+    State,
+    internal::{Commit, Subscriber, saved_report, saved_sites},
+};
 use mcdns_sources::{
     inputs::{EndpointStore, KubernetesSource, WebhookStorage},
     internal::{KubernetesBatch, RecoveredObjects, SiteReader},
@@ -64,6 +67,7 @@ pub(super) async fn add(
     if !kubernetes.host_only.value {
         let handle = source.handle().clone();
         controller.renew_health_with(move || Box::pin(handle.renew_health()));
+        builder.components.subscribers.push(Box::new(FailedChecks(source.handle().clone())));
         let members = Arc::new(Members { handle: source.handle().clone(), namespace: namespace.clone() });
         builder.admin.selection.members.kubernetes = Some(source.handle().clone());
         let (reports, endpoints) =
@@ -141,6 +145,17 @@ fn host_event(batch: Option<KubernetesBatch>, report: &Report) -> HostEvent {
     };
     let kubernetes::Progress { host, whole, stands, unread, .. } = batch.progress;
     HostEvent::Batch(batch.standings, batch.verdicts, Progress { host, whole, complete: stands, unread })
+}
+
+/// Tells the Kubernetes source which members' checks have turned from passing to failing.
+struct FailedChecks(Arc<Handle>);
+
+impl Subscriber for FailedChecks {
+    fn commit(&mut self, commit: &Commit, _state: &State) {
+        for cluster in &commit.traffic.failed_checks {
+            self.0.note_failed_check(cluster.clone());
+        }
+    }
 }
 
 /// The members whose tokens are renewed.

@@ -55,6 +55,10 @@ enum LastReady {
 }
 
 impl Reading<'_> {
+    fn is_ready(&self) -> bool {
+        self.rank().last_ready.0 == LastReady::Now
+    }
+
     fn rank(&self) -> Rank {
         let last_ready = match self.outage.as_ref().or(self.fact.ready.as_ref()) {
             Some(Condition { status: ConditionStatus::True, .. }) => LastReady::Now,
@@ -72,11 +76,12 @@ pub(super) fn is_reporting(peer: &Peer) -> bool {
 }
 
 /// Returns the selected clusters of other sites, the local clusters that they replace, and findings about cluster
-/// names.
+/// names. `failed_checks` has the clusters whose check has turned from passing to failing.
 pub(super) fn select_clusters(
     roster: &Roster,
     own: &BTreeMap<ClusterName, OwnReading>,
     sites: &SortedMap<SiteName, SiteEntries>,
+    failed_checks: &[ClusterName],
 ) -> (Remote, Vec<Diagnostic>) {
     let mut by_name: SortedMap<&ClusterName, Vec<Reading<'_>>> = SortedMap::new();
     let others =
@@ -121,7 +126,11 @@ pub(super) fn select_clusters(
         if group.iter().any(is_own) {
             remote.displaced.remove(best.name);
         } else {
-            remote.clusters.insert(best.name.clone(), remote_cluster(best));
+            let mut outage = best.outage.clone();
+            if best.is_ready() && failed_checks.contains(best.name) {
+                outage = overdue_condition(roster, group);
+            }
+            remote.clusters.insert(best.name.clone(), remote_cluster(best, outage));
         }
         for other in group.iter().filter(|reading| !reading.is_agent && group.len() > 1) {
             if other.fact.cordoned {
@@ -204,9 +213,20 @@ fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Diagnost
     finding.about(format!("Site {}", other.site)).help(help)
 }
 
-fn remote_cluster(best: &Reading<'_>) -> RemoteCluster {
+/// Returns the Ready condition for a cluster whose check has failed, if the heartbeat of every site that reports it as
+/// Ready is overdue. This must not affect the [`Rank`], because the selected reading decides which URL is checked.
+fn overdue_condition(roster: &Roster, group: &[Reading<'_>]) -> Option<Condition> {
+    let mut since = None;
+    for reading in group.iter().filter(|reading| reading.is_ready()) {
+        let overdue_since = roster.peers().get(reading.site)?.overdue_since?;
+        since = since.max(Some(overdue_since));
+    }
+    Some(Condition { status: ConditionStatus::Unknown, since, reason: Some("HeartbeatOverdue".into()) })
+}
+
+fn remote_cluster(best: &Reading<'_>, outage: Option<Condition>) -> RemoteCluster {
     let mut fact = best.fact.clone();
-    fact.ready = best.outage.clone().or(fact.ready);
+    fact.ready = outage.or(fact.ready);
     RemoteCluster {
         site: best.site.clone(),
         object: Arc::new(best.object.with_resource(Resource::Cluster(fact.into()))),

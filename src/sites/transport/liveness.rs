@@ -16,7 +16,7 @@ use mcdns_model::{
     site::{Contact, SiteName},
 };
 
-use super::{Heartbeat, SILENCE};
+use super::{Heartbeat, OVERDUE, SILENCE};
 
 /// Renewals that arrive closer together than this may be the backlog of a watch, so their arrival time does not show
 /// when they were written.
@@ -47,6 +47,8 @@ pub(super) struct Liveness {
     /// The Site object has the status Ready, so an old timestamp in the Lease does not prove an outage.
     pub(super) has_ready_status: bool,
     contact: Option<Contact>,
+    /// Since when the next renewal has been overdue, on the wall clock.
+    pub(super) overdue_since: Option<Timestamp>,
 }
 
 /// The last value of a timestamp in a Lease, and the monotonic time at which it arrived.
@@ -115,6 +117,19 @@ impl Liveness {
             return None;
         }
         (self.contact.replace(contact) != Some(contact)).then_some(contact)
+    }
+
+    /// Updates `overdue_since`, and returns whether it has changed. The time counts from the arrival of the last
+    /// renewal, because [`OVERDUE`] is too short to allow for a wrong clock.
+    pub(super) fn update_overdue(&mut self, now: Clocks) -> bool {
+        let renewals = self.timestamps.values().filter_map(|[renewal, _]| renewal.0);
+        let arrived = renewals.map(|(_, arrived)| arrived).max();
+        let is_overdue = arrived.is_some_and(|at| now.monotonic - at >= millis(OVERDUE));
+        if is_overdue == self.overdue_since.is_some() {
+            return false;
+        }
+        self.overdue_since = is_overdue.then_some(Timestamp(now.wall));
+        true
     }
 
     pub(super) fn is_silent(&self) -> bool {

@@ -34,6 +34,8 @@ pub use own_report::ReceivedVersion;
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 /// The time without a renewal after which a site is silent.
 pub const SILENCE: Duration = Duration::from_secs(30);
+/// The time without a renewal after which a site's heartbeat is overdue; see [`SiteEvent::Overdue`].
+const OVERDUE: Duration = Duration::from_secs(15);
 /// A replica that sees no renewal for this long, not even its own, must assume that its watches are cut off.
 pub const ISOLATION: Duration = Duration::from_secs(15);
 
@@ -163,6 +165,10 @@ impl Collector {
             copies.select_newest(&mut events);
             if !is_isolated && let Some(contact) = liveness.update(copies.sequence(), Clocks::new(now, elapsed)) {
                 events.push(SiteEvent::Contact(name.clone(), contact));
+            }
+            // Isolation is no obstacle here: the event has an effect only if a member's check confirms the outage.
+            if liveness.update_overdue(Clocks::new(now, elapsed)) {
+                events.push(SiteEvent::Overdue(name.clone(), liveness.overdue_since));
             }
         }
         let own_contact = self.own_liveness.update(Some(self.own_report.sequence), Clocks::new(now, elapsed));

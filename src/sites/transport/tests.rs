@@ -273,3 +273,24 @@ fn a_site_whose_reports_are_refused_is_leaderless() {
     assert!(replica.read("ohio", &report(1, 9, "c2"))[0].starts_with("refused"));
     assert_eq!(replica.run(50, |now| Heartbeat { reported: Some((9, now)), ..heartbeat(now) }), ["leaderless 1030"]);
 }
+
+#[test]
+fn a_heartbeat_is_overdue_15_seconds_after_the_last_one_arrived_whatever_its_timestamp() {
+    for skew in [0, -3600, 3600] {
+        let mut replica = Replica::start(report(1, 5, "c1"));
+        let mut changes = Vec::new();
+        for second in 0..70 {
+            replica.second = second;
+            let (now, elapsed) = replica.clocks();
+            if [0, 10, 20, 60].contains(&second) {
+                replica.receive_heartbeat("factory", heartbeat(now.plus_seconds(skew)));
+            }
+            for event in replica.collector.poll(now, elapsed) {
+                if let SiteEvent::Overdue(_, since) = event {
+                    changes.push((second, since));
+                }
+            }
+        }
+        assert_eq!(changes, [(35, Some(at(1035))), (60, None)]);
+    }
+}

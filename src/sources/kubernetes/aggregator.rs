@@ -60,7 +60,7 @@ use self::{
     pending::Pending,
     reporting::{Reporter, Watched},
 };
-use super::{KubernetesBatch, Report, member_spec::MemberSpec, now};
+use super::{KubernetesBatch, Report, health::ProbeCause, member_spec::MemberSpec, now};
 
 /// Maximum number of messages processed between two attempts to send a batch.
 const MAX_MESSAGES_PER_TURN: usize = 512;
@@ -228,7 +228,7 @@ impl Aggregator {
             Message::SettingsChecked(from, why) => {
                 let Some((name, member)) = self.members.sender_of(&from) else { return };
                 if let Some(outcome) = member.set_misconfigured(&name, why) {
-                    self.apply_probe(&name, outcome, now());
+                    self.apply_probe(&name, outcome, ProbeCause::Routine, now());
                 }
             }
             Message::Identified(from, uid) => {
@@ -244,11 +244,18 @@ impl Aggregator {
                 self.inventory.set_uid(&name, uid);
                 self.sync_members();
             }
-            Message::Probed(from, outcome, at) => {
+            Message::CheckFailed(name) => {
+                if let Some(member) = self.members.get(&name)
+                    && self.health.is_decided_by_probes(member)
+                {
+                    member.probe_after_failed_check();
+                }
+            }
+            Message::Probed(from, outcome, cause, at) => {
                 let Some((name, member)) = self.members.sender_of(&from) else { return };
                 let outcome = member.client_error().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
                 if let Some(outcome) = outcome {
-                    self.apply_probe(&name, outcome, at);
+                    self.apply_probe(&name, outcome, cause, at);
                 }
             }
         }
@@ -385,9 +392,9 @@ impl Aggregator {
         self.members.remove(name, &mut self.pending);
     }
 
-    fn apply_probe(&mut self, name: &ClusterName, outcome: ProbeOutcome, at: Timestamp) {
+    fn apply_probe(&mut self, name: &ClusterName, outcome: ProbeOutcome, cause: ProbeCause, at: Timestamp) {
         let Some(member) = self.members.get_mut(name) else { return };
-        member.apply_probe(name, outcome, at);
+        member.apply_probe(name, outcome, cause, at);
         self.health.update_verdict(name, member, &mut self.pending);
         self.update_cluster(name);
     }

@@ -91,6 +91,8 @@ pub(super) struct Signals {
     pub(super) refused: Notify,
     /// The member's health must be probed now.
     pub(super) renew_health: Notify,
+    /// The member's check has turned from passing to failing.
+    pub(super) check_failed: Notify,
 }
 
 impl Connector {

@@ -31,6 +31,28 @@ const RENEWAL_PAUSE: Duration = Duration::from_millis(250);
 /// How long to cache the lookup of a member's `kube-system` UID, even a forbidden one, while the member stays ready.
 const IDENTITY_PERIOD: Duration = Duration::from_mins(10);
 
+/// Why a member's API server is probed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProbeCause {
+    /// The failure threshold applies.
+    Routine,
+    /// The member's check, the URL in `mcdns.io/check`, has turned from passing to failing. One failure suffices.
+    FailedCheck,
+}
+
+/// A request to probe a member before its next period.
+enum Demand {
+    Renewal,
+    FailedCheck,
+}
+
+async fn next_demand(signals: &Signals) -> Demand {
+    tokio::select! {
+        () = signals.renew_health.notified() => Demand::Renewal,
+        () = signals.check_failed.notified() => Demand::FailedCheck,
+    }
+}
+
 /// Probes a member at once, then periodically, when its client changes, and on demand.
 pub(super) async fn follow(
     name: ClusterName,
@@ -46,24 +68,31 @@ pub(super) async fn follow(
         let probe = async {
             // After a client change or an outage, the address may belong to a different cluster, so its UID is looked
             // up again.
-            let is_ready = prober.probe().await == Some(ProbeOutcome::Ready);
+            let is_ready = prober.probe(ProbeCause::Routine).await == Some(ProbeOutcome::Ready);
             identified.take_if(|(known, at)| !is_ready || *known != epoch || at.elapsed() >= IDENTITY_PERIOD);
             if is_ready && identified.is_none() && prober.identify().await {
                 identified = Some((epoch, Instant::now()));
             }
         };
-        let mut is_renewal = tokio::select! {
-            () = probe => false,
+        let mut demand = tokio::select! {
+            () = probe => None,
             // An on-demand request cancels the running probe, which may be stuck on an outage that has just ended.
-            () = signals.renew_health.notified() => true,
+            demand = next_demand(&signals) => Some(demand),
         };
         loop {
-            if is_renewal {
-                prober.renew().await;
+            match demand {
+                Some(Demand::Renewal) => prober.renew().await,
+                Some(Demand::FailedCheck) => {
+                    let outcome = prober.probe(ProbeCause::FailedCheck).await;
+                    if outcome != Some(ProbeOutcome::Ready) {
+                        identified = None;
+                    }
+                }
+                None => {}
             }
             // The period varies by up to a tenth, so that members are not all probed at once.
             let pause = options.period.mul_f32(0.8) + jittered(options.period.mul_f32(0.3));
-            is_renewal = tokio::select! {
+            demand = tokio::select! {
                 changed = prober.session.wait_for(|session| session.epoch != epoch) => {
                     if changed.is_err() {
                         return;
@@ -71,7 +100,7 @@ pub(super) async fn follow(
                     break;
                 }
                 () = tokio::time::sleep(pause) => break,
-                () = signals.renew_health.notified() => true,
+                demand = next_demand(&signals) => Some(demand),
             };
         }
     }
@@ -87,7 +116,7 @@ struct Prober {
 
 impl Prober {
     /// Probes once and reports the outcome; `None` without a client.
-    async fn probe(&self) -> Option<ProbeOutcome> {
+    async fn probe(&self, cause: ProbeCause) -> Option<ProbeOutcome> {
         let client = self.session.borrow().client.clone();
         let outcome = match &client {
             Some(client) => Some(probe(&self.name, client, self.options.timeout).await),
@@ -97,7 +126,7 @@ impl Prober {
             // Makes the connector reread the Secret, which may have a newer token.
             self.signals.refused.notify_one();
         }
-        self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), now())).await;
+        self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), cause, now())).await;
         outcome
     }
 
@@ -114,7 +143,7 @@ impl Prober {
     async fn renew(&self) {
         let (end, mut successes) = (Instant::now() + RENEWAL_LIMIT, 0);
         loop {
-            match self.probe().await {
+            match self.probe(ProbeCause::Routine).await {
                 Some(ProbeOutcome::Ready) => successes += 1,
                 Some(ProbeOutcome::NotReady(_) | ProbeOutcome::Unauthorized(_)) => successes = 0,
                 _ => break,

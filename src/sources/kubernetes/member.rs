@@ -19,7 +19,7 @@ use super::{
     cache::SharedInterner,
     cluster::{Cluster, WatchContext, WatchState},
     connector::{Connector, ConnectorContext, Signals},
-    health,
+    health::{self, ProbeCause},
     member_spec::{ConnectionSettings, MemberSpec},
     resource::{self, Subscription},
     watch::Session,
@@ -167,7 +167,7 @@ impl Member {
     }
 
     /// Applies the result of a probe.
-    pub(super) fn apply_probe(&mut self, name: &str, outcome: ProbeOutcome, at: Timestamp) {
+    pub(super) fn apply_probe(&mut self, name: &str, outcome: ProbeOutcome, cause: ProbeCause, at: Timestamp) {
         // After an outage, watches may be on dead connections or in a long backoff.
         let is_back = match self.last_probe.replace(outcome.clone()) {
             Some(ProbeOutcome::NotReachable(_)) => !matches!(outcome, ProbeOutcome::NotReachable(_)),
@@ -178,9 +178,11 @@ impl Member {
             self.renew_watches();
         }
         self.probed = Some(at);
-        if self.monitor.take(outcome, at)
-            && let Some(verdict) = self.monitor.verdict(None, Vec::new())
-        {
+        let is_changed = match cause {
+            ProbeCause::Routine => self.monitor.take(outcome, at),
+            ProbeCause::FailedCheck => self.monitor.take_after_failed_check(outcome, at),
+        };
+        if is_changed && let Some(verdict) = self.monitor.verdict(None, Vec::new()) {
             let reason = verdict.ready.reason;
             let detail = self.describe_health(verdict.ready);
             tracing::info!(cluster = name, reason, detail, "the health of a member changed");
@@ -277,6 +279,13 @@ impl Member {
             self.signals.renew_health.notify_one();
         }
         is_unready
+    }
+
+    /// Requests one immediate probe of a Ready member. If it fails, the member is unready.
+    pub(super) fn probe_after_failed_check(&self) {
+        if self.monitor.outcome() == Some(&ProbeOutcome::Ready) {
+            self.signals.check_failed.notify_one();
+        }
     }
 
     /// True if there is a client for the member.

@@ -335,6 +335,14 @@ impl Handle {
         }
     }
 
+    /// Reports that the check of a cluster has turned from passing to failing. If mcdns decides its readiness, its API
+    /// server is probed at once, and one failure suffices.
+    #[doc(hidden)]
+    pub fn note_failed_check(&self, cluster: ClusterName) {
+        let inbox = self.inbox.clone();
+        tokio::spawn(async move { inbox.message(aggregator::Message::CheckFailed(cluster)).await });
+    }
+
     /// The client of a member, with its current credentials; `None` while its connection settings cannot be used.
     pub fn member_client(&self, cluster: &ClusterName) -> Option<Client> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);

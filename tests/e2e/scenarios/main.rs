@@ -26,6 +26,7 @@ mod inventories;
 mod karmada;
 mod kubefed;
 mod linking;
+mod member_checks;
 mod members;
 mod node;
 mod outages;

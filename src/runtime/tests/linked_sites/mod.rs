@@ -15,6 +15,7 @@
 mod configuration;
 mod deleted_crds;
 mod failback;
+mod member_checks;
 mod new_pods;
 mod operator;
 mod process;

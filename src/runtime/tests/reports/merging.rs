@@ -687,3 +687,36 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.join(TOKYO, "tokyo", "tokyo", 2);
     world.assert_addresses(SERVERS, &[1, 2, 3]);
 }
+
+fn checked_cluster(name: &str, url: &str) -> Observation {
+    let fact = ClusterFact { identity: Some(name.into()), check: Some(url.into()), ..site::ready_cluster() };
+    Observation::new(site::system(ResourceKind::Cluster, name), Resource::Cluster(fact.into()))
+}
+
+#[test]
+fn a_member_whose_check_fails_stays_until_all_sites_that_read_it_are_overdue() {
+    let mut world = World::new();
+    world.join(TOKYO, "factory", "factory", 3);
+    world.observe(TOKYO, vec![checked_cluster("factory", "http://192.0.2.3/")]);
+    world.settle();
+    world.server(OHIO).probe(|_| true);
+    world.server(OHIO).probe(|_| false);
+    world.send(OHIO, SiteEvent::Overdue("tokyo".into(), Some(world.now)));
+    world.assert_addresses(&[OHIO], &[1, 2, 3]);
+    world.send(OHIO, SiteEvent::Overdue("factory".into(), Some(world.now)));
+    world.assert_addresses(&[OHIO], &[1, 2]);
+}
+
+#[test]
+fn an_agent_reports_checks_without_probing_and_only_within_the_limits() {
+    for (cluster, url, probes) in
+        [("factory", "http://192.0.2.3/", 1), ("factory", "http://127.0.0.1/", 0), ("unlisted", "http://192.0.2.3/", 0)]
+    {
+        let mut world = World::new();
+        world.observe(AGENT, vec![checked_cluster(cluster, url)]);
+        world.set_address(AGENT, "factory", 4);
+        world.assert_addresses(SERVERS, &[1, 2, 4]);
+        assert_eq!(world.server(OHIO).state.engine().probe_results().count(), probes, "{cluster} {url}");
+        assert!(!world.server(AGENT).state.awaits_probes());
+    }
+}

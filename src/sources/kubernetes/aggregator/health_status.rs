@@ -8,7 +8,7 @@ use std::{
 };
 
 use mcdns_api::FIELD_MANAGER;
-use mcdns_model::{ClusterName, Timestamp};
+use mcdns_model::{ClusterName, Inventory, Timestamp};
 use tokio::time::Instant;
 
 use super::Pending;
@@ -59,6 +59,12 @@ impl HealthStatus {
     /// Whether mcdns writes the status of KubeFedClusters.
     pub(super) fn is_own(&self) -> bool {
         self.mode().0 == HealthMode::Own
+    }
+
+    /// Whether the probes of mcdns decide the readiness of a member, and not KubeFed or Karmada.
+    pub(super) fn is_decided_by_probes(&self, member: &Member) -> bool {
+        let settings = member.settings();
+        if settings.is_kubefed() { self.is_own() } else { settings.inventory != Some(Inventory::Karmada) }
     }
 
     pub(super) fn set_writers(&mut self, writers: Vec<(ClusterName, Option<String>)>) {

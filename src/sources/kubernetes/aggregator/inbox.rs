@@ -10,6 +10,7 @@ use mcdns_sites::operations::Sightings;
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{
+    health::ProbeCause,
     host_status::{ClusterLocation, StatusObject},
     member_spec::MemberSpec,
 };
@@ -64,7 +65,9 @@ pub(in crate::kubernetes) enum Message {
     /// The same UID, sent before the watches start, to detect duplicate Argo CD clusters.
     Identified(SenderId, String),
     /// A health probe has ended. The outcome is `None` if the member has no client.
-    Probed(SenderId, Option<ProbeOutcome>, Timestamp),
+    Probed(SenderId, Option<ProbeOutcome>, ProbeCause, Timestamp),
+    /// The check of this cluster has turned from passing to failing.
+    CheckFailed(ClusterName),
     /// Requests immediate probes of the unready members. The enclosed channel closes once the batch with their results
     /// is dropped.
     RenewHealth(mpsc::Sender<()>),

@@ -289,3 +289,38 @@ async fn a_health_write_after_a_long_gap_signals_host_recovery() {
     }
     assert!(batch.word.heard.contains("us"), "it ends a local cordon");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_check_replaces_a_hanging_probe_with_one_that_decides() {
+    let mut federation = Federation::new(&["us"]);
+    federation.options.health.period = Duration::from_mins(1);
+    let member = federation.member("us");
+    let mut observer = federation.observe();
+    observer.until("it is ready", |observer| observer.verdicts.contains_key(&us())).await;
+    let before = member.requests("/readyz");
+    member.fail("/readyz", Fault::Hang);
+    while member.requests("/readyz") == before {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let failed_at = Instant::now();
+    observer.handle.note_failed_check(us());
+    observer.until("it is lost", |observer| observer.verdicts[&us()].ready.status == ConditionStatus::Unknown).await;
+    assert!(failed_at.elapsed() < federation.options.health.timeout.mul_f32(1.5));
+    assert_eq!(member.requests("/readyz"), before + 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_check_causes_one_probe_unless_another_controller_writes_health() {
+    for (mode, probes) in [(HealthMode::Own, 1), (HealthMode::Observe, 0)] {
+        let mut federation = Federation::new(&["us"]);
+        federation.options.health.mode = mode;
+        federation.options.health.period = Duration::from_mins(1);
+        let mut observer = federation.observe();
+        observer.next().await;
+        let before = federation.member("us").requests("/readyz");
+        observer.handle.note_failed_check(us());
+        observer.handle.note_failed_check("of-another-site".into());
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!(federation.member("us").requests("/readyz"), before + probes);
+    }
+}
