@@ -77,6 +77,8 @@ pub(crate) enum Benchmark {
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
+    /// How soon a lost member with `mcdns.io/check` leaves the answers.
+    MemberChecks,
     /// A small team's failover beside a large, busy or broken namespace.
     Neighbours,
     /// The resource use of publishers, and how soon providers serve a change.

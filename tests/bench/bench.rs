@@ -135,6 +135,8 @@ enum Benchmark {
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
+    /// How soon a lost member with `mcdns.io/check` leaves the answers.
+    MemberChecks,
     /// A small team's failover beside a large, busy or broken namespace.
     Neighbours,
     /// What publishers need, and how soon other systems answer.
@@ -240,6 +242,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),
             Benchmark::Sites => {
                 control::sites::measure(&setup, &mut report);
+                Ok(())
+            }
+            Benchmark::MemberChecks => {
+                control::member_checks::measure(&setup, &mut report);
                 Ok(())
             }
             Benchmark::Neighbours => {

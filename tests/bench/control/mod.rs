@@ -16,6 +16,7 @@ pub(crate) mod discovery;
 mod federation;
 mod growth;
 mod leader;
+pub(crate) mod member_checks;
 mod meter;
 mod real;
 mod served;
