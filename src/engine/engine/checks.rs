@@ -25,13 +25,6 @@ struct CheckInputs {
     has_own_names: bool,
 }
 
-/// The addresses of a URL.
-#[derive(Default)]
-struct Addresses {
-    known: BTreeSet<IpAddr>,
-    awaits_resolver: bool,
-}
-
 impl Engine {
     /// Brings the probes and the states of all checks up to date. Returns whether their host names have changed.
     pub(super) fn review_checks(&mut self) -> bool {
@@ -79,14 +72,12 @@ impl CheckInputs {
     ) -> Result<(CheckState, String), String> {
         let CheckUrl { target, check } = CheckUrl::parse(url)?;
         let addresses = self.resolve(inspector, cluster, target.clone())?;
-        let mut results = Vec::from_iter(addresses.awaits_resolver.then(|| (CheckState::Pending, String::new())));
-        for address in addresses.known {
-            results.push(self.probe(inspector.traffic, Probe { address, check: Arc::clone(&check) }));
-        }
+        let probes = addresses.into_iter().map(|address| Probe { address, check: Arc::clone(&check) });
+        let results: Vec<_> = probes.map(|probe| self.probe(inspector.traffic, probe)).collect();
         // An address that cannot be probed, as of a family that this server lacks, does not outweigh a failure.
         let precedence = [CheckState::Passing, CheckState::Pending, CheckState::Failing, CheckState::Unknown];
         let decisive = precedence.iter().find_map(|wanted| results.iter().find(|(state, _)| state == wanted));
-        Ok(decisive.cloned().unwrap_or_else(|| (CheckState::Unknown, format!("{target} has no address"))))
+        Ok(decisive.cloned().unwrap_or_else(|| (CheckState::Unknown, format!("no address of {target} is known"))))
     }
 
     fn probe(&mut self, traffic: &Traffic, probe: Probe) -> (CheckState, String) {
@@ -110,22 +101,20 @@ impl CheckInputs {
         inspector: &Inspector<'_>,
         cluster: &ClusterName,
         target: Target,
-    ) -> Result<Addresses, String> {
-        let mut addresses = Addresses::default();
+    ) -> Result<BTreeSet<IpAddr>, String> {
+        let mut addresses = BTreeSet::new();
         let mut pending = vec![target];
         let mut seen = BTreeSet::new();
         while let Some(target) = pending.pop() {
             match target {
-                Target::Address(address) => addresses.known.extend([address]),
+                Target::Address(address) => addresses.extend([address]),
                 Target::HostName(host) if !seen.insert(host.clone()) => {}
                 Target::HostName(host) if let Some(targets) = self.own_targets(inspector, cluster, &host)? => {
-                    pending.extend(targets)
+                    pending.extend(targets);
                 }
                 Target::HostName(host) => {
-                    match inspector.facts.model().addresses_of(&host) {
-                        Lookup::Found(answer) => addresses.known.extend(&answer.addresses),
-                        Lookup::Unread => addresses.awaits_resolver = true,
-                        Lookup::Absent => {}
+                    if let Lookup::Found(answer) = inspector.facts.model().addresses_of(&host) {
+                        addresses.extend(&answer.addresses);
                     }
                     self.host_names.insert(host);
                 }

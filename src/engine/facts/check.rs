@@ -9,7 +9,7 @@ pub enum CheckState {
     Passing,
     /// All addresses fail.
     Failing,
-    /// The first lookup or probe has not ended.
+    /// The first probe has not ended.
     Pending,
     /// The URL has no address that this server can probe.
     Unknown,

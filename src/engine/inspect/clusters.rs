@@ -222,7 +222,9 @@ fn unready(state: &ClusterState) -> Option<Diagnostic> {
         // Argo CD lists a cluster as a Secret, which has no conditions.
         Some(Inventory::ArgoCd) => finding,
         Some(_) => finding.field("status.conditions"),
-        None => finding.field("status.conditions").help(if is_from_file(state) {
+        None => finding.field("status.conditions").help(if state.is_kept_by_check() {
+            "repair its API server; until then, its last known addresses are used, for at most 24 hours"
+        } else if is_from_file(state) {
             "the cluster is used again once its Ready condition is True"
         } else {
             "`mcdns clusters -o wide` prints the condition message"

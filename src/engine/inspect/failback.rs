@@ -153,21 +153,33 @@ impl<'a> Inspector<'a> {
             abridged_list(names, ", ")
         );
         let help = format!(
-            "add the name to the object in {pools}, with an address in each view; until then, it leads to an earlier tier"
+            "make sure that {pools} is a member, and that its object has the name and an address in each view; until \
+             then, the name leads to an earlier tier"
         );
         Some(Diagnostic::new(Reason::PinIgnored, message).with_severity(Severity::Warning).help(help))
     }
 
-    /// Reports a `failover.pin` that names no pool.
-    pub(super) fn unknown_pin_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+    /// Reports a `failover.pin` that has no effect, unless it is simply old.
+    pub(super) fn ignored_pin_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
         let request = policy.failover.pin.as_ref()?;
-        let is_taken_or_old = self.pins_of(name, policy).iter().any(|status| status.pin.created >= request.time);
-        if is_taken_or_old || is_known_pool(self.facts, policy, &request.cluster) {
-            return None;
-        }
-        let message = format!("{} is no member and no external target, so this pin is ignored", request.cluster);
-        let finding = Diagnostic::new(Reason::PinIgnored, message).field("spec.failover.pin.cluster");
-        Some(finding.with_severity(Severity::Error).help("correct the name; `mcdns clusters` lists the members"))
+        let newest = self.pins_of(name, policy).iter().map(|status| status.pin.created).max();
+        let (why, help) = match newest {
+            Some(time) if time > request.time && self.facts.now().is_some_and(|now| now < time) => {
+                (format!("another pin has a time in the future, {}", time.to_utc()), "write a later time than that")
+            }
+            Some(time) if time >= request.time => return None,
+            _ if policy.failover.failback != Failback::Manual => {
+                ("the failback is automatic".to_owned(), "set `failback: Manual`, or remove the pin")
+            }
+            _ if is_known_pool(self.facts, policy, &request.cluster) => return None,
+            _ => (
+                format!("{} is no member and no external target", request.cluster),
+                "correct the name; `mcdns clusters` lists the members",
+            ),
+        };
+        let finding =
+            Diagnostic::new(Reason::PinIgnored, format!("is ignored, because {why}")).field("spec.failover.pin");
+        Some(finding.with_severity(Severity::Error).help(help))
     }
 
     /// Reports each workload that still exists and has a pin, but no policy.
@@ -187,7 +199,7 @@ impl<'a> Inspector<'a> {
                 list(&pin.pools),
                 state.pins.deadline?.to_utc()
             );
-            let help = "apply the policy again; to remove it for good, first end the pin with `mcdns failback POLICY`";
+            let help = "apply the policy again; to remove it for good, first end its pin";
             Some(
                 Diagnostic::new(Reason::PinWithoutPolicy, message)
                     .with_severity(Severity::Error)

@@ -103,6 +103,9 @@ impl Inspector<'_> {
                 key.name.name,
                 key.name.namespace
             ),
+            (Some(first), None) if self.traffic.failbacks().pin_in_force(&key).is_some() => {
+                format!("promote or repair the pinned cluster; `mcdns explain {}` shows its state", first.name)
+            }
             (Some(first), None) => {
                 let advice = self.layer.model().workload(&key).and_then(|workload| self.idle_advice(workload));
                 format!(

@@ -7,7 +7,7 @@ use mcdns_model::{
     collections::StableSort as _,
     discovery::SourceKind,
     steering::{Choice, TargetProblem, Terms},
-    traffic::Exclusion,
+    traffic::{Exclusion, PoolDecision},
 };
 
 use super::{
@@ -89,9 +89,12 @@ impl Context<'_> {
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
+        // Pools that a pin removes are still used at regional names.
+        let is_pinned_to_nothing = computed.traffic.general.pinned_tier > 0
+            && !computed.traffic.published.pools.iter().any(PoolDecision::is_live);
         let has_no_targets = computed.in_force()
             && computed.presence == Presence::Present
-            && (computed.used_pools().is_empty() || computed.is_idle());
+            && (computed.used_pools().is_empty() || computed.is_idle() || is_pinned_to_nothing);
         let why = match computed.traffic.terms {
             Terms::RecordObject if !computed.is_idle() => has_no_targets.then(|| no_targets(computed).into()),
             // A discovered workload has no status that lists the reasons, so the finding includes them.
@@ -245,6 +248,8 @@ fn is_cordoned(computed: &ComputedRecord) -> bool {
 fn no_targets(computed: &ComputedRecord) -> &'static str {
     if is_cordoned(computed) {
         "every cluster with a usable target is cordoned"
+    } else if computed.traffic.general.pinned_tier > 0 {
+        "no cluster that the pin allows has a usable target"
     } else {
         "no cluster has a usable target"
     }

@@ -202,7 +202,7 @@ impl RecordUsage {
             NameState::FailedOpen
         } else if traffic.is_all_down() && !has_passing {
             NameState::AllUnready
-        } else if traffic.general.is_failed_over() {
+        } else if traffic.general.is_failed_over() || traffic.general.pinned_tier > 0 {
             NameState::FailedOver
         } else if pools.iter().any(|pool| pool.is_down) {
             NameState::Degraded

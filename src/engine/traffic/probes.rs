@@ -22,7 +22,7 @@ pub(crate) const MEMBER_LANE: &str = "(member checks)";
 /// The probes of all records and members.
 #[derive(Debug, Default)]
 pub(crate) struct Probes {
-    probes: SortedMap<Probe, ProbeState>,
+    states: SortedMap<Probe, ProbeState>,
     /// Probes that may have gained their first user or lost their last.
     changed: BTreeSet<Probe>,
     /// The probes that the checks of members use.
@@ -42,11 +42,11 @@ struct ProbeState {
 
 impl Probes {
     pub(crate) fn result(&self, key: &Probe) -> Option<&ProbeResult> {
-        self.probes.get(key)?.result.as_ref()
+        self.states.get(key)?.result.as_ref()
     }
 
     pub(crate) fn is_held_down(&self, key: &Probe) -> bool {
-        self.probes.get(key).is_some_and(|probe| probe.is_held_down)
+        self.states.get(key).is_some_and(|probe| probe.is_held_down)
     }
 
     pub(crate) fn is_for_member(&self, key: &Probe) -> bool {
@@ -54,11 +54,11 @@ impl Probes {
     }
 
     fn is_redirected(&self, key: &Probe) -> bool {
-        self.probes.get(key).is_some_and(|probe| probe.is_redirected)
+        self.states.get(key).is_some_and(|probe| probe.is_redirected)
     }
 
     pub(super) fn add(&mut self, key: &Probe, user: &LayeredRecord) {
-        let probe = self.probes.entry(key.clone()).or_default();
+        let probe = self.states.entry(key.clone()).or_default();
         if probe.users.insert(user.clone()) {
             probe.namespaces.add(&user.0.name.namespace);
         }
@@ -67,7 +67,7 @@ impl Probes {
 
     /// Removes a user. The probe keeps its result until [`Probes::reconcile`], because the user may return.
     pub(super) fn remove(&mut self, key: &Probe, user: &LayeredRecord) {
-        if let Some(probe) = self.probes.get_mut(key)
+        if let Some(probe) = self.states.get_mut(key)
             && probe.users.remove(user)
         {
             probe.namespaces.remove(&user.0.name.namespace);
@@ -78,14 +78,14 @@ impl Probes {
     /// Forgets the probes without users, and notes which probes start and stop.
     fn reconcile(&mut self, changes: &mut TrafficChanges) {
         for key in std::mem::take(&mut self.changed) {
-            let Some(probe) = self.probes.get_mut(&key) else { continue };
+            let Some(probe) = self.states.get_mut(&key) else { continue };
             let is_for_member = self.of_members.contains(&key);
             let is_wanted = is_for_member || !probe.users.is_empty();
             if probe.lane.is_some() != is_wanted {
                 changes.probes.insert(key.clone(), is_wanted);
             }
             if !is_wanted {
-                self.probes.remove(&key);
+                self.states.remove(&key);
                 continue;
             }
             let lane = if is_for_member { MEMBER_LANE.into() } else { probe.namespaces.lane() };
@@ -99,7 +99,7 @@ impl Probes {
 impl Traffic {
     /// Returns all wanted probes with their latest results.
     pub fn probe_results(&self) -> impl Iterator<Item = (&Probe, Option<&ProbeResult>)> {
-        self.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
+        self.probes.states.iter().map(|(key, probe)| (key, probe.result.as_ref()))
     }
 
     /// Stores the results of probes, and ignores those that no record uses. Returns the records to evaluate again, and
@@ -112,7 +112,7 @@ impl Traffic {
         let mut records = SortedSet::new();
         let mut reasons = Vec::new();
         for (key, result) in results {
-            let Some(probe) = self.probes.probes.get_mut(&key) else { continue };
+            let Some(probe) = self.probes.states.get_mut(&key) else { continue };
             let was_held_down = std::mem::replace(&mut probe.is_held_down, flags.held_down.contains(&key));
             let was_redirected = std::mem::replace(&mut probe.is_redirected, flags.redirected.contains(&key));
             let has_new_result =
@@ -140,7 +140,7 @@ impl Traffic {
     /// Replaces the probes that the checks of members use.
     pub(crate) fn set_member_probes(&mut self, wanted: BTreeSet<Probe>) {
         for probe in wanted.symmetric_difference(&self.probes.of_members) {
-            self.probes.probes.entry(probe.clone()).or_default();
+            self.probes.states.entry(probe.clone()).or_default();
             self.probes.changed.insert(probe.clone());
         }
         self.probes.of_members = wanted;

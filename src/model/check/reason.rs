@@ -380,7 +380,7 @@ reasons! {
         PinWithoutPool = "pin-without-pool" [event: AtEverySite("PinWithoutPool")],
         /// A pinned workload has lost its TrafficPolicy. The pin holds for an hour.
         PinWithoutPolicy = "pin-without-policy" [event: AtEverySite("PinWithoutPolicy")],
-        /// A name ignores a pin, because the pinned clusters lack it, or `failover.pin` names an unknown cluster.
+        /// A name ignores a pin, because the pinned clusters lack it, or `failover.pin` cannot apply.
         PinIgnored = "pin-ignored",
         /// A standby of a workload with `failback: Manual` has no endpoints, as a database has before its promotion.
         StandbyPassive = "standby-passive" [event: Never],

@@ -13,6 +13,9 @@ use crate::{
 /// The annotation of a KubeFedCluster that has its [`CheckUrl`].
 pub const CHECK_ANNOTATION: &str = "mcdns.io/check";
 
+/// An agent supplies URLs too, and every probe sends the path.
+const MAX_BYTES: usize = 1024;
+
 /// A parsed [`CHECK_ANNOTATION`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckUrl {
@@ -30,6 +33,9 @@ impl CheckUrl {
     /// Says what is wrong, without repeating the text, which may have a password.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
+        if text.len() > MAX_BYTES {
+            return Err(format!("the URL is longer than {MAX_BYTES} bytes"));
+        }
         let (protocol, default_port) = match text.split_once("://") {
             Some((scheme, _)) if scheme.eq_ignore_ascii_case("http") => (Protocol::Http, 80),
             Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => (Protocol::Https, 443),
@@ -75,6 +81,7 @@ mod tests {
             ("http://", "cannot be parsed"),
             ("http://lb/a b", "cannot be parsed"),
             ("http://user:secret@lb/", "must not have a user name"),
+            (&"a".repeat(MAX_BYTES + 1), "longer than"),
             ("http://lb:70000/", "the port"),
             ("http://*.example.net/", "the host"),
         ] {

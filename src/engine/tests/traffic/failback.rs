@@ -103,6 +103,7 @@ fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
     assert!(outage.message.contains("no address that the pin allows passes"), "{outage:?}");
     federation.load(vec![slice("b", "nginx-1", &[false]), slice("c", "nginx-1", &[false])]);
     assert_eq!(federation.content(""), "", "a ServiceDNSRecord denies a name without ready endpoints");
+    assert!(federation.reasons().contains(&Reason::NoReadyEndpoints));
     federation.load(["b", "c"].map(|cluster| gone(service_alone(cluster, &[]).key)).into());
     assert_eq!(federation.content(""), "", "the pin outlives the pinned objects");
     assert_eq!(federation.content("us"), "A 1");
@@ -119,6 +120,7 @@ fn a_person_pins_a_standby_that_is_not_ready_and_only_the_newest_pin_counts() {
     assert_eq!(federation.content(""), "A 3");
     federation.fail(&[]);
     federation.pin("b", 1);
+    assert!(federation.reasons().contains(&Reason::PinIgnored), "the time of the other pin is in the future");
     federation.pin("typo", 3);
     assert_eq!(federation.content(""), "A 3");
     assert!(federation.reasons().contains(&Reason::PinIgnored));
@@ -137,6 +139,7 @@ fn a_pin_outlives_its_policy_for_an_hour() {
     federation.wait_until(3629);
     assert_eq!(federation.content(""), "A 2");
     assert_eq!(federation.reasons(), [Reason::PinWithoutPolicy]);
+    assert_eq!(federation.engine.inspect().health_of(&record()).expect("a record").state, WorkloadState::Reduced);
     assert!(federation.engine.inspect().problems()[0].message.contains("until 1970-01-01T01:00:30Z"));
     federation.load(vec![gone(service_alone("b", &[]).key)]);
     assert_eq!(federation.content(""), "");

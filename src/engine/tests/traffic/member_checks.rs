@@ -134,6 +134,7 @@ fn a_name_has_one_probe_for_each_address_and_passes_while_one_does() {
 #[rstest]
 #[case::a_steered_name(format!("http://{}/", level("")), CheckState::Invalid)]
 #[case::another_cluster(format!("http://{}/", level("eu")), CheckState::Invalid)]
+#[case::an_unresolved_name("http://typo.test/".to_owned(), CheckState::Unknown)]
 #[case::malformed("lb.test".to_owned(), CheckState::Invalid)]
 #[case::a_forbidden_address("http://127.0.0.1/".to_owned(), CheckState::Unknown)]
 fn an_unusable_url_is_reported_and_not_probed(#[case] url: String, #[case] state: CheckState) {
