@@ -70,7 +70,8 @@ pub(crate) fn decode(report: &Objects) -> Option<Version> {
 
 /// One process of mcdns.
 pub(crate) struct Server {
-    pub(crate) state: State,
+    /// Boxed, because arrays of servers would overflow the stack of an unoptimised test.
+    pub(crate) state: Box<State>,
     pub(crate) store: Arc<SnapshotStore>,
     pub(crate) now: Timestamp,
     /// The highest sequence number of this site's report at another server.
@@ -94,7 +95,7 @@ impl Server {
         }
         let store = Arc::<SnapshotStore>::default();
         Self {
-            state: State::from_setup(setup, store.clone(), now).0,
+            state: Box::new(State::from_setup(setup, store.clone(), now).0),
             store,
             now,
             copied: 0,
