@@ -12,7 +12,7 @@ use clap::{
         styling::{AnsiColor, Styles},
     },
 };
-use mcdns_model::health::CheckUrl;
+use mcdns_model::traffic::CheckUrl;
 
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Failback, Findings, History,

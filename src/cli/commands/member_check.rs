@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use anyhow::{Error, Result, ensure};
 use mcdns_engine::CheckState;
-use mcdns_model::{ObjectKey, Resource, health::CheckUrl, steering::Target};
+use mcdns_model::{ObjectKey, Resource, steering::Target, traffic::CheckUrl};
 use mcdns_sources::{hosts::HostsFile, inputs::hosts_file, resolver::Resolver};
 
 use super::single_thread_runtime;

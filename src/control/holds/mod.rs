@@ -166,7 +166,7 @@ impl Sharing {
         let has_holds = self.runtime.status().holds.iter().any(|hold| hold.kind == "objects");
         let matters = error.matters(has_holds, &self.replica.borrow().names);
         let name = &self.store.object.name;
-        matters.then(|| format!("holds and name holders are not shared with other replicas: ConfigMap {name}: {error}"))
+        matters.then(|| format!("name holders and holds are not shared with other replicas: ConfigMap {name}: {error}"))
     }
 
     /// Passes the `ConfigMap` to the engine, and updates it if needed. Returns the resource version that was read.

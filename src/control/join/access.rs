@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::DynamicObject;
-use mcdns_model::health::CHECK_ANNOTATION;
+use mcdns_model::traffic::CHECK_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{

@@ -7,7 +7,7 @@ use kube::{
 };
 use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_engine::CORDON_ANNOTATION;
-use mcdns_model::{collections::SortedMap, health::CHECK_ANNOTATION};
+use mcdns_model::{collections::SortedMap, traffic::CHECK_ANNOTATION};
 use serde_json::{Value, json};
 
 use super::{

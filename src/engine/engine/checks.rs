@@ -7,9 +7,8 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
-    health::CheckUrl,
     steering::Target,
-    traffic::{AddressVerdict, Probe},
+    traffic::{AddressVerdict, CheckUrl, Probe},
 };
 
 use super::Engine;

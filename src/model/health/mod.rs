@@ -14,11 +14,9 @@
 //! A cordon overrides all of that: a person has taken the cluster out, so there is no grace, and no last known targets
 //! stay.
 
-mod check_url;
 mod probe;
 mod state;
 
-pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use probe::{ProbeOutcome, Verdict, VerdictCondition};
 pub use state::{Monitor, Thresholds};
 

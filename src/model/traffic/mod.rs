@@ -24,6 +24,7 @@
 
 mod answer;
 mod check;
+mod check_url;
 mod class;
 mod client_rules;
 mod decision;
@@ -37,6 +38,7 @@ mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use class::{Backends, BestCluster};
 pub use client_rules::{ClientMatch, ClientRule, ClientRules, NameAnswers, RuleAnswer, RuleAnswers, WhenDown};
 pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};

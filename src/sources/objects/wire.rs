@@ -8,8 +8,8 @@ use std::{borrow::Cow, fmt, net::IpAddr};
 use mcdns_model::{
     ResourceKind,
     discovery::{HOSTNAME_ANNOTATION, TTL_ANNOTATION, UNREADY_ANNOTATION},
-    health::CHECK_ANNOTATION,
     site::config::STAMP_ANNOTATION,
+    traffic::CHECK_ANNOTATION,
     view::VIEW_ANNOTATION,
 };
 use serde::{
