@@ -634,7 +634,8 @@ fn the_dnsendpoint_of_a_record_follows_known_addresses_while_a_report_is_missing
     world.sites[AGENT].report.clear();
     world.restart(OHIO, |_| true);
     world.set_address(OHIO, "ohio", 4);
-    let (engine, endpoint) = (world.sites[OHIO].server.state.engine(), record.system_endpoint_name());
+    let engine = world.sites[OHIO].server.state.engine();
+    let endpoint = record.system_endpoint_name();
     assert!(engine.amends_endpoint(&endpoint));
     assert_eq!(engine.amend_endpoint(&endpoint, &published)[0].targets, ["192.0.2.2", "192.0.2.3", "192.0.2.4"]);
 }
