@@ -49,11 +49,6 @@ impl Country {
         u8::try_from(index).ok().map(Self)
     }
 
-    /// Returns the country with this [index](Self::index).
-    pub fn from_index(index: usize) -> Option<Self> {
-        u8::try_from(index).ok().filter(|index| *index < Self::COUNT).map(Self)
-    }
-
     /// Returns all countries, sorted by code.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..Self::COUNT).map(Self)
@@ -69,7 +64,7 @@ impl Country {
         COUNTRIES[usize::from(self.0)].0
     }
 
-    /// Returns its continent. Russia and Cyprus count as Europe, and Turkey as Asia.
+    /// Returns its continent. Russia and Cyprus count as Europe, Turkey as Asia, and Timor-Leste as Oceania.
     pub fn continent(self) -> Continent {
         COUNTRIES[usize::from(self.0)].1
     }
@@ -109,7 +104,7 @@ impl Continent {
             Self::Antarctica => "AQ BV GS HM TF",
             Self::Asia => {
                 "AE AF AM AZ BD BH BN BT CC CN GE HK ID IL IN IO IQ IR JO JP KG KH KP KR KW KZ LA LB LK MM MN MO \
-                 MV MY NP OM PH PK PS QA SA SG SY TH TJ TL TM TR TW UZ VN YE"
+                 MV MY NP OM PH PK PS QA SA SG SY TH TJ TM TR TW UZ VN YE"
             }
             Self::Europe => {
                 "AD AL AT AX BA BE BG BY CH CY CZ DE DK EE ES FI FO FR GB GG GI GR HR HU IE IM IS IT JE LI LT LU \
@@ -119,7 +114,7 @@ impl Continent {
                 "AG AI AW BB BL BM BQ BS BZ CA CR CU CW DM DO GD GL GP GT HN HT JM KN KY LC MF MQ MS MX NI PA PM \
                  PR SV SX TC TT US VC VG VI"
             }
-            Self::Oceania => "AS AU CK CX FJ FM GU KI MH MP NC NF NR NU NZ PF PG PN PW SB TK TO TV UM VU WF WS",
+            Self::Oceania => "AS AU CK CX FJ FM GU KI MH MP NC NF NR NU NZ PF PG PN PW SB TK TL TO TV UM VU WF WS",
             Self::SouthAmerica => "AR BO BR CL CO EC FK GF GY PE PY SR UY VE",
         }
     }

@@ -1,8 +1,13 @@
 //! Views: different addresses at one name for different clients (RFC 9499 section 6).
 
-use std::{collections::BTreeSet, net::IpAddr, str::FromStr, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    str::FromStr,
+    sync::Arc,
+};
 
-use ipnet::IpNet;
+use ipnet::{IpNet, Ipv6Net};
 
 use crate::{check::shorten, collections::CollectBTree as _};
 
@@ -110,19 +115,48 @@ impl AddressRange {
     }
 }
 
+/// The first two octets and the length of each private IPv4 network. Clusters also use the shared (RFC 6598), the
+/// benchmarking (RFC 2544) and the reserved range.
+const PRIVATE_IPV4: [([u8; 2], u32); 9] = [
+    ([0, 0], 8),
+    ([10, 0], 8),
+    ([100, 64], 10),
+    ([127, 0], 8),
+    ([169, 254], 16),
+    ([172, 16], 12),
+    ([192, 168], 16),
+    ([198, 18], 15),
+    ([240, 0], 4),
+];
+
+/// The only network that is allocated for global unicast (RFC 4291 section 2.4).
+pub(crate) const PUBLIC_IPV6: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0x2000, 0, 0, 0, 0, 0, 0, 0), 3);
+
+/// The most leading bits that [`is_private`] depends on.
+pub const MAX_PRIVACY_PREFIX: u8 = 16;
+
 /// Whether an address is in [`AddressRange::Private`].
+#[inline]
 pub fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => {
-            // Clusters also use the shared (RFC 6598), the benchmarking (RFC 2544) and the reserved range.
-            matches!(address.octets(), [0 | 240.., ..] | [100, 64..128, ..] | [198, 18 | 19, ..])
-                || address.is_private()
-                || address.is_loopback()
-                || address.is_link_local()
+            PRIVATE_IPV4.iter().any(|(start, length)| difference(address, *start) >> (32 - length) == 0)
         }
-        // Only 2000::/3 is allocated for global unicast (RFC 4291 section 2.4).
-        IpAddr::V6(address) => address.segments()[0] >> 13 != 1,
+        IpAddr::V6(address) => !PUBLIC_IPV6.contains(&address),
     }
+}
+
+/// Returns the length of a prefix of this address whose addresses are all private or all public.
+pub fn privacy_prefix(address: IpAddr) -> u8 {
+    let IpAddr::V4(address) = address else { return PUBLIC_IPV6.prefix_len() };
+    let deciding_bits = PRIVATE_IPV4.map(|(start, length)| length.min(difference(address, start).leading_zeros() + 1));
+    u8::try_from(deciding_bits.into_iter().fold(0, u32::max)).unwrap_or(MAX_PRIVACY_PREFIX)
+}
+
+/// Returns the bits in which an address differs from the network that starts with these octets.
+#[inline]
+fn difference(address: Ipv4Addr, [first, second]: [u8; 2]) -> u32 {
+    address.to_bits() ^ u32::from_be_bytes([first, second, 0, 0])
 }
 
 impl FromStr for AddressRange {
@@ -172,6 +206,20 @@ mod tests {
         }
         for address in ["172.32.0.1", "100.128.0.1", "192.0.2.1", "2001:db8::1", "::ffff:203.0.113.1"] {
             assert!(has("public", address) && !has("private", address), "{address}");
+        }
+    }
+
+    #[test]
+    fn no_privacy_prefix_has_both_private_and_public_addresses() {
+        for start in 0..=u16::MAX {
+            let ipv4 = Ipv4Addr::from(u32::from(start) << 16);
+            let ipv6 = Ipv6Addr::from(u128::from(start) << 112);
+            for address in [IpAddr::V4(ipv4), IpAddr::V6(ipv6)] {
+                let prefix = privacy_prefix(address);
+                let first = IpNet::new(address, prefix).expect("a prefix").network();
+                assert!(prefix <= MAX_PRIVACY_PREFIX);
+                assert_eq!((is_private(first), privacy_prefix(first)), (is_private(address), prefix), "{address}");
+            }
         }
     }
 

@@ -85,6 +85,23 @@ fn a_resolver_never_gives_one_country_the_cached_answer_of_another() {
 }
 
 #[test]
+fn the_country_of_a_resolver_applies_only_to_its_private_clients() {
+    let site = site();
+    write_database(
+        &site.path("countries.mmdb"),
+        &[("127.0.0.0/8".parse().unwrap(), Country::from_code("JP").unwrap())],
+    );
+    let program = site.start();
+    let unbound = Unbound::start_with_subnets(&program.ds(APEX), &[(APEX, program.server)]);
+    // Each answer is cached before a neighbour with the other answer asks.
+    for (subnet, expected) in
+        [("100.0.0.0", &OHIO[..]), ("100.64.1.0", &TOKYO), ("10.9.0.0", &TOKYO), ("11.0.0.0", &OHIO)]
+    {
+        assert_eq!(unbound.secure_data(&format!("{WEB} A +subnet={subnet}/24")), expected, "{subnet}");
+    }
+}
+
+#[test]
 fn rules_follow_the_database_and_keep_the_last_good_one() {
     let site = site();
     let program = site.start();

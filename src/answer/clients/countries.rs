@@ -14,7 +14,7 @@ use mcdns_model::traffic::ClientRules;
 
 use super::{
     ranges::{Ranges, Value},
-    rules::{CountryRules, NO_RULES, rules_by_country},
+    rules::{AreaRules, NO_RULES, rules_by_area},
 };
 
 /// The maximum number of merged tables. Each takes up to a few megabytes, and teams may write any number of different
@@ -23,20 +23,20 @@ use super::{
 const MAX_MERGED: usize = 16;
 
 /// The merged table for each [`ClientRules::matches_digest`] that has one.
-pub(super) type MergedTables = HashMap<u64, Arc<Ranges<u8>>, foldhash::fast::RandomState>;
+pub(super) type MergedTables = HashMap<u64, Arc<Ranges<u16>>, foldhash::fast::RandomState>;
 
 /// The countries of a geolocation database.
 #[derive(Default)]
 pub(super) struct CountryTable {
-    /// The values are indices of countries.
-    pub(super) ranges: Ranges<u8>,
+    /// The values are indices of [areas](super::Area).
+    pub(super) ranges: Ranges<u16>,
     /// The merged tables of the current client map, cached for building the next map. Queries never take this lock.
-    merged: Mutex<BTreeMap<Grouping, Weak<Ranges<u8>>>>,
+    merged: Mutex<BTreeMap<Grouping, Weak<Ranges<u16>>>>,
 }
 
-/// For each country, the first country that has the same rules; [`Value::NONE`] if it has none.
+/// For each area, the first area that has the same rules; [`Value::NONE`] if it has none.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Grouping(Vec<u8>);
+struct Grouping(Vec<u16>);
 
 /// The digests of the rule lists that have one `Grouping`, and the number of policies with those lists.
 #[derive(Default)]
@@ -57,7 +57,7 @@ impl CountryTable {
         let mut tables = MergedTables::default();
         for (grouping, users) in groupings {
             let cached = previous.get(&grouping).and_then(Weak::upgrade);
-            let table = cached.unwrap_or_else(|| Arc::new(self.ranges.merged(|country| grouping.group_of(country))));
+            let table = cached.unwrap_or_else(|| Arc::new(self.ranges.merged(|area| grouping.group_of(area))));
             tables.extend(users.digests.into_iter().map(|digest| (digest, Arc::clone(&table))));
             cache.insert(grouping, Arc::downgrade(&table));
         }
@@ -67,13 +67,13 @@ impl CountryTable {
 
 impl Grouping {
     fn of(rules: &ClientRules) -> Self {
-        let mut firsts = BTreeMap::<CountryRules, u8>::from([(NO_RULES, u8::NONE)]);
-        let countries = rules_by_country(rules).into_iter().zip(0..u8::NONE);
-        Self(countries.map(|(rules, country)| *firsts.entry(rules).or_insert(country)).collect())
+        let mut firsts = BTreeMap::<AreaRules, u16>::from([(NO_RULES, u16::NONE)]);
+        let areas = rules_by_area(rules).into_iter().zip(0..u16::NONE);
+        Self(areas.map(|(rules, area)| *firsts.entry(rules).or_insert(area)).collect())
     }
 
-    fn group_of(&self, country: u8) -> u8 {
-        self.0.get(usize::from(country)).copied().unwrap_or(u8::NONE)
+    fn group_of(&self, area: u16) -> u16 {
+        self.0.get(usize::from(area)).copied().unwrap_or(u16::NONE)
     }
 }
 

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt, net::IpAddr};
 use ipnet::IpNet;
 use mcdns_model::geography::Country;
 
-use super::{Coordinates, countries::CountryTable, ranges::Ranges};
+use super::{Area, Coordinates, countries::CountryTable, ranges::Ranges};
 
 const EARTH_RADIUS_KM: f32 = 6371.0;
 
@@ -20,6 +20,7 @@ pub struct GeoTable {
     ranges: Ranges,
     points: Vec<Point>,
     pub(super) countries: CountryTable,
+    has_countries: bool,
 }
 
 /// Builds a [`GeoTable`].
@@ -66,7 +67,7 @@ impl GeoTable {
     /// Whether any network has a country.
     #[doc(hidden)]
     pub fn has_countries(&self) -> bool {
-        !self.countries.ranges.is_empty()
+        self.has_countries
     }
 
     /// Returns the position of an address, and the length of the prefix that shares it.
@@ -105,10 +106,17 @@ impl GeoTableBuilder {
         self.table.ranges.push(network, index);
     }
 
-    /// Sets the country of a network. This is fast only in order of address.
+    /// Sets the country of a network.
     #[doc(hidden)]
     pub fn push_country(&mut self, network: IpNet, country: Country) {
-        self.table.countries.ranges.push(network, country.index());
+        self.push_area(network, Area::Country(country));
+    }
+
+    /// Sets the country or continent of a network. This is fast only in order of address.
+    #[doc(hidden)]
+    pub fn push_area(&mut self, network: IpNet, area: Area) {
+        self.table.has_countries |= area.country().is_some();
+        self.table.countries.ranges.push(network, area.index());
     }
 
     /// Returns the table.

@@ -16,7 +16,7 @@ use mcdns_model::{
 };
 
 use super::{
-    ClientNetwork, ClientOptions, GeoTable, HashedLocation, Proximity, countries::MergedTables, geography::Point,
+    Area, ClientNetwork, ClientOptions, GeoTable, HashedLocation, Proximity, countries::MergedTables, geography::Point,
     ranges::Ranges, regions::built_in, stable_hash,
 };
 
@@ -100,20 +100,34 @@ impl ClientMap {
         self
     }
 
-    /// Returns the country of a client, according to the geolocation database.
+    /// Returns the country of a client.
     #[doc(hidden)]
     pub fn country_of(&self, address: IpAddr) -> Option<Country> {
-        Country::from_index(self.geoip.as_ref()?.countries.ranges.find(address.to_canonical()).0?)
+        self.area_of(address)?.country()
     }
 
-    /// Looks up the client's country for the list of client rules with this digest. Countries that match the same rules
-    /// may be merged, so the returned index can be that of another such country.
+    /// Returns the country or continent of a client, according to the geolocation database.
+    #[doc(hidden)]
+    pub fn area_of(&self, address: IpAddr) -> Option<Area> {
+        Area::all().nth(self.geoip.as_ref()?.countries.ranges.find(address.to_canonical()).0?)
+    }
+
+    /// Looks up the client's area for the list of client rules with this digest. Areas that match the same rules
+    /// may be merged, so the returned index can be that of another such area.
     ///
     /// Also returns the length of a prefix whose addresses all have that result.
     #[inline]
-    pub(super) fn country_group(&self, digest: u64, address: IpAddr) -> (Option<usize>, u8) {
+    pub(super) fn area_group(&self, digest: u64, address: IpAddr) -> (Option<usize>, u8) {
         let Some(geoip) = &self.geoip else { return (None, 0) };
         self.merged_countries.get(&digest).map_or(&geoip.countries.ranges, AsRef::as_ref).find(address)
+    }
+
+    /// Returns whether a known network or the database has an address, and the length of a prefix whose addresses all
+    /// have that result.
+    pub(crate) fn knows(&self, address: IpAddr) -> (bool, u8) {
+        let position = self.locate(address);
+        let (area, prefix) = self.geoip.as_ref().map_or((None, 0), |geoip| geoip.countries.ranges.find(address));
+        (position.is_known() || area.is_some(), prefix.max(position.prefix))
     }
 
     /// Whether the region is built in or in `clients.regions`.
@@ -165,6 +179,11 @@ impl ClientMap {
 }
 
 impl Position<'_> {
+    #[inline]
+    pub(crate) fn is_known(&self) -> bool {
+        self.location.is_some() || self.point.is_some()
+    }
+
     /// Returns the proximity of the nearest of a pool's locations.
     #[inline]
     pub fn proximity(&self, locations: &[HashedLocation]) -> Proximity {

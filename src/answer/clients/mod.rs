@@ -6,6 +6,7 @@
 //!   GeoIP database ─► countries ─► ClientMap ─► RuleTable ─► the client's rule
 //! ```
 
+mod area;
 mod countries;
 mod geography;
 mod index;
@@ -18,6 +19,7 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+pub use area::Area;
 pub use geography::{GeoTable, GeoTableBuilder};
 pub(crate) use index::{LocationIndex, Nearest};
 pub use location::{HashedLocation, Proximity, stable_hash};

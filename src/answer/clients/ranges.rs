@@ -31,7 +31,7 @@ impl Value for u32 {
     }
 }
 
-impl Value for u8 {
+impl Value for u16 {
     const NONE: Self = Self::MAX;
 
     #[inline]

@@ -4,15 +4,15 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use ipnet::IpNet;
-use mcdns_model::{geography::Country, traffic::ClientRules};
+use mcdns_model::traffic::ClientRules;
 
-use super::{ClientMap, map::order, ranges::Ranges};
+use super::{Area, ClientMap, map::order, ranges::Ranges};
 
 /// The indices of the rules that match a country and its continent, in that order. [`NO_RULE`] fills the end.
-pub(super) type CountryRules = [u8; 2];
+pub(super) type AreaRules = [u8; 2];
 
 const NO_RULE: u8 = u8::MAX;
-pub(super) const NO_RULES: CountryRules = [NO_RULE; 2];
+pub(super) const NO_RULES: AreaRules = [NO_RULE; 2];
 
 /// Which rules match which clients. It does not depend on the pools, so names with the same rules share one table, and
 /// a failover does not rebuild it.
@@ -23,8 +23,8 @@ pub(crate) struct RuleTable {
     networks: Ranges,
     /// The indices of the rules of a network and of those that enclose it, the longest network first.
     network_rules: Vec<Vec<u8>>,
-    /// By the index of the country; empty if no rule needs the database.
-    country_rules: Vec<CountryRules>,
+    /// By the index of the area; empty if no rule needs the database.
+    area_rules: Vec<AreaRules>,
 }
 
 impl RuleTable {
@@ -34,7 +34,7 @@ impl RuleTable {
             digest: rules.matches_digest(),
             networks: Ranges::default(),
             network_rules: Vec::new(),
-            country_rules: if needs_database { rules_by_country(rules) } else { Vec::new() },
+            area_rules: if needs_database { rules_by_area(rules) } else { Vec::new() },
         };
         // Networks with the same rules get the same number, so that neighbours among them merge.
         let mut numbers = BTreeMap::new();
@@ -62,11 +62,11 @@ impl RuleTable {
         };
         let (network, network_prefix) = self.networks.find(client);
         let by_network = network.and_then(|network| first(&self.network_rules[network]));
-        if by_network.is_some() || self.country_rules.is_empty() {
+        if by_network.is_some() || self.area_rules.is_empty() {
             return (by_network, network_prefix);
         }
-        let (country, country_prefix) = map.country_group(self.digest, client);
-        (country.and_then(|country| first(&self.country_rules[country])), network_prefix.max(country_prefix))
+        let (area, area_prefix) = map.area_group(self.digest, client);
+        (area.and_then(|area| first(&self.area_rules[area])), network_prefix.max(area_prefix))
     }
 }
 
@@ -78,19 +78,20 @@ impl ClientMap {
     }
 }
 
-/// Returns the rules of each country, by its index.
-pub(super) fn rules_by_country(rules: &ClientRules) -> Vec<CountryRules> {
+/// Returns the rules of each area, by its index.
+pub(super) fn rules_by_area(rules: &ClientRules) -> Vec<AreaRules> {
     let numbered = || rules.iter().map(|rule| &rule.clients).zip(0..NO_RULE);
-    let of_country = |country: Country| {
-        let by_country = numbered().find(|(clients, _)| clients.countries.contains(&country));
-        let by_continent = numbered().find(|(clients, _)| clients.continents.contains(&country.continent()));
+    let of_area = |area: Area| {
+        let by_country =
+            area.country().and_then(|country| numbered().find(|(clients, _)| clients.countries.contains(&country)));
+        let by_continent = numbered().find(|(clients, _)| clients.continents.contains(&area.continent()));
         match (by_country, by_continent) {
             (Some((_, first)), Some((_, second))) if first != second => [first, second],
             (Some((_, only)), _) | (None, Some((_, only))) => [only, NO_RULE],
             (None, None) => NO_RULES,
         }
     };
-    Country::all().map(of_country).collect()
+    Area::all().map(of_area).collect()
 }
 
 /// Returns the networks in order of address, each with its own rule and those of the networks that enclose it.
@@ -118,7 +119,7 @@ fn rules_by_network(rules: &ClientRules) -> Vec<(IpNet, Vec<u8>)> {
 mod tests {
     use std::{collections::BTreeSet, net::Ipv6Addr, sync::Arc};
 
-    use mcdns_model::traffic::ClientRule;
+    use mcdns_model::{geography::Country, traffic::ClientRule};
     use proptest::{collection::vec, prelude::*};
 
     use super::*;
@@ -136,6 +137,14 @@ mod tests {
 
     fn country(index: usize) -> Country {
         Country::from_code(COUNTRIES[index]).unwrap()
+    }
+
+    /// The indices after those of the countries stand for their continents.
+    fn area(index: usize) -> Area {
+        match index.checked_sub(COUNTRIES.len()) {
+            Some(index) => Area::Continent(country(index).continent()),
+            None => Area::Country(country(index)),
+        }
     }
 
     /// Each value belongs to the first rule that draws it.
@@ -156,14 +165,14 @@ mod tests {
     }
 
     /// Follows the manual word by word.
-    fn expected(rules: &ClientRules, applies: &[bool], client: IpAddr, country: Option<Country>) -> Option<usize> {
+    fn expected(rules: &ClientRules, applies: &[bool], client: IpAddr, area: Option<Area>) -> Option<usize> {
+        let country = area.and_then(Area::country);
         let mut matches = Vec::new();
         for (index, rule) in rules.iter().enumerate().filter(|(index, _)| applies[*index]) {
             let networks = rule.clients.networks.iter().filter(|network| network.contains(&client));
             matches.extend(networks.map(|network| (2 + network.prefix_len(), index)));
             matches.extend(country.filter(|one| rule.clients.countries.contains(one)).map(|_| (1, index)));
-            matches
-                .extend(country.filter(|one| rule.clients.continents.contains(&one.continent())).map(|_| (0, index)));
+            matches.extend(area.filter(|one| rule.clients.continents.contains(&one.continent())).map(|_| (0, index)));
         }
         matches.into_iter().max().map(|(_, index)| index)
     }
@@ -177,12 +186,12 @@ mod tests {
             is_merged: bool,
             values in vec((0..RULES, 0..4_u8, any::<u8>(), 0..=8_u8), 0..12),
             applies in vec(prop::bool::weighted(0.8), RULES),
-            database in vec(prop::option::of(0..COUNTRIES.len()), 32),
+            database in vec(prop::option::of(0..2 * COUNTRIES.len()), 32),
         ) {
             let mut geoip = GeoTableBuilder::default();
             for (place, block) in database.iter().zip(0..) {
                 if let Some(place) = place {
-                    geoip.push_country(network(is_ipv6, block * 8, 5), country(*place));
+                    geoip.push_area(network(is_ipv6, block * 8, 5), area(*place));
                 }
             }
             let rules = rules(is_ipv6, &values);
@@ -193,7 +202,7 @@ mod tests {
             let clients: Vec<_> = (0..=u8::MAX).map(|part| network(is_ipv6, part, 8).addr()).collect();
             let results: Vec<_> = clients.iter().map(|client| table.find(&map, *client, |rule| applies[rule])).collect();
             for (part, (client, (rule, prefix))) in clients.iter().zip(&results).enumerate() {
-                prop_assert_eq!(*rule, expected(&rules, &applies, *client, database[part / 8].map(country)));
+                prop_assert_eq!(*rule, expected(&rules, &applies, *client, database[part / 8].map(area)));
                 prop_assert!((1..=8).contains(prefix));
                 let size = 1_usize << (8 - prefix);
                 prop_assert!(results[part / size * size..][..size].iter().all(|(other, _)| other == rule));
@@ -205,7 +214,7 @@ mod tests {
     fn neighbours_with_the_same_rule_share_a_scope() {
         let mut geoip = GeoTableBuilder::default();
         for (block, place) in [(0, 0), (1, 1), (2, 2), (3, 4)] {
-            geoip.push_country(network(false, block, 8), country(place));
+            geoip.push_area(network(false, block, 8), area(place));
         }
         let europe = rules(false, &[(0, 0, 0, 0), (0, 0, 1, 0), (1, 2, 64, 3), (1, 2, 96, 3)]);
         let map = ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), Some(Arc::new(geoip.finish())));

@@ -17,7 +17,7 @@ impl Chain<'_, '_> {
     pub(super) fn source_address(&self) -> IpAddr {
         match self.requester {
             Requester::Source(source) => source.ip(),
-            Requester::Subnet(_) => self.scratch.source,
+            Requester::Subnet(_) => self.scratch.steering.chooser.source(),
         }
     }
 

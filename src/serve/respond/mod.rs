@@ -25,7 +25,7 @@ mod transfer;
 mod tsig;
 mod update;
 
-use std::{net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
 use chain::Chain;
 use mcdns_answer::{QueryName, Records, Requester, Snapshot};
@@ -105,8 +105,6 @@ struct Scratch {
     records: Records,
     clock: Clock,
     steering: Steering,
-    /// The source address of a query with a client subnet. Other queries have it in their [`Requester`].
-    source: IpAddr,
     signing: dnssec::Signing,
 }
 
@@ -139,7 +137,7 @@ impl Responder {
         let out = vec![0; STREAM_PAYLOAD].into_boxed_slice();
         let (records, steering, signing) = Default::default();
         let (name, extra) = (QueryName::new(), QueryName::new());
-        let scratch = Scratch { extra, records, clock: clock.clone(), steering, source: [0; 4].into(), signing };
+        let scratch = Scratch { extra, records, clock: clock.clone(), steering, signing };
         let (transfers, failures, updates, pending) = Default::default();
         Self { options, clock, transfers, failures, transfers_permitted: true, updates, pending, name, scratch, out }
     }

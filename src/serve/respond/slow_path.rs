@@ -173,8 +173,7 @@ impl Responder {
         let mut message = Message::start_with(out, request.octets, Some(&question), limit, parts.edns, needed);
         let (snapshot, address) = (request.snapshot, options.subnet.and_then(Subnet::address));
         let requester = address.as_ref().map_or(Requester::Source(&request.client.address), Requester::Subnet);
-        scratch.steering.chooser.take_scope();
-        scratch.source = request.client.address.ip();
+        scratch.steering.chooser.start_query(request.client.address.ip());
         let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
         let mut rcode = chain.follow(question.record_type);
         rcode = chain.secure(rcode, &question, request.client.transport, request.is_trusted(&options));

@@ -33,7 +33,7 @@ impl Responder {
         let (payload, record_type) = (self.options.udp_payload, question.record_type);
         let Self { name, scratch, out, .. } = self;
         let requester = address.as_ref().map_or(Requester::Source(&client.address), Requester::Subnet);
-        scratch.steering.chooser.take_scope();
+        scratch.steering.chooser.start_query(client.address.ip());
         // If the query name itself is steered to addresses, there is no CNAME to follow. Bypassing `Chain` then saves a
         // sixth of the instructions.
         let (rcode, zone, source, end) = if snapshot.steering().may_have(name)
@@ -50,7 +50,6 @@ impl Responder {
             }
             (NOERROR, zone.tag(), steered.identity(record_type), message.finish(octets, NOERROR, payload))
         } else {
-            scratch.source = client.address.ip();
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let rcode = chain.follow(record_type);

@@ -63,7 +63,8 @@ fn a_udp_query_allocates_nothing() {
     let with = |options: &[u8]| {
         questions.map(|(qname, record_type)| with_edns(query(qname, record_type), 1232, 0, 0, options))
     };
-    let requests = [with(&[]), with(&options), with(&options[4..15])].concat();
+    let private_subnet = [0, 8, 0, 7, 0, 1, 24, 0, 100, 64, 1];
+    let requests = [with(&[]), with(&options), with(&options[4..15]), with(&private_subnet)].concat();
     let cells = Counters::default().add_thread(Transport::Udp);
     // The first load of a thread allocates its reader slot, and the first answer of a zone allocates the
     // table that counts zones.

@@ -316,7 +316,9 @@ fn a_drain_moves_each_subnet_once() {
 #[case::cluster("app", "A", "2001:db8:1::", 56, "10.0.0.2 10.0.0.3", 32)]
 #[case::nearest_region("app", "A", "192.0.2.7", 32, "10.0.0.1", 24)]
 #[case::database("app", "A", "203.0.113.0", 24, "10.0.0.2 10.0.0.3", 23)]
-#[case::unknown("app", "A", "64.0.0.0", 24, "10.0.0.1 10.0.0.2 10.0.0.3", 2)]
+#[case::unknown("app", "A", "64.0.0.0", 24, "10.0.0.1 10.0.0.2 10.0.0.3", 3)]
+#[case::unknown_private("www", "A", "100.64.1.0", 24, "10.0.0.1 app", 10)]
+#[case::unknown_private_ipv6("app", "A", "fd00::", 56, "10.0.0.1", 3)]
 #[case::wider_source("app", "A", "198.51.0.0", 16, "10.0.0.1 10.0.0.2 10.0.0.3", 18)]
 #[case::opted_out("app", "A", "0.0.0.0", 0, "10.0.0.1", 0)]
 #[case::family_in_one_pool("app", "AAAA", "198.51.100.0", 24, "2001:db8::1", 0)]
@@ -347,10 +349,10 @@ fn the_scope_says_how_much_of_the_address_was_used(
 }
 
 #[rstest]
-#[case::no_ipv6_networks("198.51.100.0/24", "2001:db8::")]
-#[case::no_ipv4_networks("2001:db8::/32", "192.0.2.0")]
-#[case::one_network_for_all_of_ipv4("0.0.0.0/0", "192.0.2.0")]
-fn an_answer_for_one_family_of_clients_never_has_scope_0(#[case] cidr: &str, #[case] address: &str) {
+#[case::no_ipv6_networks("198.51.100.0/24", "2001:db8::", 3)]
+#[case::no_ipv4_networks("2001:db8::/32", "192.0.2.0", 9)]
+#[case::one_network_for_all_of_ipv4("0.0.0.0/0", "192.0.2.0", 1)]
+fn an_answer_for_one_family_of_clients_never_has_scope_0(#[case] cidr: &str, #[case] address: &str, #[case] scope: u8) {
     let pools = "ohio 1 10.0.0.1, tokyo 1 10.0.0.2";
     let mut server = Server::new().with("app", NEAREST, pools).with("all", ALL, pools);
     steer_by_cluster(&mut server.snapshot, "own", None, "all");
@@ -359,7 +361,7 @@ fn an_answer_for_one_family_of_clients_never_has_scope_0(#[case] cidr: &str, #[c
     server.snapshot = server.snapshot.with_clients(Arc::new(ClientMap::new(&options, &BTreeMap::new(), None)));
     for more in [&[][..], &NSID] {
         let scopes = ["app", "www", "own", "all"].map(|owner| server.scoped(owner, "A", &subnet(address, 24), more).1);
-        assert_eq!(scopes, [1, 1, 1, 0]);
+        assert_eq!(scopes, [scope, scope, scope, 0]);
     }
 }
 
@@ -451,6 +453,23 @@ fn the_clients_of_a_rule_get_its_answers_with_its_scope() {
     assert!(!resolve(&server.snapshot, "mail.example.com", "MX").contains("additional"));
 }
 
+#[rstest]
+#[case::unknown("100.64.1.0", "10.0.0.3", 10)]
+#[case::unknown_ipv6("fd00::", "10.0.0.3", 3)]
+#[case::public_neighbour("100.128.0.0", "10.0.0.1", 9)]
+#[case::in_the_database("10.0.4.0", "10.0.0.1", 22)]
+#[case::beside_the_database("10.0.0.0", "10.0.0.3", 22)]
+#[case::in_a_rule_that_was_left("172.16.0.0", "10.0.0.1", 16)]
+fn an_unknown_private_subnet_gets_the_rule_of_the_source(#[case] client: &str, #[case] data: &str, #[case] scope: u8) {
+    let mut server = Server::new().with("all", ALL, "ohio 1 10.0.0.1").with("own", ALL, "tokyo 1 10.0.0.3");
+    let own = RuleAnswer::Pools { answers: "own", leaving_percent: 0 };
+    steer_by_rule(&mut server.snapshot, "app", &[("20.0.0.0/8", own), ("172.16.0.0/16", RuleAnswer::Leave)], "all");
+    server.client.address = "[::ffff:20.0.0.53]:53".parse().expect("an address");
+    for more in [&[][..], &NSID] {
+        assert_eq!(server.scoped("app", "A", &subnet(client, 24), more), (data.into(), scope));
+    }
+}
+
 #[test]
 fn a_denial_that_other_clients_do_not_get_is_not_cached() {
     let mut server = Server::new().with("all", ALL, "ohio 1 10.0.0.1");
@@ -494,6 +513,41 @@ fn a_pool_that_does_not_fit_is_truncated_over_udp() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(scale::cases(48)))]
 
+    /// Clients and networks are in 172.0.0.0/10, in units of a /16. The units from 16 to 31 are private.
+    #[test]
+    fn only_unknown_private_subnets_get_the_answer_of_the_source_even_from_a_cache(
+        located in (0..64_u8, 11..=16_u8),
+        ruled in (0..64_u8, 11..=16_u8),
+        is_left: bool,
+    ) {
+        let address = |unit: u8| format!("172.{unit}.0.0");
+        let first = |unit: u8, prefix: u8| unit >> (16 - prefix) << (16 - prefix);
+        let cidr = |(unit, prefix): (u8, u8)| format!("{}/{prefix}", address(first(unit, prefix)));
+        let has = |(other, prefix): (u8, u8), unit: u8| first(other, prefix) == first(unit, prefix);
+
+        let mut server = Server::new()
+            .with("near", NEAREST, "ohio 1 10.0.0.1, tokyo 1 10.0.0.2")
+            .with("all", ALL, "ohio 1 10.0.0.1")
+            .with("own", NEAREST, "ohio 1 10.0.0.3, tokyo 1 10.0.0.4");
+        let resolver = network("192.0.2.0/24", Some("tokyo-2"), "ap-northeast-1");
+        server.snapshot = server.snapshot.with_clients(map(vec![resolver, network(&cidr(located), None, "us-east-2")]));
+        let pools = |answers| RuleAnswer::Pools { answers, leaving_percent: 0 };
+        let answer = if is_left { RuleAnswer::Leave } else { pools("own") };
+        steer_by_rule(&mut server.snapshot, "by-rule", &[("192.0.2.0/24", pools("own")), (&cidr(ruled), answer)], "all");
+        steer_by_cluster(&mut server.snapshot, "by-cluster", Some("own"), "all");
+
+        for owner in ["near", "by-rule", "by-cluster"] {
+            let of_source = server.data(owner);
+            let answers: Vec<_> = (0..64).map(|unit| server.scoped(owner, "A", &subnet(&address(unit), 24), &[])).collect();
+            for (unit, (data, scope)) in (0..).zip(&answers) {
+                let is_known = has(located, unit) || owner == "by-rule" && has(ruled, unit);
+                prop_assert_eq!(*data == of_source, (16..32).contains(&unit) && !is_known);
+                let mut covered = (0..).zip(&answers).filter(|(other, _)| has((unit, *scope), *other));
+                prop_assert!(covered.all(|(_, (other, _))| other == data));
+            }
+        }
+    }
+
     /// Clients and networks are in 10.0.0.0/20, in units of 64 addresses.
     #[test]
     fn a_scope_covers_only_clients_with_the_same_answer(
@@ -522,7 +576,8 @@ proptest! {
                 prop_assert!(answers[unit / size * size..][..size].iter().all(|(other, _)| other == data));
             }
         }
-        // `explain_steering` must report the same pools that the real answer contains.
+        // `explain_steering` must report the same pools that the real answer contains, given an unknown resolver.
+        server.client.address = ([64, 0, 0, 1], 53).into();
         let steered = server.snapshot.steering().get(&name("app.example.com")).expect("steered").clone();
         for unit in 0..64 {
             let shares = explain_steering(&steered, server.snapshot.clients(), address(unit).parse().ok());

@@ -1,5 +1,7 @@
 //! The runtime source for locating DNS clients: the `clients` settings and the MaxMind database that they name.
 
+mod record;
+
 use std::{
     collections::HashMap,
     error::Error,
@@ -11,19 +13,16 @@ use std::{
 
 use futures::future::BoxFuture;
 use maxminddb::{Reader, WithinOptions};
-use mcdns_answer::clients::{ClientOptions, Coordinates, GeoTable, GeoTableBuilder};
+use mcdns_answer::clients::{ClientOptions, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
-use mcdns_model::{
-    check::{Diagnostic, Reason},
-    geography::Country,
-};
+use mcdns_model::check::{Diagnostic, Reason};
 use mcdns_runtime::{
     SourceId,
     internal::{Change, Source, SourceEvent, SourceStatus},
 };
-use serde::{Deserialize, de::IgnoredAny};
 use tokio::task::{JoinHandle, spawn_blocking};
 
+use self::record::{Place, Record};
 use crate::master_file::FileWatch;
 
 const ID: SourceId = SourceId("clients");
@@ -49,40 +48,6 @@ pub struct ClientSource {
 struct Contents {
     has_coordinates: bool,
     has_countries: bool,
-}
-
-/// The part of a database's record that is used.
-#[derive(Deserialize)]
-struct Record {
-    location: Option<RecordLocation>,
-    country: Option<RecordCountry>,
-    /// Set in flat databases, such as `IPinfo` Lite.
-    country_code: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum RecordCountry {
-    /// As in `GeoLite2` and DB-IP.
-    Nested {
-        iso_code: String,
-    },
-    /// A flat database has the code or the name here.
-    Text(String),
-    Other(IgnoredAny),
-}
-
-/// The location in one database record, which many networks can share.
-#[derive(Clone, Copy, Default)]
-struct Place {
-    coordinates: Option<Coordinates>,
-    country: Option<Country>,
-}
-
-#[derive(Deserialize)]
-struct RecordLocation {
-    latitude: Option<f64>,
-    longitude: Option<f64>,
 }
 
 impl ClientSource {
@@ -189,7 +154,8 @@ fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
     }
     let reader = Reader::from_source(fs::read(path)?)?;
     let limit = (reader.metadata().node_count as usize).saturating_mul(NETWORKS_PER_NODE);
-    let (mut table, mut decoded) = (GeoTableBuilder::default(), HashMap::new());
+    let mut table = GeoTableBuilder::default();
+    let mut decoded = HashMap::new();
     for (index, found) in reader.networks(WithinOptions::default().include_networks_without_data())?.enumerate() {
         let found = found?;
         if index > limit {
@@ -207,34 +173,17 @@ fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
         if let Some(coordinates) = place.coordinates {
             table.push(network, coordinates);
         }
-        if let Some(country) = place.country {
-            table.push_country(network, country);
+        if let Some(area) = place.area {
+            table.push_area(network, area);
         }
     }
     let table = table.finish();
     if table.is_empty() && !table.has_countries() {
-        return Err("no network in it has country.iso_code, country_code, or location.latitude and longitude".into());
+        return Err(
+            "no network in it has a country or coordinates, such as country.iso_code or location.latitude".into()
+        );
     }
     Ok(table)
-}
-
-impl Record {
-    fn place(self) -> Place {
-        let code = match self.country {
-            Some(RecordCountry::Nested { iso_code: code } | RecordCountry::Text(code)) => Some(code),
-            Some(RecordCountry::Other(_)) | None => None,
-        };
-        let country = self.country_code.or(code).and_then(|code| Country::from_code(&code));
-        Place { coordinates: self.location.and_then(RecordLocation::coordinates), country }
-    }
-}
-
-impl RecordLocation {
-    fn coordinates(self) -> Option<Coordinates> {
-        let latitude = self.latitude?;
-        let longitude = self.longitude?;
-        (latitude.abs() <= 90.0 && longitude.abs() <= 180.0).then_some(Coordinates { latitude, longitude })
-    }
 }
 
 #[cfg(test)]
@@ -243,6 +192,8 @@ mod tests {
 
     use maxminddb_writer::{Database, metadata::IpVersion, paths::IpAddrWithMask};
     use mcdns_answer::clients::ClientMap;
+    use mcdns_model::geography::Country;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -308,24 +259,54 @@ mod tests {
         assert_eq!((describe(&event, "198.51.100.7"), event.status), (None, Some(SourceStatus::default())));
     }
 
-    #[test]
-    fn countries_are_read_from_nested_and_flat_records() {
+    const CLIENT: [u8; 4] = [198, 51, 100, 7];
+
+    /// Reads a usable database that has this record for [`CLIENT`].
+    fn map_with(record: &Value) -> ClientMap {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let country = |database: Vec<u8>| {
-            fs::write(file.path(), database).unwrap();
-            let table = read_geoip(file.path()).unwrap();
-            let map = ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), Some(table.into()));
-            assert_eq!(map.country_of("198.51.101.7".parse().unwrap()), None);
-            map.country_of("198.51.100.7".parse().unwrap()).map(Country::code)
-        };
-        let network = "::c633:6400/120";
-        let nested = BTreeMap::from([("country", BTreeMap::from([("iso_code", "DE"), ("geoname", "2921044")]))]);
-        assert_eq!(country(database_of([(network, nested)])), Some("DE"));
-        let flat: [&[(&str, &str)]; 3] =
-            [&[("country", "Germany"), ("country_code", "DE")], &[("country_code", "DE")], &[("country", "DE")]];
-        for fields in flat {
-            let record: BTreeMap<_, _> = fields.iter().copied().collect();
-            assert_eq!(country(database_of([(network, record)])), Some("DE"), "{fields:?}");
+        let other = json!({"country_code": "AU"});
+        fs::write(file.path(), database_of([("::c633:6400/120", record), ("2001:db8::/32", &other)])).unwrap();
+        ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), Some(read_geoip(file.path()).unwrap().into()))
+    }
+
+    #[test]
+    fn countries_and_continents_are_read_from_nested_and_flat_records() {
+        let germany = Some((Some("DE"), "EU"));
+        let europe = Some((None, "EU"));
+        for (record, expected) in [
+            (json!({"country": {"iso_code": "DE", "names": {"en": "Germany"}}}), germany),
+            (json!({"country": "Germany", "country_code": "DE"}), germany),
+            (json!({"country_code": "DE", "continent_code": "AS"}), germany),
+            (json!({"country": "DE"}), germany),
+            (json!({"country": "TL"}), Some((Some("TL"), "OC"))),
+            (json!({"continent": {"code": "EU"}, "registered_country": {"iso_code": "US"}}), europe),
+            (json!({"continent": "Europe", "continent_code": "EU", "country_code": ""}), europe),
+            (json!({"continent": "EU", "country": "ZZ"}), europe),
+            (json!({"continent": "NA"}), Some((None, "NA"))),
+            (json!({"continent": 1.5}), None),
+        ] {
+            let map = map_with(&record);
+            let area = map.area_of(CLIENT.into());
+            let codes = area.map(|area| (area.country().map(Country::code), area.continent().code()));
+            assert_eq!(codes, expected, "{record}");
+            assert_eq!(map.area_of([198, 51, 101, 7].into()), None);
+        }
+    }
+
+    #[test]
+    fn coordinates_are_read_from_nested_and_flat_records_as_numbers_or_text() {
+        let located = Some("latitude 52.5, longitude -13.4 (from clients.geoipDatabase)");
+        for (record, expected) in [
+            (json!({"location": {"latitude": "52.52", "longitude": -13.4}}), located),
+            (json!({"latitude": 52.52, "longitude": -13.4}), located),
+            (json!({"latitude": "52.52", "longitude": " -13.40"}), located),
+            (json!({"latitude": "", "longitude": "", "lat": "52.52", "lng": "-13.40"}), located),
+            (json!({"lat": 52.52}), None),
+            (json!({"lat": "NaN", "lng": "13.4"}), None),
+            (json!({"lat": 91.5, "lng": 13.4}), None),
+            (json!({"lat": {"degrees": 52.52}, "lng": 13.4}), None),
+        ] {
+            assert_eq!(map_with(&record).describe(CLIENT.into()).as_deref(), expected, "{record}");
         }
     }
 

@@ -71,25 +71,36 @@ impl ByRule {
         Self { table: tables.get_or_build(&source.rules), answers, others, is_always_answered, source }
     }
 
-    /// Returns the answers for a client, and the length of a prefix whose addresses all get the same.
+    /// Returns the index of the rule that applies to a client, and the length of a prefix whose addresses all get the same.
     ///
     /// A drain can move a percentage of a rule's answers to the next less specific rule. `uniform`, the evenly
     /// distributed number that also picks the stage, decides whether this query is among them.
     #[inline(never)]
-    pub(super) fn select(&self, map: &ClientMap, client: IpAddr, uniform: u64) -> (Result<&EncodedName, NoPool>, u8) {
+    pub(super) fn select(&self, map: &ClientMap, client: IpAddr, uniform: u64) -> (Option<usize>, u8) {
         let applies = |rule: usize| match &self.answers[rule] {
             RuleAnswer::Pools { leaving_percent, .. } => below(uniform, 100) >= u64::from(*leaving_percent),
             RuleAnswer::Leave => false,
             RuleAnswer::NoData | RuleAnswer::Unread => true,
         };
-        let (rule, prefix) = self.table.find(map, client, applies);
-        let answers = match rule.map(|rule| &self.answers[rule]) {
+        self.table.find(map, client, applies)
+    }
+
+    /// Returns whether any rule matches a client, even one that its clients have left, and the length of a prefix whose
+    /// addresses all have that result.
+    pub(super) fn matches(&self, map: &ClientMap, client: IpAddr) -> (bool, u8) {
+        let (rule, prefix) = self.table.find(map, client, |_| true);
+        (rule.is_some(), prefix)
+    }
+
+    /// Returns the answers for the clients of a rule, or for those without one.
+    #[inline]
+    pub(super) fn answers_of(&self, rule: Option<usize>) -> Result<&EncodedName, NoPool> {
+        match rule.map(|rule| &self.answers[rule]) {
             Some(RuleAnswer::Pools { answers, .. }) => Ok(answers),
             Some(RuleAnswer::NoData) => Err(NoPool::Absent),
             Some(RuleAnswer::Unread) => Err(NoPool::Unread),
             Some(RuleAnswer::Leave) | None => Ok(&self.others),
-        };
-        (answers, prefix)
+        }
     }
 
     /// Whether every client gets an address RRset of this type.

@@ -9,10 +9,13 @@
 //! replaces the random numbers. The *scope* is the number of leading bits of the client's address that the answer
 //! depends on (RFC 7871).
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use mcdns_dns::RecordType;
-use mcdns_model::traffic::{Affinity, Selection};
+use mcdns_model::{
+    traffic::{Affinity, Selection},
+    view::{MAX_PRIVACY_PREFIX, is_private, privacy_prefix},
+};
 
 use super::{
     Steered,
@@ -22,7 +25,7 @@ use super::{
 };
 use crate::{
     EncodedRrset, Snapshot,
-    clients::{Nearest, Position, Proximity},
+    clients::{ClientMap, Nearest, Position, Proximity},
 };
 
 /// Octets of an encoded A and AAAA record.
@@ -70,6 +73,8 @@ pub struct Chooser {
     /// The rotation counter, which selects the first record of the next RRset.
     turn: u64,
     scope: u8,
+    /// The source address of the last query with a client subnet; unspecified if the caller provides none.
+    source: IpAddr,
     /// See [`Chooser::lacks_unread_pools`].
     lacks_unread_pools: bool,
     nearest: Vec<usize>,
@@ -100,6 +105,7 @@ impl Default for Chooser {
             draws: 0,
             turn: 0,
             scope: 0,
+            source: Ipv4Addr::UNSPECIFIED.into(),
             lacks_unread_pools: false,
             nearest: Vec::with_capacity(POOLS),
             union: Vec::with_capacity(OCTETS),
@@ -108,6 +114,21 @@ impl Default for Chooser {
 }
 
 impl Chooser {
+    /// Begins a query that may have a client subnet, given its source address.
+    #[doc(hidden)]
+    #[inline]
+    pub fn start_query(&mut self, source: IpAddr) {
+        self.scope = 0;
+        self.source = source;
+    }
+
+    /// Returns the address that was passed to [`Chooser::start_query`].
+    #[doc(hidden)]
+    #[inline]
+    pub fn source(&self) -> IpAddr {
+        self.source
+    }
+
     /// Returns how many leading bits of the client's address the choices since the last call have depended on.
     #[inline]
     pub fn take_scope(&mut self) -> u8 {
@@ -168,17 +189,24 @@ impl Chooser {
         let one_pool = selection.one_pool || stage.is_alias;
         let mut is_ranked = false;
         if let Some(by_location) = &candidates.by_location {
-            let position = snapshot.clients().locate(requester.address());
+            let mut position = snapshot.clients().locate(requester.address());
             self.scope = self.scope.max(position.prefix);
+            if !position.is_known()
+                && let Some(source) = self.fallback_address(snapshot.clients(), name, requester)
+            {
+                position = snapshot.clients().locate(source);
+            }
             match by_location.nearest(&position) {
                 Nearest::All => {}
                 Nearest::Group(group) => candidates = group,
-                Nearest::Undecided => is_ranked = true,
+                Nearest::Undecided => {
+                    keep_nearest(position, &candidates.pools, &mut self.nearest);
+                    is_ranked = true;
+                }
             }
         }
         let Self { draws, turn, nearest, union, .. } = self;
         let octets: &[u8] = if is_ranked {
-            keep_nearest(&snapshot.clients().locate(requester.address()), &candidates.pools, nearest);
             let pools = nearest.iter().map(|index| &candidates.pools[*index]);
             let only = if one_pool { pick(pools.clone(), subnet, draws) } else { None };
             let pools = pools.filter(|pool| only.is_none_or(|only| std::ptr::eq(only, *pool)));
@@ -222,20 +250,44 @@ impl Chooser {
         } else {
             draw(&mut self.draws)
         };
-        let (own, prefix) = match name.by_client.as_deref()? {
+        let map = snapshot.clients();
+        let own = match name.by_client.as_deref()? {
             ByClient::Cluster(ByCluster { clusters, others }) => {
-                let (cluster, prefix) = snapshot.clients().cluster_of(client);
-                (Some(cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others)), prefix)
+                let (cluster, prefix) = map.cluster_of(client);
+                self.scope = self.scope.max(prefix);
+                let cluster = cluster.or_else(|| map.cluster_of(self.fallback_address(map, name, requester)?).0);
+                cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others)
             }
             ByClient::Rule(by_rule) => {
-                let (own, prefix) = by_rule.select(snapshot.clients(), client, uniform);
+                let (rule, prefix) = by_rule.select(map, client, uniform);
+                self.scope = self.scope.max(prefix);
+                let rule =
+                    rule.or_else(|| by_rule.select(map, self.fallback_address(map, name, requester)?, uniform).0);
+                let own = by_rule.answers_of(rule);
                 self.lacks_unread_pools = matches!(own, Err(NoPool::Unread));
-                (own.ok(), prefix)
+                own.ok()?
             }
         };
-        self.scope = self.scope.max(prefix);
-        let own = own?;
         Some((&own.selection, own.stage_at(uniform)?))
+    }
+
+    /// Returns the source address if the client subnet is private, and no network, rule or database knows it (RFC 7871
+    /// section 11.3). Call this when a lookup of the client has found nothing.
+    ///
+    /// It narrows the scope even for a public subnet, whose cached answer must not reach such private ones.
+    #[inline]
+    fn fallback_address(&mut self, map: &ClientMap, name: &EncodedName, requester: Requester<'_>) -> Option<IpAddr> {
+        let Requester::Subnet(&subnet) = requester else { return None };
+        if self.scope < MAX_PRIVACY_PREFIX {
+            self.scope = self.scope.max(privacy_prefix(subnet));
+        }
+        if !is_private(subnet) || self.source.is_unspecified() {
+            return None;
+        }
+        let (is_located, map_prefix) = map.knows(subnet);
+        let (has_rule, rule_prefix) = name.by_rule().map_or((false, 0), |by_rule| by_rule.matches(map, subnet));
+        self.scope = self.scope.max(map_prefix).max(rule_prefix);
+        (!is_located && !has_rule).then(|| self.source.to_canonical())
     }
 }
 
@@ -250,7 +302,7 @@ impl EncodedName {
 }
 
 /// Replaces `nearest` by the indices of the nearest pools.
-pub(super) fn keep_nearest(position: &Position<'_>, pools: &[EncodedPool], nearest: &mut Vec<usize>) {
+pub(super) fn keep_nearest(position: Position<'_>, pools: &[EncodedPool], nearest: &mut Vec<usize>) {
     nearest.clear();
     let mut best = Proximity::UNKNOWN;
     for (index, pool) in pools.iter().enumerate() {

@@ -50,7 +50,7 @@ pub fn explain_steering(steered: &SteeredName, clients: &ClientMap, client: Opti
         for &record_type in types {
             let Some(pools) = stage.candidates(record_type).map(|candidates| &candidates.pools) else { continue };
             let mut nearest: Vec<usize> = (0..pools.len()).collect();
-            if let Some(position) = &position {
+            if let Some(position) = position {
                 keep_nearest(position, pools, &mut nearest);
             }
             let left = nearest.iter().map(|index| &pools[*index]);
