@@ -110,6 +110,17 @@ impl Settings {
         entries().flat_map(|entry| &entry.zones).filter(is_provider_zone).cloned().collect_btree()
     }
 
+    /// The zones that only Route 53 publishes. It locates clients itself, for client rules and proximity.
+    #[doc(hidden)]
+    pub fn geolocated_zones(&self) -> BTreeSet<OwnerName> {
+        let entries = &self.publish.value.to;
+        let is_geolocated = |zone: &&OwnerName| {
+            let mut own = entries.iter().filter(|entry| entry.zones.contains(zone));
+            own.all(|entry| entry.provider.word == "route53" && !self.is_dry_run(&entry.name))
+        };
+        entries.iter().flat_map(|entry| &entry.zones).filter(is_geolocated).cloned().collect_btree()
+    }
+
     /// `levels` of the entry of `publish.to` with this name.
     #[doc(hidden)]
     pub fn publisher_levels(&self, name: &str) -> &[&'static str] {

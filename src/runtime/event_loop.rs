@@ -106,6 +106,7 @@ impl Runtime {
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
         setup.views = settings.views().to_vec();
         setup.provider_zones = settings.provider_zones();
+        setup.geolocated_zones = settings.geolocated_zones();
         setup.discovery_ttl = Some(settings.discovery_ttl());
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));

@@ -255,7 +255,7 @@ impl State {
 
     /// The findings of everything except the engine.
     pub fn source_diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
-        let others = self.sources.by_id.iter().filter(|(id, _)| **id != SourceId::ENGINE);
+        let others = self.sources.by_id.iter().filter(|(id, _)| !id.has_engine_findings());
         others.flat_map(|(_, status)| &status.findings)
     }
 
@@ -275,6 +275,7 @@ impl State {
     fn with_own_findings(&self, mut findings: Vec<Diagnostic>) -> Vec<Diagnostic> {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
+        findings.extend(self.engine.inspect().diagnose_missing_coordinates(self.clients.geoip.as_deref()));
         findings.extend(self.catalog.serial_findings(&self.engine));
         findings.extend(self.sites.findings(&self.engine.facts().options().system_namespace));
         findings.extend(self.overlay.iter().flat_map(Overlay::findings));
@@ -370,13 +371,12 @@ impl State {
                 self.compute(now, commit, |engine| engine.replace_options(options, Some(now)));
             }
             Change::ClientOptions(options) => {
-                (self.clients.options, self.clients.is_changed, self.clients.built_at) = (*options, true, None);
-                self.note_countries();
-                self.schedule_review(now);
+                self.clients.options = *options;
+                self.note_client_inputs(now);
             }
             Change::Geoip(table) => {
-                (self.clients.geoip, self.clients.is_changed, self.clients.built_at) = (table, true, None);
-                self.note_countries();
+                self.clients.geoip = table;
+                self.note_client_inputs(now);
             }
             Change::Serials(seen) => report(self.catalog.see_annotations(&mut self.engine, seen, now), commit),
             Change::Zones(zones) => {
@@ -500,7 +500,11 @@ impl State {
         }
     }
 
-    fn note_countries(&mut self) {
+    /// Updates the client map and the findings after a change of the `clients` settings or the database.
+    fn note_client_inputs(&mut self, now: Timestamp) {
+        self.clients.is_changed = true;
+        self.clients.built_at = None;
+        self.schedule_review(now);
         self.engine.set_lacks_countries(!self.clients.geoip.as_ref().is_some_and(|table| table.has_countries()));
     }
 

@@ -4,12 +4,12 @@ use std::{fs, process::Command};
 
 use crate::program::{Program, Scratch, finish, mcdns};
 
-const RUN: &str = "run --settings settings.yaml --listen 127.0.0.1:0 --admin 127.0.0.1:0";
+pub(crate) const RUN: &str = "run --settings settings.yaml --listen 127.0.0.1:0 --admin 127.0.0.1:0";
 const CHECKS: [&str; 2] = ["check settings.yaml", "check federation --settings settings.yaml"];
 const SIGNED: &str = "serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}";
 
 /// Settings with the demo as their directory, these other `sources`, and the `rest`.
-fn site(sources: &str, rest: &str) -> Scratch {
+pub(crate) fn site(sources: &str, rest: &str) -> Scratch {
     let scratch = Scratch::new();
     scratch.copy_of("deploy/demo/two-regions");
     let settings = format!("version: 1\nsources: {{directory: federation, {sources}}}\n{rest}\n");
@@ -17,7 +17,7 @@ fn site(sources: &str, rest: &str) -> Scratch {
     scratch
 }
 
-fn command(site: &Scratch, line: &str) -> Command {
+pub(crate) fn command(site: &Scratch, line: &str) -> Command {
     let mut command = mcdns(&line.split(' ').collect::<Vec<_>>());
     command.current_dir(site.path(""));
     command

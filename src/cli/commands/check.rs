@@ -4,6 +4,7 @@ use std::{collections::HashSet, fs::File, path::Path};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::internal::select_view;
+use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
@@ -16,7 +17,8 @@ use mcdns_sources::{
 };
 
 use super::{
-    Outcome, delegation, engine_options, load, preflight,
+    Outcome, delegation, engine_options, live, load,
+    preflight::{self, Preflight},
     publishers::{destinations, publisher_views},
     report_ignored, single_thread_runtime,
 };
@@ -58,15 +60,22 @@ pub(super) fn check(
                  path to ask its servers"
             );
         }
-        let installed =
-            host.map(|host| delegation::Installed::read(&host, apex, view, settings, output)).transpose()?;
-        let delegated = single_thread_runtime()?.block_on(delegation::check(
-            arguments,
-            apex,
-            local_zone,
-            installed.unwrap_or_default(),
-            output,
-        ))?;
+        let read = |host: &args::Host| delegation::Installed::read(host, apex, view, settings, output);
+        let runtime = single_thread_runtime()?;
+        let query =
+            |installed| runtime.block_on(delegation::check(arguments, apex, local_zone.clone(), installed, output));
+        let mut delegated = query(host.as_ref().map(read).transpose()?.unwrap_or_default())?;
+        // Answers do not show whether a server with another serial is a secondary or a linked site, but the host does.
+        let current = args::Host::default();
+        if delegated.iter().any(|finding| finding.code == FindingCode::DelegationSerial)
+            && host.is_none()
+            && arguments.paths.is_empty()
+            && live::is_preferred(&current, settings)
+            && let Ok(installed) = read(&current)
+            && installed.is_linked()
+        {
+            delegated = query(installed)?;
+        }
         findings.extend(delegated.into_iter().map(Diagnostic::from));
     }
     // Several directories share the settings, and with them their findings.
@@ -106,8 +115,9 @@ fn check_path(
     if std::fs::metadata(path).with_context(cannot_open)?.is_dir() {
         let mut settings = settings.clone();
         settings.directory.value = Some(path.to_owned());
-        let checked = check_directory(path, apex, view, &settings, output)?;
-        return Ok(PathResult { findings: [preflight::findings(&settings), checked.findings].concat(), ..checked });
+        let Preflight { findings, geoip } = preflight::check(&settings);
+        let checked = check_directory(path, apex, view, &settings, geoip.as_ref(), output)?;
+        return Ok(PathResult { findings: [findings, checked.findings].concat(), ..checked });
     }
     master_file::ensure_readable(path).with_context(cannot_open)?;
     if is_settings(path) {
@@ -130,6 +140,7 @@ fn check_directory(
     apex: Option<&OwnerName>,
     view: Option<&str>,
     settings: &Settings,
+    geoip: Option<&GeoTable>,
     output: Output,
 ) -> Result<PathResult> {
     let loaded = load::load(path, settings, output)?;
@@ -154,7 +165,8 @@ fn check_directory(
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
     }
-    if settings.clients.geoip_database.value.is_none() {
+    findings.extend(loaded.engine.inspect().diagnose_missing_coordinates(geoip));
+    if !geoip.is_some_and(GeoTable::has_countries) {
         findings.extend(loaded.engine.inspect().diagnose_missing_countries());
     }
     let views = publisher_views(settings);
@@ -211,7 +223,7 @@ fn check_settings(
     if settings.state_dir.value.is_none() {
         settings.state_dir.clone_from(&command_settings.state_dir);
     }
-    let mut findings = preflight::findings(&settings);
+    let Preflight { mut findings, geoip } = preflight::check(&settings);
     let Some(directory) = &settings.directory.value else {
         findings.extend(engine_options(&settings).1);
         let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
@@ -220,7 +232,7 @@ fn check_settings(
     };
     // A zone may have names from the directory's Domains in addition to those of its master file, so the whole
     // directory is checked.
-    match check_directory(directory, apex, view, &settings, output) {
+    match check_directory(directory, apex, view, &settings, geoip.as_ref(), output) {
         Ok(checked) => Ok(PathResult { findings: [findings, checked.findings].concat(), ..checked }),
         Err(error) => {
             findings.extend(engine_options(&settings).1);

@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, io, path::Path};
 
 use anyhow::{Context, Error, Result, anyhow};
 use mcdns_admin::Access;
+use mcdns_answer::clients::GeoTable;
 use mcdns_model::{
     check::{Diagnostic, Finding, FindingCode, Severity},
     collections::CollectBTree as _,
@@ -21,8 +22,15 @@ use crate::{output::format_error, settings::Settings};
 
 const STATE_DIR_HELP: &str = "set stateDir; if the server gets --state-dir, give this command MCDNS_STATE_DIR";
 
-/// Returns the findings about the settings and the files that they name.
-pub(super) fn findings(settings: &Settings) -> Vec<Diagnostic> {
+/// The result of checking the settings.
+pub(super) struct Preflight {
+    pub(super) findings: Vec<Diagnostic>,
+    /// The geolocation database, if the settings name a usable one.
+    pub(super) geoip: Option<GeoTable>,
+}
+
+/// Checks the settings and the files that they name.
+pub(super) fn check(settings: &Settings) -> Preflight {
     let mut findings =
         [settings.warnings.clone(), certificates(settings), unreadable_files(settings), user_and_state_dir(settings)]
             .concat();
@@ -37,7 +45,11 @@ pub(super) fn findings(settings: &Settings) -> Vec<Diagnostic> {
     findings.extend(skydns(settings).err().map(|error| error_finding(&error).field("sources.skydns")));
 
     let mut findings: Vec<Diagnostic> = findings.into_iter().map(Into::into).collect();
-    findings.extend(settings.clients.geoip_database.value.as_deref().and_then(|file| Some(*read_geoip(file).err()?)));
+    let geoip =
+        settings.clients.geoip_database.value.as_deref().map(read_geoip).transpose().unwrap_or_else(|finding| {
+            findings.push(*finding);
+            None
+        });
     // A directory is loaded together with its hosts file.
     if let (Some(file), None) = (&settings.hosts.value, &settings.directory.value) {
         match HostsFile::new(file).load().with_context(|| format!("the hosts file {} cannot be read", file.display())) {
@@ -45,7 +57,7 @@ pub(super) fn findings(settings: &Settings) -> Vec<Diagnostic> {
             Err(error) => findings.push(settings.hosts.origin.place(error_finding(&error)).into()),
         }
     }
-    findings
+    Preflight { findings, geoip }
 }
 
 /// Converts an error with which `run` would exit.

@@ -125,6 +125,14 @@ impl Engine {
         self
     }
 
+    /// Names the zones whose provider locates clients itself, so that mcdns may need no geolocation database.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_geolocated_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
+        self.facts.set_geolocated_zones(zones);
+        self
+    }
+
     /// Sets which zones accept dynamic updates, with their records.
     #[must_use]
     pub fn with_dynamic_records(mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) -> Self {

@@ -50,6 +50,8 @@ pub struct Facts {
     options: Options,
     /// The zones whose clients query a provider instead of mcdns.
     provider_zones: BTreeSet<OwnerName>,
+    /// The zones whose provider locates clients itself.
+    geolocated_zones: BTreeSet<OwnerName>,
     /// `sources.discovery.ttl`.
     discovery_ttl: Ttl,
     model: Model,
@@ -70,6 +72,7 @@ impl Facts {
         Self {
             options,
             provider_zones: BTreeSet::new(),
+            geolocated_zones: BTreeSet::new(),
             discovery_ttl: DEFAULT_TTL,
             model: Model::default(),
             discovery: Discovery::default(),
@@ -109,6 +112,14 @@ impl Facts {
 
     pub(crate) fn is_provider_zone(&self, apex: &OwnerName) -> bool {
         self.provider_zones.contains(apex)
+    }
+
+    pub(crate) fn set_geolocated_zones(&mut self, zones: BTreeSet<OwnerName>) {
+        self.geolocated_zones = zones;
+    }
+
+    pub(crate) fn is_geolocated_zone(&self, apex: &OwnerName) -> bool {
+        self.geolocated_zones.contains(apex)
     }
 
     pub(crate) fn set_discovery_ttl(&mut self, ttl: Ttl) {

@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use mcdns_answer::clients::ClientMap;
 use mcdns_model::{
-    NamespacedName, ObjectKey, RecordId, ResourceKind,
+    NamespacedName, RecordId,
     check::{Diagnostic, Reason, Severity},
     collections::SortedMap,
+    geography::Country,
     traffic::{ClientRule, Policy},
 };
 
@@ -23,8 +24,9 @@ impl Inspector<'_> {
     ) -> Vec<(&'static str, Diagnostic)> {
         let mut findings = Vec::new();
         if self.traffic.lacks_countries() {
-            findings.extend(missing_database_finding(policy).map(|finding| ("CountriesUnknown", finding)));
+            findings.extend(self.missing_countries_finding(name, policy).map(|finding| ("CountriesUnknown", finding)));
         }
+        findings.extend(catch_all_findings(policy).map(|finding| ("CatchAllRule", finding)));
         for ((index, fault), records) in self.rule_faults(name, policy) {
             let condition = match fault {
                 RuleFault::NoPool | RuleFault::NoWeight => "RuleWithoutPool",
@@ -34,17 +36,6 @@ impl Inspector<'_> {
             findings.push((condition, finding.field(format!("spec.clientRules[{index}]"))));
         }
         findings
-    }
-
-    /// Returns a finding for each policy whose client rules need a country database. Call this only if there is no such
-    /// database.
-    pub fn diagnose_missing_countries(&self) -> Vec<Diagnostic> {
-        let finding = |name: &NamespacedName| {
-            let (object, policy) = self.facts.policy_with_object(name)?;
-            let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
-            Some(missing_database_finding(policy)?.at_origin(object.origin.as_ref()).with_subject(&subject))
-        };
-        self.traffic.policy_names().filter_map(finding).collect()
     }
 
     /// Returns the affected records for each pair of a client rule's index and a fault.
@@ -66,16 +57,21 @@ impl Inspector<'_> {
     }
 }
 
-fn missing_database_finding(policy: &Policy) -> Option<Diagnostic> {
-    let rules = policy.client_rules.iter().enumerate().filter(|(_, rule)| rule.clients.needs_database());
-    let (index, rule) = rules.min_by_key(|(_, rule)| !rule.is_strict())?;
-    let message = format!(
-        "this server has no database with countries, so it cannot tell which clients belong to rule {}",
-        rule.name
-    );
-    let finding = Diagnostic::new(Reason::CountriesUnknown, message).with_severity(severity_if_lost(rule));
-    let help = "make clients.geoipDatabase name a readable country or city database, or match networks instead";
-    Some(finding.field(format!("spec.clientRules[{index}].match")).help(help))
+/// Warns of each rule whose networks take all clients of an address family from the countries of another rule.
+fn catch_all_findings(policy: &Policy) -> impl Iterator<Item = Diagnostic> {
+    policy.client_rules.iter().enumerate().filter_map(move |(index, rule)| {
+        let others = policy.client_rules.iter().filter(|other| other.name != rule.name);
+        let hidden = others.filter(|other| other.clients.needs_database()).min_by_key(|other| !other.is_strict())?;
+        let network = rule.clients.catch_all_network()?;
+        let message = format!(
+            "rule {} matches all of {network} and takes the clients of rule {}, because networks win over countries \
+             and continents",
+            rule.name, hidden.name
+        );
+        let finding = Diagnostic::new(Reason::CatchAllRule, message).with_severity(Severity::Warning);
+        let help = "remove the rule, and choose the pools of all other clients with spec.failover.tiers";
+        Some(finding.field(format!("spec.clientRules[{index}].match.networks")).help(help))
+    })
 }
 
 fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Diagnostic {
@@ -110,7 +106,7 @@ fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Dia
     Diagnostic::new(reason, message).with_severity(severity_if_lost(rule)).help(help)
 }
 
-fn severity_if_lost(rule: &ClientRule) -> Severity {
+pub(super) fn severity_if_lost(rule: &ClientRule) -> Severity {
     if rule.is_strict() { Severity::Error } else { Severity::Warning }
 }
 
@@ -167,8 +163,11 @@ impl Evaluation {
     }
 
     fn describe_client(&self, coverage: &Coverage, map: &ClientMap, client: IpAddr) -> String {
-        let place = match map.country_of(client) {
-            Some(country) => format!(" (country {}, continent {})", country.code(), country.continent().code()),
+        let place = match map.area_of(client) {
+            Some(area) => {
+                let country = area.country().map_or("unknown", Country::code);
+                format!(" (country {country}, continent {})", area.continent().code())
+            }
             None if self.general.policy.client_rules.iter().any(|rule| rule.clients.needs_database()) => {
                 " (country unknown)".to_owned()
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::clients::{ClientMap, ClientOptions};
 use mcdns_model::{
-    ClusterName, Resource, ResourceKind, Scope,
+    ClusterName, NamespacedName, Resource, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::ExternalTarget,
@@ -19,18 +19,19 @@ impl Inspector<'_> {
         [self.diagnose_networks(options), self.diagnose_regions(options)].concat()
     }
 
+    /// Returns the regions and the policy of each record for which proximity chooses among several regions.
+    pub(super) fn proximity_choices(&self) -> impl Iterator<Item = (&BTreeSet<Box<str>>, &NamespacedName)> {
+        self.layer.tracked().keys().filter_map(move |key| {
+            let regions = &self.layer.records().get(key)?.traffic.as_ref()?.proximity_regions;
+            if regions.len() > 1 { Some((regions, self.traffic.governing_policy(key)?)) } else { None }
+        })
+    }
+
     /// Returns one warning for each region whose missing coordinates can change an answer.
     fn diagnose_regions(&self, options: &ClientOptions) -> Vec<Diagnostic> {
         let mut choices = SortedMap::new();
-        for key in self.layer.tracked().keys() {
-            let regions =
-                self.layer.records().get(key).and_then(|state| Some(&state.traffic.as_ref()?.proximity_regions));
-            if let Some(regions) = regions
-                && regions.len() > 1
-                && let Some(policy) = self.traffic.governing_policy(key)
-            {
-                choices.entry(regions).or_insert(policy);
-            }
+        for (regions, policy) in self.proximity_choices() {
+            choices.entry(regions).or_insert(policy);
         }
         if choices.is_empty() {
             return Vec::new();

@@ -15,9 +15,12 @@ mod explain_traffic;
 mod failback;
 mod failover;
 mod findings;
+mod geoip;
 mod health;
 mod holds;
+mod hostnames;
 mod missing;
+mod name_servers;
 mod policies;
 mod policy_edits;
 mod policy_references;
@@ -40,6 +43,7 @@ pub use self::{
     explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions},
     explain_traffic::{AddressExplanation, PoolExplanation, StepExplanation, TrafficCounts, TrafficExplanation},
     failback::{CurrentPin, PinOutlook},
+    name_servers::UnaddressedServer,
     policies::PolicyReport,
     record_health::{PoolHealth, RecordHealth, WorkloadState},
     records::RecordSummary,

@@ -79,7 +79,8 @@ impl Inspector<'_> {
     pub fn report_policy(&self, name: &NamespacedName) -> Option<PolicyReport> {
         let (object, policy) = self.facts.policy_with_object(name)?;
         let tracked = self.governed_by(name);
-        let findings = self.findings_of_policy(name, policy, &UnreadWorkloads::new());
+        let mut findings = self.findings_of_policy(name, policy, &UnreadWorkloads::new());
+        findings.retain(|(_, finding)| finding.severity != Severity::Info);
         let summary = |is_conflict: bool| {
             let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
             matching.clone().next().map(|(reason, _)| (*reason, summarize(matching.map(|(_, finding)| finding))))

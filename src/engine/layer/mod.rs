@@ -93,6 +93,7 @@ pub(crate) use self::{
     replaced::SavedReplacements,
     sharing::has_backends,
     unresolved::UnresolvedNames,
+    zones::ZoneInfo,
 };
 use self::{
     claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,

@@ -71,6 +71,8 @@ reasons! {
     RefusedSetting {
         /// Proximity needs the distance to a region that has no coordinates.
         RegionWithoutCoordinates = "region-without-coordinates",
+        /// A policy has proximity, but the geolocation database has no coordinates.
+        GeoipWithoutCoordinates = "geoip-without-coordinates",
         /// A site with `site.join` is not linked.
         SiteNotLinked = "site-not-linked" [topic: Links],
         /// Linked servers differ in settings that affect answers.
@@ -179,6 +181,8 @@ reasons! {
         InvalidAnnotation = "invalid-annotation",
         /// An annotation is unsupported, overridden, or on the wrong kind of object.
         IgnoredAnnotation = "ignored-annotation",
+        /// A labelled Service lists a name in `mcdns.io/hostname` in only some of its clusters.
+        HostnameMissing = "hostname-missing",
         /// A wildcard is published only because a certificate or a listener has it.
         ImpliedWildcard = "implied-wildcard",
         /// `sources.discovery.selector` matches no object, or no enabled source uses it.
@@ -209,6 +213,8 @@ reasons! {
         ManualWithoutCheck = "manual-without-check",
         /// A client rule matches countries or continents, but this server has no database with countries.
         CountriesUnknown = "countries-unknown",
+        /// The networks of a client rule cover a whole address family, so they override all countries and continents.
+        CatchAllRule = "catch-all-rule",
         /// A linked site runs a release that ignores a field of a policy.
         FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.

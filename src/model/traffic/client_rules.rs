@@ -14,6 +14,7 @@ use super::{SteeredName, Tier};
 use crate::{
     collections::SortedSet,
     geography::{Continent, Country},
+    view::PUBLIC_IPV6,
 };
 
 /// The rules of a policy, in their written order. No country, continent or network is in two of them.
@@ -44,7 +45,7 @@ pub struct ClientRule {
 pub struct ClientMatch {
     /// Countries, according to the geolocation database.
     pub countries: SortedSet<Country>,
-    /// The continents of such countries.
+    /// Continents, according to the same database.
     pub continents: SortedSet<Continent>,
     /// Networks, without host bits.
     pub networks: SortedSet<IpNet>,
@@ -123,6 +124,15 @@ impl ClientMatch {
     /// Whether it has countries or continents, which only a geolocation database can tell.
     pub fn needs_database(&self) -> bool {
         !self.countries.is_empty() || !self.continents.is_empty()
+    }
+
+    /// Returns a network with all public addresses of one family, if its networks add up to one.
+    pub fn catch_all_network(&self) -> Option<IpNet> {
+        let merged = IpNet::aggregate(&self.networks.iter().copied().collect());
+        merged.into_iter().find(|network| match network {
+            IpNet::V4(network) => network.prefix_len() == 0,
+            IpNet::V6(network) => network.contains(&PUBLIC_IPV6),
+        })
     }
 }
 

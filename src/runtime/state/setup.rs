@@ -61,6 +61,8 @@ pub struct Setup {
     pub views: Vec<View>,
     /// The zones whose clients query a provider; also from the settings.
     pub provider_zones: BTreeSet<OwnerName>,
+    /// The zones whose provider locates clients itself; also from the settings.
+    pub geolocated_zones: BTreeSet<OwnerName>,
     /// `sources.discovery.ttl`, or `None` for its default; also from the settings.
     pub discovery_ttl: Option<Ttl>,
 }
@@ -84,6 +86,7 @@ impl State {
             site,
             views,
             provider_zones,
+            geolocated_zones,
             discovery_ttl,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
@@ -104,6 +107,7 @@ impl State {
                 .with_discovery(discovery)
                 .with_discovery_ttl(discovery_ttl.unwrap_or(DEFAULT_TTL))
                 .with_provider_zones(provider_zones)
+                .with_geolocated_zones(geolocated_zones)
                 .with_signed_zones(signed)
                 .with_dynamic_records(dynamic_records)
                 .with_views(&views),

@@ -1,10 +1,10 @@
 //! Client rules narrow the pools for some clients. In these tests, rule N matches the network 192.0.N.0/24.
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator};
+use mcdns_engine::{FailbackRole, Options, Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Resource, ResourceKind, Timestamp,
     check::{Reason, Severity},
@@ -289,6 +289,42 @@ fn a_rule_with_countries_needs_a_database(#[case] text: &str, #[case] severity: 
     federation.engine.set_lacks_countries(true);
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(severity));
     assert!(federation.policy_conditions("web").starts_with("Degraded:CountriesUnknown"));
+}
+
+#[test]
+fn a_policy_is_not_degraded_if_a_provider_locates_all_its_clients() {
+    let mut all = rules("stay c").to_vec();
+    all[0].clients.continents.insert(Continent::Europe);
+    let mut federation = with_policy(THREE, Policy { client_rules: all.into(), ..checked() });
+    let zones: BTreeSet<_> = federation.engine.inspect().apexes().cloned().collect();
+    federation.engine = federation.engine.with_provider_zones(zones.clone()).with_geolocated_zones(zones);
+    federation.engine.set_lacks_countries(true);
+    assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(Severity::Error), "it advertises an address");
+    federation.engine.take_traffic_update();
+    federation.engine.replace_options(Options::default(), federation.now);
+    assert!(!federation.engine.take_traffic_update().policies.is_empty(), "the status is written again");
+    assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(Severity::Info));
+    assert!(!federation.policy_conditions("web").contains("Degraded"));
+}
+
+#[rstest]
+#[case("0.0.0.0/0 ::/0", true, Some(Severity::Warning))]
+#[case("0.0.0.0/1 128.0.0.0/1", true, Some(Severity::Warning))]
+#[case("2000::/3", true, Some(Severity::Warning))]
+#[case("0.0.0.0/1 fc00::/7", true, None)]
+#[case("0.0.0.0/0", false, None)]
+fn a_rule_for_all_networks_hides_the_continents_of_others(
+    #[case] networks: &str,
+    #[case] has_continent: bool,
+    #[case] severity: Option<Severity>,
+) {
+    let mut all = rules("stay c | leave a").to_vec();
+    if has_continent {
+        all[0].clients.continents.insert(Continent::Europe);
+    }
+    all[1].clients.networks = networks.split(' ').map(|network| network.parse().expect("a network")).collect();
+    let federation = with_policy(THREE, Policy { client_rules: all.into(), ..checked() });
+    assert_eq!(federation.severity_of(Reason::CatchAllRule), severity);
 }
 
 fn any_ruled_policy() -> impl Strategy<Value = Policy> {

@@ -58,7 +58,8 @@ fn client_rule(field: &str, spec: &ClientRuleSpec, listed: &mut Listed) -> Resul
 
 fn client_match(field: &str, spec: &ClientMatchSpec, listed: &mut Listed) -> Result<ClientMatch, FieldError> {
     if *spec == ClientMatchSpec::default() {
-        return Err(FieldError::invalid(field, "matches no client").help("add countries, continents or networks"));
+        let help = "add countries, continents or networks; for all other clients, use spec.failover.tiers instead";
+        return Err(FieldError::invalid(field, "matches no client").help(help));
     }
     Ok(ClientMatch {
         countries: values(&format!("{field}.countries"), &spec.countries, country, &mut listed.countries)?,
