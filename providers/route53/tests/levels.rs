@@ -16,14 +16,16 @@ use crate::fixture::{APEX, Fixture, federation::Federation, manager, name};
 async fn an_omitted_name_follows_its_service_until_it_is_deleted(
     #[values(Policy::Sync, Policy::UpsertOnly)] policy: Policy,
 ) {
-    let (fixture, federation) = (Fixture::new(), Federation::service("a r 52.0.0.1; b s 52.0.0.2"));
+    let fixture = Fixture::new();
+    let federation = Federation::two_services("a r 52.0.0.1; b s 52.0.0.2");
     let mut writer = fixture.writer(&json!({}));
     writer.settle(&federation).await;
     let (options, guard) = (PlanOptions { policy, adopt: false }, GuardOptions { from: 1, ..GuardOptions::default() });
     let leads = Arc::new(watch::channel(true).1);
     writer.zone = PublishedZone::new(writer.publisher.clone(), manager(), name(APEX), options, guard, leads);
     let source = federation.source().omitting(OmittedLevels::new(true, true));
-    let count = |part: &str| fixture.lines().iter().filter(|line| line.contains(part)).count();
+    let count =
+        |part: &str| fixture.lines().iter().filter(|line| line.starts_with("web.") && line.contains(part)).count();
     // A cluster in a new region gets no region or availability zone name.
     federation.set_clusters("c t 52.0.0.3");
     writer.step(&source, Scope::Zone).await;

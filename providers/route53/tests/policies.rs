@@ -349,7 +349,8 @@ async fn a_drained_pool_stays_withdrawn_when_it_starts_to_fail() {
 
 #[tokio::test]
 async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
-    let federation = Federation::service("a r1 52.0.0.1; b r2 52.0.0.2; c r3 52.0.0.3; d r4 52.0.0.4; e r5 52.0.0.5");
+    let federation =
+        Federation::two_services("a r1 52.0.0.1; b r2 52.0.0.2; c r3 52.0.0.3; d r4 52.0.0.4; e r5 52.0.0.5");
     let fixture = Fixture::new();
     let (publisher, options, leadership) =
         (fixture.publisher(&json!({})), PlanOptions::default(), watch::channel(true).1);
@@ -358,11 +359,11 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
         PublishedZone::new(publisher, manager(), name(APEX), options, GuardOptions::default(), Arc::new(leadership));
     federation.set_policy(Some(policy("check")));
     writer.settle(&federation).await;
-    assert_eq!(fixture.lines().len(), 11);
+    assert_eq!(fixture.lines().len(), 22);
     federation.fail(&["52.0.0.1", "52.0.0.2"]);
     drain(&federation, "c");
     writer.settle(&federation).await;
-    assert_eq!((fixture.global(""), fixture.lines().len()), ("4 5 100%".to_owned(), 5));
+    assert_eq!((fixture.global(""), fixture.lines().len()), ("4 5 100%".to_owned(), 10));
 
     federation.fail(&[]);
     federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
@@ -371,7 +372,7 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     // The engine keeps the addresses of a cleared load balancer status for a grace period. Advance past it.
     federation.engine().observe(&[], Some(Timestamp(60_000)));
     writer.step(&federation.source(), Scope::Zone).await;
-    assert_eq!(writer.zone.last_plan().held_names().count(), 6);
+    assert_eq!(writer.zone.last_plan().held_names().count(), 12);
 }
 
 #[tokio::test]
