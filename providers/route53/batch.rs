@@ -9,13 +9,13 @@
 //! the wanted ones, so that Route 53 performs a compare-and-swap, and a writer that was frozen cannot undo newer
 //! changes. An UPSERT counts twice towards the limits, so this costs nothing.
 //!
-//! Each DELETE and CREATE costs one *token* of Route 53's rate limit on record changes. Still, a name's unchanged sets
-//! are normally deleted and recreated too, so that a former leader's request fails if the new leader has changed any of
-//! them. Unchanged TXT ownership records (marks) are not sent, so a change of owner alone is noticed only at the next
-//! full read of the zone.
+//! Each DELETE and CREATE costs one *token* of Route 53's rate limit on record changes. Still, all sets of a name that
+//! changes are deleted and recreated, so that a former leader's request fails if the new leader has changed any of
+//! them. Each helper name (see `nested`) counts as a name of its own here. Unchanged TXT ownership records (marks) are
+//! not sent, so a change of owner alone is noticed only at the next full read of the zone.
 //!
 //! With linked sites, each request also replaces the *publishing lease*, a TXT record that says which site may write.
-//! That already makes a former holder's request fail. A few [`precondition_sets`] are then enough.
+//! That already makes a former holder's request fail. A few [`Preconditions`] are then enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,6 +78,16 @@ pub(crate) struct ZoneContext<'a> {
     pub is_leased: bool,
 }
 
+/// A record set with its DNS name.
+type NamedSet<'a> = (&'a OwnerName, &'a RecordSet);
+
+/// Unchanged records that a request deletes and recreates, so that it fails if another writer has changed them.
+#[derive(Default)]
+struct Preconditions<'a> {
+    sets: Vec<NamedSet<'a>>,
+    marks: Vec<NamedSet<'a>>,
+}
+
 impl Size {
     /// The size of one set.
     pub(crate) fn of(raw: &ResourceRecordSet) -> Self {
@@ -114,11 +124,12 @@ impl NameChange {
         context: &ZoneContext<'_>,
         limits: Limits,
     ) -> Result<Self, String> {
-        let (before, after) = (change.before(), change.after());
-        let (old_groups, new_groups) = (unfolded(before.map(|before| &before.group))?, unfolded(after)?);
+        let before = change.before();
+        let old_groups = unfolded(before.map(|before| &before.group))?;
+        let new_groups = unfolded(change.after())?;
         let step = mark_step(registry, apex, before, &new_groups)?;
-        let mut deleted: Vec<(&OwnerName, &RecordSet)> = Vec::new();
-        let mut new: Vec<(&OwnerName, &RecordSet)> = Vec::new();
+        let mut deleted: Vec<NamedSet<'_>> = Vec::new();
+        let mut new: Vec<NamedSet<'_>> = Vec::new();
         for mark in &step.write {
             let stored = before.into_iter().flat_map(|before| &before.marks);
             let same_key = stored.filter(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier);
@@ -133,22 +144,14 @@ impl NameChange {
             after: current_name(change, context, step.keep.iter().chain(&step.write).cloned().collect()),
             size: Size::default(),
         };
-        if context.is_leased
-            && let ([old], [wanted]) = (&old_groups[..], &new_groups[..])
-            && let Some(same) = precondition_sets(registry, apex, old, wanted, &step)
-        {
-            let (mut deleted, mut new) = ([&deleted[..], &same].concat(), [&new[..], &same].concat());
-            sets(&old_groups, &new_groups, false, &mut deleted, &mut new);
-            part.fill(&deleted, &new, context)?;
-            if part.size.fits(limits) {
-                return Ok(part);
-            }
-        }
-        // First try to replace all sets, so that Route 53 verifies them all. If that request is too large, replace only
-        // the sets that differ.
-        for replace_all in [true, false] {
-            let (mut deleted, mut new) = (deleted.clone(), new.clone());
-            sets(&old_groups, &new_groups, replace_all, &mut deleted, &mut new);
+        let preconditions = Preconditions::new(registry, apex, &old_groups, &new_groups, &step, context.is_leased);
+        // If the request is too large with its preconditions, it replaces only the sets that differ.
+        for preconditions in [preconditions, Preconditions::default()] {
+            let mut deleted = [&deleted[..], &preconditions.marks].concat();
+            let mut new = [&new[..], &preconditions.marks].concat();
+            // An alias is deleted before its target, and created after it.
+            deleted.extend(old_groups.iter().rev().flat_map(|group| preconditions.sets_to_send(group, &new_groups)));
+            new.extend(new_groups.iter().flat_map(|group| preconditions.sets_to_send(group, &old_groups)));
             part.fill(&deleted, &new, context)?;
             if part.size.fits(limits) {
                 return Ok(part);
@@ -165,8 +168,8 @@ impl NameChange {
 
     fn fill(
         &mut self,
-        deleted: &[(&OwnerName, &RecordSet)],
-        new: &[(&OwnerName, &RecordSet)],
+        deleted: &[NamedSet<'_>],
+        new: &[NamedSet<'_>],
         context: &ZoneContext<'_>,
     ) -> Result<(), String> {
         let encode = |owner: &OwnerName, set: &RecordSet| {
@@ -200,6 +203,85 @@ impl NameChange {
     }
 }
 
+impl<'a> Preconditions<'a> {
+    /// Selects the preconditions at each name that changes. `before` and `after` are results of [`unfold`].
+    fn new(
+        registry: &TxtRegistry,
+        apex: &OwnerName,
+        before: &[Group],
+        after: &'a [Group],
+        step: &'a MarkStep,
+        is_leased: bool,
+    ) -> Self {
+        let mut all = Self::default();
+        for new in after {
+            let Some(old) = group_at(before, new.owner()).filter(|old| *old != new) else { continue };
+            let unchanged: Vec<_> = named_sets(new).filter(|(_, set)| old.sets().contains(set)).collect();
+            if is_leased
+                && let Some(few) = Self::of_lease_holder(registry, apex, old, new, step)
+                && few.sets.len() + few.marks.len() < unchanged.len()
+            {
+                all.sets.extend(few.sets);
+                all.marks.extend(few.marks);
+            } else {
+                all.sets.extend(unchanged);
+            }
+        }
+        all
+    }
+
+    /// Selects the preconditions that a lease holder needs at one name; `None` if it must replace all sets.
+    ///
+    /// For each changed type, the request must create at least one set, so that the type is not left empty if another
+    /// writer has deleted the other sets. It must also delete at least one ownership record, which fails if mcdns no
+    /// longer owns the type.
+    fn of_lease_holder(
+        registry: &TxtRegistry,
+        apex: &OwnerName,
+        before: &Group,
+        after: &'a Group,
+        step: &'a MarkStep,
+    ) -> Option<Self> {
+        let types = |group: &Group| group.sets().iter().map(|set| set.record_type).collect_btree::<BTreeSet<_>>();
+        if types(before) != types(after) {
+            return None;
+        }
+        let mut needed = Self::default();
+        for changed in types(after).into_iter().filter(|one| !before.sets_of(*one).eq(after.sets_of(*one))) {
+            if after.sets_of(changed).all(|set| before.sets().contains(set)) {
+                needed.sets.push((after.owner(), after.sets_of(changed).next()?));
+            }
+            let marks = registry.marks(apex, &before.filtered(|set| set.record_type == changed)).ok()?;
+            let is_of_type = |mark: &Mark| {
+                marks.iter().any(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier)
+            };
+            if !step.remove.iter().any(is_of_type) {
+                let mark = step.keep.iter().find(|mark| is_of_type(mark)).map(|mark| (&mark.owner, &mark.set))?;
+                if !needed.marks.contains(&mark) {
+                    needed.marks.push(mark);
+                }
+            }
+        }
+        Some(needed)
+    }
+
+    /// Returns the sets of a group that are preconditions, or that the other side of the change lacks.
+    fn sets_to_send(&self, group: &'a Group, other_side: &[Group]) -> Vec<NamedSet<'a>> {
+        let other_sets = group_at(other_side, group.owner()).map(Group::sets).unwrap_or_default();
+        named_sets(group)
+            .filter(|&(owner, set)| !other_sets.contains(set) || self.sets.contains(&(owner, set)))
+            .collect()
+    }
+}
+
+fn group_at<'a>(groups: &'a [Group], owner: &OwnerName) -> Option<&'a Group> {
+    groups.iter().find(|group| group.owner() == owner)
+}
+
+fn named_sets(group: &Group) -> impl Iterator<Item = NamedSet<'_>> {
+    group.sets().iter().map(|set| (group.owner(), set))
+}
+
 /// Packs changes into requests, first fit. Their order within a request is preserved.
 pub(crate) fn pack(parts: Vec<NameChange>, limits: Limits) -> Vec<Vec<NameChange>> {
     /// Number of requests that are checked for room. Older ones are too full to be worth it.
@@ -228,17 +310,19 @@ pub(crate) fn changes(parts: &[NameChange]) -> Vec<RawChange> {
     of(ChangeAction::Delete).chain(of(ChangeAction::Create)).collect()
 }
 
-/// An upper bound on the tokens that a change costs. It assumes that all of the name's sets are replaced.
+/// An upper bound on the tokens that a change costs. A lease holder may need fewer.
 pub(crate) fn cost(registry: &TxtRegistry, apex: &OwnerName, change: &Change) -> Result<usize, String> {
     let mut before = change.before().cloned();
-    let (old, new) = (unfolded(before.as_ref().map(|before| &before.group))?, unfolded(change.after())?);
+    let old = unfolded(before.as_ref().map(|before| &before.group))?;
+    let new = unfolded(change.after())?;
     // In a simulation, the old state was not read from Route 53 and lacks ownership records. Assume those that mcdns
     // would have written.
     if let Some(before) = before.as_mut().filter(|one| one.ownership == Ownership::Ours && one.marks.is_empty()) {
         before.marks = mark_step(registry, apex, None, &old)?.write;
     }
     let step = mark_step(registry, apex, before.as_ref(), &new)?;
-    let sets = if old == new { 0 } else { old.iter().chain(&new).map(|group| group.sets().len()).sum() };
+    let changed = old.iter().chain(&new).filter(|group| !(old.contains(group) && new.contains(group)));
+    let sets: usize = changed.map(|group| group.sets().len()).sum();
     Ok(sets + step.write.len() + before.map_or(0, |before| before.marks.len()) - step.keep.len())
 }
 
@@ -250,41 +334,6 @@ fn unfolded(group: Option<&Group>) -> Result<Vec<Group>, String> {
 /// The change tokens of a request.
 pub(crate) fn tokens(changes: &[RawChange]) -> u32 {
     u32::try_from(changes.len()).unwrap_or(u32::MAX)
-}
-
-/// Selects unchanged sets that a lease holder deletes and recreates as preconditions. Returns `None` if replacing all
-/// sets costs no more.
-///
-/// For each changed type, the request must create at least one set, so that the type is not left empty if another
-/// writer has deleted the other sets. It must also delete at least one ownership record, which fails if mcdns no longer
-/// owns the type.
-fn precondition_sets<'a>(
-    registry: &TxtRegistry,
-    apex: &OwnerName,
-    before: &Group,
-    after: &'a Group,
-    step: &'a MarkStep,
-) -> Option<Vec<(&'a OwnerName, &'a RecordSet)>> {
-    let types = |group: &Group| group.sets().iter().map(|set| set.record_type).collect_btree::<BTreeSet<_>>();
-    if types(before) != types(after) {
-        return None;
-    }
-    let mut same = Vec::new();
-    for changed in types(after).into_iter().filter(|one| !before.sets_of(*one).eq(after.sets_of(*one))) {
-        if after.sets_of(changed).all(|set| before.sets().contains(set)) {
-            same.push((after.owner(), after.sets_of(changed).next()?));
-        }
-        let marks = registry.marks(apex, &before.filtered(|set| set.record_type == changed)).ok()?;
-        let is_of_type =
-            |mark: &Mark| marks.iter().any(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier);
-        if !step.remove.iter().any(is_of_type) {
-            let mark = step.keep.iter().find(|mark| is_of_type(mark)).map(|mark| (&mark.owner, &mark.set))?;
-            if !same.contains(&mark) {
-                same.push(mark);
-            }
-        }
-    }
-    (same.len() < after.sets().iter().filter(|set| before.sets().contains(set)).count()).then_some(same)
 }
 
 /// Deletes and recreates a stored set, which changes nothing.
@@ -310,28 +359,6 @@ fn mark_step(
         step.remove = more.remove;
     }
     Ok(step)
-}
-
-/// Collects the sets to delete and create at a name and its helper names. An alias is deleted before its target, and
-/// created after it.
-fn sets<'a>(
-    before: &'a [Group],
-    after: &'a [Group],
-    replace_all: bool,
-    deleted: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
-    new: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
-) {
-    // If only ownership records are written, the sets stay.
-    if before == after {
-        return;
-    }
-    let is_flat = before.len() <= 1 && after.len() <= 1;
-    let differing = |group: &'a Group, other: &'a [Group]| {
-        let stays = move |set| !replace_all && is_flat && other.iter().any(|other| other.sets().contains(set));
-        group.sets().iter().filter(move |set| !stays(*set)).map(|set| (group.owner(), set))
-    };
-    deleted.extend(before.iter().rev().flat_map(|group| differing(group, after)));
-    new.extend(after.iter().flat_map(|group| differing(group, before)));
 }
 
 /// What the name holds after the change.

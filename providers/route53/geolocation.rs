@@ -3,9 +3,11 @@
 //! and weighted sets that choose among the rule's pools.
 //!
 //! ```text
-//!   www  DE, FR  stay/europe  ─► the tree of the rule's pools
-//!   www  *       default      ─► the tree of all pools
+//!   www  DE, FR  stay/europe  ─► _mcdns-3000.www: the tree of the rule's pools
+//!   www  *       default      ─► _mcdns-1000.www: the tree of all pools
 //! ```
+//!
+//! Each tree keeps its helper name, so the cost of a failover does not depend on the number of locations.
 //!
 //! If the set of a location is missing or unhealthy, Route 53 uses that of the next larger area, and finally `*`. That
 //! is `whenDown: Leave`. For `Stay`, the set must always exist and must never count as unhealthy.
@@ -37,6 +39,8 @@ const FAMILIES: [RecordType; 2] = [RecordType::A, RecordType::AAAA];
 const STAY: &str = "stay/";
 /// Route 53 refuses these, because it knows no addresses there (API reference, `GeoLocation`).
 const UNSUPPORTED_COUNTRIES: [&str; 4] = ["BV", "CX", "EH", "HM"];
+/// The slot (see `tree`) of the clients that no rule matches. It is the lowest, so that the others can refer to it.
+const DEFAULT_SLOT: u32 = 0;
 
 /// A policy with client rules in the form of Route 53.
 #[derive(Default)]
@@ -52,6 +56,17 @@ struct Audience<'a> {
     rule: Option<&'a ClientRule>,
     /// The policy with their pools.
     policy: NamePolicy,
+    /// The slot of their trees.
+    slot: u32,
+}
+
+/// Where the trees of a name are stored.
+#[derive(Clone, Copy)]
+enum Layout {
+    /// Each in the slot of its audience.
+    Slots,
+    /// At as few helpers as possible, for a name that is too large or too long for slots.
+    Compact,
 }
 
 /// The tree of each address family that an audience has.
@@ -76,8 +91,8 @@ impl Translator<'_> {
         }
         let rules: Vec<_> = rules.iter().filter(|one| !locations(&one.rule).is_empty()).collect();
         if !rules.is_empty() {
-            let audiences = rules.iter().map(|rule| Audience::of(rule, policy));
-            let audiences: Vec<_> = audiences.chain([Audience { rule: None, policy: policy.clone() }]).collect();
+            let mut audiences = vec![Audience { rule: None, policy: policy.clone(), slot: DEFAULT_SLOT }];
+            audiences.extend(rules.iter().zip(0..).map(|(rule, position)| Audience::of(rule, position, policy)));
             match self.locate(name, &audiences, published) {
                 Ok(result) => {
                     located.sets = result.sets;
@@ -136,7 +151,7 @@ impl Located {
 }
 
 impl<'a> Audience<'a> {
-    fn of(routed: &'a RoutedRule, general: &NamePolicy) -> Self {
+    fn of(routed: &'a RoutedRule, position: u32, general: &NamePolicy) -> Self {
         // Each tier has two ranks in the failover order, and the odd one is for pools of weight 0. With
         // `whenDown: Leave`, omit those pools, so that clients go to pools outside the rule instead.
         let usable = |pools: &[RoutedPool]| {
@@ -151,11 +166,21 @@ impl<'a> Audience<'a> {
             healthy: usable(&routed.healthy),
             candidates: usable(&routed.candidates),
         };
-        Self { rule: Some(&routed.rule), policy }
+        // A rule that becomes strict moves to another slot, so that a former leader can no longer send its clients away.
+        let slot = DEFAULT_SLOT + 1 + 2 * position + u32::from(routed.rule.is_strict());
+        Self { rule: Some(&routed.rule), policy, slot }
     }
 
     fn strict_rule(&self) -> Option<&'a ClientRule> {
         self.rule.filter(|rule| rule.is_strict())
+    }
+
+    /// Whether these clients certainly get the pools of `*` while their own are down. The clients of a country may get
+    /// those of another rule's continent instead.
+    fn leaves_to_default(&self, all: &[Audience<'_>]) -> bool {
+        let Some(rule) = self.rule.filter(|rule| !rule.is_strict()) else { return false };
+        let mut others = all.iter().filter(|other| other.slot != self.slot).filter_map(|other| other.rule);
+        rule.clients.countries.is_empty() || others.all(|other| other.clients.continents.is_empty())
     }
 }
 
@@ -176,26 +201,53 @@ impl Attempt<'_> {
                 trees.push((audience, own));
             }
         }
-        let mut sets = Vec::new();
-        for record_type in FAMILIES {
-            if !self.can_publish(record_type, &trees) {
-                continue;
-            }
-            let mut emitter = Emitter::new(self.translator, &self.wanted.owner, record_type);
-            let mut branches = Vec::new();
-            for (audience, own) in &trees {
-                if let Some(tree) = own.get(&record_type) {
-                    branches.extend(branches_to(emitter.link(tree.clone())?, audience.rule));
-                }
-            }
-            sets.extend(emitter.emit(Node::Choice(branches), true)?);
-            sets.extend(emitter.nested);
-        }
-        if sets.is_empty() {
+        let families: Vec<_> = FAMILIES.into_iter().filter(|family| self.can_publish(*family, &trees)).collect();
+        if families.is_empty() {
             return Err("the rules with `whenDown: Stay` have no address family in common".to_owned());
         }
-        self.translator.check_sets(self.wanted, &sets)?;
+        let sets_in = |layout| {
+            let mut sets = Vec::new();
+            for record_type in &families {
+                sets.extend(self.emit(layout, *record_type, audiences, &trees)?);
+            }
+            self.translator.check_sets(self.wanted, &sets).map(|()| sets)
+        };
+        let sets = sets_in(Layout::Slots).or_else(|_| sets_in(Layout::Compact))?;
         Ok(Located { sets: Some(sets), ..self.result })
+    }
+
+    /// Returns the sets of one address family. The first audience is that of `*`.
+    fn emit(
+        &self,
+        layout: Layout,
+        record_type: RecordType,
+        audiences: &[Audience<'_>],
+        trees: &[(&Audience<'_>, Trees)],
+    ) -> Result<Vec<RecordSet>, String> {
+        let mut emitter = Emitter::new(self.translator, &self.wanted.owner, record_type);
+        let mut branches = Vec::new();
+        let mut default_link = None;
+        for audience in audiences {
+            let own = trees.iter().find(|(other, _)| other.slot == audience.slot);
+            let tree = own.and_then(|(_, own)| own.get(&record_type)).cloned();
+            let is_published = || audience.rule.and_then(|rule| self.published_set(rule, record_type)).is_some();
+            let link = match (layout, tree, default_link.clone()) {
+                (Layout::Compact, Some(tree), _) => emitter.link(tree)?,
+                (Layout::Slots, Some(tree), _) => emitter.link_in_slot(audience.slot, tree)?,
+                // One alias has the same effect as deleting the sets of all the rule's locations.
+                (Layout::Slots, None, Some(default)) if audience.leaves_to_default(audiences) && is_published() => {
+                    emitter.link_in_slot(audience.slot, Node::Leaf(default))?
+                }
+                (_, None, _) => continue,
+            };
+            if audience.rule.is_none() {
+                default_link = Some(link.clone());
+            }
+            branches.extend(branches_to(link, audience.rule));
+        }
+        let mut sets = emitter.emit(Node::Choice(branches), true)?;
+        sets.extend(emitter.nested);
+        Ok(sets)
     }
 
     /// Builds the trees of an audience by this attempt's method, or else from the pools that mcdns has chosen as
@@ -208,7 +260,11 @@ impl Attempt<'_> {
         let mut builder = Builder::new(self.translator, self.wanted, &audience.policy, published.check);
         let mut trees = Trees::new();
         for record_type in FAMILIES {
-            trees.extend(builder.tree(record_type, &published.pools)?.map(|tree| (record_type, tree)));
+            let Some(tree) = builder.tree(record_type, &published.pools)? else { continue };
+            // A new set identifier costs two changes of ownership records. Without tiers, a single pool keeps the one
+            // that it has among others. With tiers, single pools replace each other, and so share one.
+            let has_tiers = !audience.policy.spec.failover.tiers.is_empty();
+            trees.insert(record_type, if has_tiers { tree.collapsed() } else { tree });
         }
         self.result.warn(builder.limitations);
         Ok(trees)
@@ -217,12 +273,14 @@ impl Attempt<'_> {
     /// Reads the trees that were last published for a rule with `whenDown: Stay`.
     fn published_trees(&self, rule: &ClientRule) -> Trees {
         let Some(group) = self.published else { return Trees::new() };
-        let prefix = identifier_prefix(rule);
-        let tree = |record_type| {
-            let set = group.sets_of(record_type).find(|set| has_prefix(set, &prefix))?;
-            Some((record_type, Node::published(group, set)))
-        };
+        let tree = |record_type| Some((record_type, Node::published(group, self.published_set(rule, record_type)?)));
         FAMILIES.into_iter().filter_map(tree).collect()
+    }
+
+    /// Returns the published set of any location of a rule.
+    fn published_set(&self, rule: &ClientRule, record_type: RecordType) -> Option<&RecordSet> {
+        let prefix = identifier_prefix(rule);
+        self.published?.sets_of(record_type).find(|set| has_prefix(set, &prefix))
     }
 
     /// Whether the name gets sets of an address family. If a rule's pools lack that family, Route 53 gives the rule's

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! `fold` moves a helper's sets into the group of the name that uses it, and `unfold` reverses that. A name and its
-//! helpers are thus planned together and replaced in one request, and no helper is left behind. In Route 53, a helper's
+//! helpers are thus planned together and changed in one request, and no helper is left behind. In Route 53, a helper's
 //! sets have ownership records like any other set. A helper refers only to helpers with lower numbers.
 
 use mcdns_dns::OwnerName;

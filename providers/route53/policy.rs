@@ -34,7 +34,7 @@ use crate::{
     alias::has_target_health,
     checks::{self, MANAGED_CHECK},
     translate::{Translator, has_only_targets, host_name},
-    tree::{Branch, Emitter, Node, choice},
+    tree::{Branch, Emitter, Node},
     wire::{EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, REGION, WEIGHT},
 };
 
@@ -258,7 +258,7 @@ impl<'a> Builder<'a> {
     fn sets(&mut self, pools: &[RoutedPool]) -> Result<Option<Vec<RecordSet>>, String> {
         let mut roots = Vec::new();
         for record_type in [RecordType::A, RecordType::AAAA] {
-            roots.extend(self.tree(record_type, pools)?.map(|root| (record_type, root)));
+            roots.extend(self.tree(record_type, pools)?.map(|root| (record_type, root.collapsed())));
         }
         if !self.is_routed || roots.iter().all(|(_, root)| matches!(root, Node::Leaf(_))) {
             return Ok(None);
@@ -273,7 +273,7 @@ impl<'a> Builder<'a> {
         Ok(Some(sets))
     }
 
-    /// Builds the tree of one address family; `None` if no pool has it.
+    /// Builds the tree of one address family; `None` if no pool has it. Its choices may have only one branch.
     pub(crate) fn tree(&mut self, record_type: RecordType, pools: &[RoutedPool]) -> Result<Option<Node>, String> {
         let mut ranks: SortedMap<usize, Vec<&RoutedPool>> = SortedMap::new();
         for pool in pools {
@@ -317,22 +317,25 @@ impl<'a> Builder<'a> {
                 regions.entry(region.as_deref()).or_default().push(pool);
             }
         }
-        if !self.policy.spec.proximity || self.policy.is_level || regions.len() == 1 || pools.len() == 1 {
+        let has_several_regions = regions.len() > 1;
+        if !self.policy.spec.proximity || self.policy.is_level || has_several_regions && pools.len() == 1 {
             return self.weighted(&pools).map(Some);
         }
         let is_of_aws =
             |region: Option<&str>| region.is_some_and(|one| ResourceRecordSetRegion::values().contains(&one));
         if let Some((_, outside)) = regions.iter().find(|(region, _)| !is_of_aws(**region)) {
-            let pool = shorten(&outside[0].name);
-            self.limitations.insert(format!("spec.proximity: {pool} is not in an AWS region; all regions answer"));
+            if has_several_regions {
+                let pool = shorten(&outside[0].name);
+                self.limitations.insert(format!("spec.proximity: {pool} is not in an AWS region; all regions answer"));
+            }
             return self.weighted(&pools).map(Some);
         }
-        self.is_routed = true;
+        self.is_routed |= has_several_regions;
         let branches = regions.into_iter().map(|(region, pools)| {
             let region = region.unwrap_or_default().to_owned();
             Ok(Branch { identifier: region.clone(), routing: (REGION, region), node: self.weighted(&pools)? })
         });
-        Ok(Some(choice(branches.collect::<Result<_, String>>()?)))
+        Ok(Some(Node::Choice(branches.collect::<Result<_, String>>()?)))
     }
 
     /// Builds the weighted level for equally near pools. Without weights they answer together, unless one is an alias.
@@ -350,7 +353,7 @@ impl<'a> Builder<'a> {
                 node: self.pool(pool)?,
             })
         });
-        branches.collect::<Result<_, String>>().map(choice)
+        branches.collect::<Result<_, String>>().map(Node::Choice)
     }
 
     fn pool(&self, pool: &RoutedPool) -> Result<Node, String> {
@@ -370,7 +373,7 @@ impl<'a> Builder<'a> {
                 node: Node::Leaf(set),
             });
         }
-        Ok(choice(branches))
+        Ok(Node::Choice(branches))
     }
 
     /// The addresses of these pools. With a check, each is a set of its own, so that it fails alone.
@@ -389,7 +392,7 @@ impl<'a> Builder<'a> {
             set.properties.insert(MANAGED_CHECK.to_owned(), checks::of_address(check, *address)?);
             Ok(Branch { identifier: address.to_string(), routing: (MULTI_VALUE, String::new()), node: Node::Leaf(set) })
         });
-        branches.collect::<Result<_, String>>().map(choice)
+        branches.collect::<Result<_, String>>().map(Node::Choice)
     }
 
     fn addresses<'t>(&self, target: &'t ClusterTarget) -> impl Iterator<Item = IpAddr> + use<'t> {

@@ -3,6 +3,9 @@
 //!
 //! Each inner node is stored at a *helper name*, such as `_mcdns-1.www`, to which its parent has an alias (see
 //! `nested`). A `Group` has the sets of a name and of its helpers.
+//!
+//! Helpers are numbered as they are needed, so a failover can renumber them. A tree that many aliases lead to gets a
+//! *slot* instead: a range of numbers, of which the last is always its root.
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::check::shorten;
@@ -17,6 +20,8 @@ use crate::{
 
 /// The routing properties of branches.
 const ROUTING: [&str; 6] = [FAILOVER, REGION, WEIGHT, MULTI_VALUE, CONTINENT, COUNTRY];
+/// The number of helpers in a slot. A name cannot have that many sets.
+const SLOT_SIZE: u32 = 1000;
 
 /// A node in the routing tree of one address family.
 #[derive(Clone)]
@@ -43,15 +48,15 @@ pub(crate) struct Emitter<'a> {
     pub nested: Vec<RecordSet>,
 }
 
-/// A choice among branches, or the only one.
-pub(crate) fn choice(branches: Vec<Branch>) -> Node {
-    match <[Branch; 1]>::try_from(branches) {
-        Ok([only]) => only.node,
-        Err(branches) => Node::Choice(branches),
-    }
-}
-
 impl Node {
+    /// Skips the choices at the top that have only one branch.
+    pub(crate) fn collapsed(self) -> Self {
+        match self {
+            Self::Choice(mut branches) if branches.len() == 1 => branches.remove(0).node.collapsed(),
+            other => other,
+        }
+    }
+
     /// Reads the tree below a set of a published group.
     pub(crate) fn published(group: &Group, set: &RecordSet) -> Self {
         let inner = nested::sets_behind(group, set);
@@ -109,13 +114,30 @@ impl<'a> Emitter<'a> {
 
     /// Returns the set that leads to a node: a leaf itself, or an alias to a new helper with the node's branches.
     pub(crate) fn link(&mut self, node: Node) -> Result<RecordSet, String> {
-        let inner = match node {
+        let inner = match node.collapsed() {
             Node::Leaf(set) => return Ok(set),
             inner @ Node::Choice(_) => self.emit(inner, false)?,
         };
         self.helpers += 1;
-        self.nested.extend(inner.into_iter().map(|set| nested::fold_set(self.helpers, set)));
-        Ok(self.alias_to(nested::helper(self.owner, self.helpers)?))
+        self.add_helper(self.helpers, inner)
+    }
+
+    /// Stores a tree in a slot, and returns an alias to it that does not depend on the tree.
+    pub(crate) fn link_in_slot(&mut self, slot: u32, node: Node) -> Result<RecordSet, String> {
+        let branches = match node {
+            Node::Choice(branches) => branches,
+            // A set needs a routing policy to keep its health check.
+            Node::Leaf(_) => vec![Branch { identifier: "all".to_owned(), routing: (WEIGHT, "1".to_owned()), node }],
+        };
+        self.helpers = slot * SLOT_SIZE;
+        let sets = self.emit(Node::Choice(branches), false)?;
+        self.add_helper((slot + 1) * SLOT_SIZE, sets)
+    }
+
+    /// Stores sets at a helper, and returns an alias to it.
+    fn add_helper(&mut self, number: u32, sets: Vec<RecordSet>) -> Result<RecordSet, String> {
+        self.nested.extend(sets.into_iter().map(|set| nested::fold_set(number, set)));
+        Ok(self.alias_to(nested::helper(self.owner, number)?))
     }
 
     /// An alias that is healthy as long as any set of the helper is healthy.

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Parses rules such as `stay DE FR > c; leave @EU 10.0.0.0/8 > a b`, in which `@` marks a continent.
-fn rules(text: &str) -> Vec<ClientRule> {
+pub(crate) fn rules(text: &str) -> Vec<ClientRule> {
     let rule = |(index, text): (usize, &str)| {
         let (clients, pools) = text.split_once('>').expect("a destination");
         let mut rule = ClientRule { name: format!("r{index}").into(), ..ClientRule::default() };
@@ -42,7 +42,7 @@ fn rules(text: &str) -> Vec<ClientRule> {
 }
 
 /// Publishes a policy, and then adds rules to it.
-async fn with_rules(federation: &Federation, spec: &str, text: &str, section: &Value) -> (Fixture, Writer) {
+pub(crate) async fn with_rules(federation: &Federation, spec: &str, text: &str, section: &Value) -> (Fixture, Writer) {
     let (fixture, mut writer) = published(federation, policy(spec), section).await;
     federation.edit_policy(|policy| policy.client_rules = rules(text).into());
     writer.settle(federation).await;
@@ -52,14 +52,14 @@ async fn with_rules(federation: &Federation, spec: &str, text: &str, section: &V
 
 impl Fixture {
     /// The answers to the clients in a country, while Route 53 sees these addresses and load balancers fail.
-    fn in_country(&self, code: &str, kind: &str, down: &str) -> String {
+    pub(crate) fn in_country(&self, code: &str, kind: &str, down: &str) -> String {
         self.service.edit_health_checks(|checks| checks.values_mut().for_each(|check| check.has_verdict = true));
         let continent = Country::from_code(code).expect("a country").continent().code();
         self.answers_to(Query { kind, location: [code, continent], ..Query::default() }, GLOBAL, down)
     }
 
     /// The A answers in Germany, France and Japan.
-    fn by_country(&self, down: &str) -> String {
+    pub(crate) fn by_country(&self, down: &str) -> String {
         ["DE", "FR", "JP"].map(|code| self.in_country(code, "A", down)).join(" | ").replace(" 100%", "")
     }
 }

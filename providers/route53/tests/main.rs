@@ -15,5 +15,7 @@ mod quotas;
 mod records;
 mod refusals;
 mod routing;
+mod rule_failover;
 mod unread_clusters;
+mod upgrade;
 mod zones;

@@ -27,7 +27,7 @@ use crate::{
 const HOST: &str = "www.example.com.";
 const FIVE: &str = "a r 52.0.0.1; b r 52.0.0.2; c r 52.0.0.3; d r 52.0.0.4; e r 52.0.0.5";
 
-fn tokens(fixture: &Fixture) -> usize {
+pub(crate) fn tokens(fixture: &Fixture) -> usize {
     fixture.service.batches(&fixture.zone).iter().map(Vec::len).sum()
 }
 
