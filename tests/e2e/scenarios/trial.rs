@@ -135,6 +135,18 @@ fn write_policy(file: &Path, more: &Value) {
     fs::write(file, policy.to_string()).expect("a file");
 }
 
+/// Renders the chart with the command in `summary`, and returns its `sources.discovery`.
+fn installed_discovery(summary: &str) -> Value {
+    let summary = summary.replace("\\\n", "");
+    let arguments = summary.lines().find_map(|line| line.strip_prefix("  helm install ")).expect("a Helm command");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("\"$0\" template {arguments} --show-only templates/configmap.yaml")]);
+    let rendered = programs::output(shell.arg(programs::helm()).current_dir(programs::repository()));
+    let config = e2e::manifests::parse(&rendered).remove(0);
+    let text = config["data"]["settings.yaml"].as_str().expect("a settings file");
+    serde_saphyr::from_str::<Value>(text).expect("valid YAML")["sources"]["discovery"].take()
+}
+
 #[test]
 fn a_newcomer_sees_names_and_a_failover_and_nothing_is_written() {
     let clusters = Clusters::start();
@@ -180,6 +192,11 @@ fn a_newcomer_sees_names_and_a_failover_and_nothing_is_written() {
     // The name may exist in the unreachable cluster.
     assert_eq!(dns::ask(server, "other.example.com").expect("an answer").code, "SERVFAIL");
     assert!(summary.contains("not served, such as in example.org"), "{summary}");
+
+    // The installation has the same TTL, and publishes only labelled objects.
+    let discovery = installed_discovery(&summary);
+    assert_eq!(discovery["ttl"], 30);
+    assert_eq!(discovery["selector"], json!({"matchLabels": {"mcdns.io/publish": "true"}}));
 
     // Each printed command works.
     let printed = summary.lines().filter(|line| line.contains(" --admin ")).collect::<Vec<_>>();

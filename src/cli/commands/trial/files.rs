@@ -16,7 +16,7 @@ use mcdns_sources::inputs::DirectorySource;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::DOMAIN;
+use super::{DOMAIN, TTL};
 use crate::settings::Settings;
 
 /// The files, which are removed on drop.
@@ -48,7 +48,7 @@ impl Files {
         let sources = ["labels", "annotations", "gatewayRoutes", "istio", "openshiftRoutes", "traefik"];
         let settings = json!({
             "version": 1,
-            "sources": {"discovery": {"domain": DOMAIN, "from": sources, "ttl": 30}},
+            "sources": {"discovery": {"domain": DOMAIN, "from": sources, "ttl": TTL}},
             // The load balancers of clusters on a laptop have loopback addresses.
             "allowLoopbackTargets": true,
             // Clusters often have hosts in several zones.

@@ -31,6 +31,8 @@ use crate::{
 
 /// The name of the Domain, which is a label of each Service's name.
 const DOMAIN: &str = "galactic";
+/// The TTL of all names, in seconds.
+const TTL: u32 = 30;
 /// How often the number of objects that have been read is shown.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
@@ -89,8 +91,9 @@ async fn read_clusters(source: &mut ContextSource, output: Output) -> SourceEven
         let message = describe_progress(&handle);
         if progress.is_hidden() {
             output.say(&message);
+        } else if !mcdns_kube_client::may_be_prompting() {
+            progress.set_message(message);
         }
-        progress.set_message(message);
     }
 }
 

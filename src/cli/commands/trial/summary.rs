@@ -13,7 +13,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{DnsServer, State};
 
-use super::{Clusters, DOMAIN, zones};
+use super::{Clusters, DOMAIN, TTL, zones};
 use crate::{
     commands::daemon::initial_findings,
     output::{Output, Paint, plural, quote},
@@ -125,21 +125,27 @@ impl Started<'_> {
         let sources = [SourceKind::Labels, SourceKind::Annotations].into_iter().chain(self.clusters.route_sources());
         let sources = sources.map(SourceKind::as_str).collect::<Vec<_>>().join(",");
         let zone = self.zone;
+        // Without the selector, every Ingress and route would be published, including the internal ones.
+        let label = PUBLISH_LABEL.replace('.', r"\.");
         let mut lines = vec![
             "to install it, build the image (docs/guides/install.md), and run:".to_owned(),
             format!(
                 "  helm install mcdns deploy/chart --kube-context {host_context} --namespace {SYSTEM_NAMESPACE} \\"
             ),
             format!("    --create-namespace --set image.repository=IMAGE,hostMember.name={host} \\"),
+            format!("    --set domain.name={DOMAIN},domain.zone={zone} \\"),
             format!(
-                "    --set 'domain.name={DOMAIN},domain.zone={zone},settings.sources.discovery.from={{{sources}}}'"
+                "    --set 'settings.sources.discovery.from={{{sources}}},settings.sources.discovery.ttl={TTL}' \\"
             ),
+            format!("    --set-string 'settings.sources.discovery.selector.matchLabels.{label}=true'"),
         ];
         for (name, context) in self.clusters.contexts.members.iter().filter(|(name, _)| name != host) {
             let context = quote(&OneLine(context).to_string());
             lines.push(format!("  mcdns join {name} --cluster-context {context} --context {host_context}"));
         }
-        lines.push(format!("then label each Service that should get names with {PUBLISH_LABEL}=true"));
+        lines.push(format!(
+            "then label each Service, Ingress and route that should get names with {PUBLISH_LABEL}=true"
+        ));
         lines
     }
 }

@@ -9,7 +9,7 @@ use mcdns_model::{
     ObjectKey, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
     collections::CollectBTree as _,
-    discovery::{Annotations, GatewayFact, HOSTNAME_FIELD, Listener, SourceKind},
+    discovery::{Annotations, GatewayFact, HOSTNAME_FIELD, Listener, PUBLISH_LABEL, SourceKind},
 };
 
 use super::{Dependency, Discovery};
@@ -89,12 +89,18 @@ impl Discovery {
             Resource::Router(object) => object.fact.is_route(),
             _ => false,
         };
+        // A selector for mcdns's own label is not misspelt, and matches nothing while only Services are published.
+        let selects_publish_label = selector.requirements.iter().all(|requirement| requirement.key == PUBLISH_LABEL)
+            && selector.matches(&[(PUBLISH_LABEL.to_owned(), "true".to_owned())].into_iter().collect_btree());
         let is_all_read =
             !model.members.is_empty() && model.reported.lists.is_empty() && model.reported.unknown.is_empty();
         let (message, help) = if !self.options.has(SourceKind::Annotations) && !self.options.has_any(SourceKind::ROUTES)
         {
             ("has no effect", "it applies only to the source `annotations` and to those of routes")
-        } else if is_all_read && !model.generic_objects().any(|(.., object)| is_selected(&object.resource)) {
+        } else if is_all_read
+            && !selects_publish_label
+            && !model.generic_objects().any(|(.., object)| is_selected(&object.resource))
+        {
             (
                 "matches no route, Ingress or annotated Service",
                 "compare it with the labels of the objects in the members",

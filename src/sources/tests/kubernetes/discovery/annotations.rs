@@ -256,6 +256,23 @@ fn the_selector_narrows_annotations_but_not_labels(#[case] sources: &[SourceKind
 }
 
 #[rstest]
+#[case("true", false)]
+#[case("yes", true)]
+fn a_selector_for_the_publish_label_need_not_match(#[case] value: &str, #[case] is_reported: bool) {
+    let key = "mcdns.io/publish".to_owned();
+    let requirement = LabelRequirement { key, operator: LabelOperator::In, values: vec![value.to_owned()] };
+    let mut files = Files::with(DiscoveryOptions {
+        sources: [SourceKind::Labels, SourceKind::Annotations].into(),
+        domain: "galactic".into(),
+        selector: LabelSelector { requirements: vec![requirement] },
+        ..DiscoveryOptions::default()
+    });
+    files.put(WEB, &ingress("new/target: 192.0.2.9"));
+    assert!(files.addresses("rule.example.com").is_empty());
+    assert_eq!(files.findings().contains("sources.discovery.selector"), is_reported, "{}", files.findings());
+}
+
+#[rstest]
 #[case("new/hostname: web.example.com", true)]
 #[case("mcdns.io/ttl: '5'", true)]
 #[case::outside_zones("new/hostname: web.example.org", false)]
