@@ -45,8 +45,16 @@ impl SourceId {
     pub const ENGINE: Self = Self("engine");
     /// Reports findings about published zones.
     pub const PUBLISHERS: Self = Self("publishers");
+    /// Repeats findings of the engine with a more precise help, which the list of problems then shows. It has no
+    /// problems of its own.
+    #[doc(hidden)]
+    pub const ADVICE: Self = Self("advice");
     pub(crate) const CATALOG: Self = Self("catalog");
     pub(crate) const SETTINGS: Self = Self("settings");
+
+    pub(crate) fn has_engine_findings(self) -> bool {
+        self == Self::ENGINE || self == Self::ADVICE
+    }
 }
 
 /// What a source has read.

@@ -23,6 +23,7 @@ pub mod api;
 pub mod asker;
 pub mod authority;
 pub mod backend;
+pub mod bind_resolver;
 pub mod client;
 pub mod collector;
 pub mod controllers;

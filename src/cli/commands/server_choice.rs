@@ -159,10 +159,13 @@ thread_local! {
 pub(super) struct Flags(Vec<(&'static str, String)>);
 
 impl Flags {
-    /// Appends the flags to each `mcdns` command in backticks that accepts them, so that a user who copies the command
-    /// reaches the same server.
+    /// Appends the flags to each `mcdns` or Helm command in backticks that accepts them, so that a user who copies the
+    /// command reaches the same server.
     pub(super) fn complete(&self, help: &str) -> String {
         let complete = |text: &str| {
+            if text.starts_with("helm upgrade ") {
+                return self.complete_helm(text);
+            }
             let accepts = |flag: &str, value: &str| {
                 let is_own = text.starts_with("mcdns ") && !text.contains("CONTEXT");
                 is_own
@@ -173,6 +176,14 @@ impl Flags {
             self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(text.to_owned(), append)
         };
         help.split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
+    fn complete_helm(&self, command: &str) -> String {
+        self.0.iter().fold(command.to_owned(), |command, flag| match flag.0 {
+            "--kubeconfig" => append(command, flag),
+            "--context" => append(command, &("--kube-context", flag.1.clone())),
+            _ => command,
+        })
     }
 
     /// Like [`Flags::complete`], for a text that ends with a `kubectl` command for the host.
@@ -186,4 +197,16 @@ fn append(command: String, (flag, value): &(&str, String)) -> String {
     let is_plain = value.chars().all(|one| one.is_ascii_alphanumeric() || "-_./:@".contains(one));
     let value = if is_plain { value.clone() } else { format!("'{}'", value.replace('\'', r"'\''")) };
     command + " " + flag + " " + &value
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_helm_command_reaches_the_same_host() {
+        let flags = Flags(vec![("--context", "ohio".to_owned()), ("--kubefed-namespace", "dns".to_owned())]);
+        assert_eq!(flags.complete("run `helm upgrade a b`"), "run `helm upgrade a b --kube-context ohio`");
+        assert_eq!(flags.complete("use `helm upgrade`"), "use `helm upgrade`");
+    }
 }

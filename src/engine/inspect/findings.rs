@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
-    ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, RecordId, ResourceKind,
+    ClusterName, ClusterSelection, Object, Origin, RecordId,
     check::{Diagnostic, FindingCode, Reason, Severity},
     collections::StableSort as _,
     discovery::UNREADY_ANNOTATION,
@@ -29,6 +29,7 @@ impl Inspector<'_> {
         findings.extend(self.layer.records().values().flat_map(|state| self.findings_of(state, true)));
         findings.extend(self.served_findings(Self::name_findings));
         findings.extend(self.view_findings());
+        findings.extend(self.missing_hostname_findings());
         findings.extend(
             self.facts
                 .discovery()
@@ -175,47 +176,6 @@ impl Inspector<'_> {
         }
         (fewest == 0 && workload.stored_exports().next().is_some())
             .then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""))
-    }
-
-    /// Reports name servers of Domains that are in a served zone but have no address there. Resolvers cannot reach
-    /// them.
-    fn name_server_findings(&self) -> Vec<Diagnostic> {
-        let mut findings = Vec::new();
-        let layer = self.layer;
-        for zone in &self.layer.zones().list {
-            let Some(domain) = zone.domains.first() else { continue };
-            let is_unused = layer.zones().has_unused_servers(zone, |apex| self.facts.is_provider_zone(apex));
-            for server in &zone.name_servers {
-                let Some(holder) = self.layer.zones().zone_of(&server.name) else { continue };
-                let entry = layer.compose(holder, &server.name);
-                let has_address = entry.is_some_and(|entry| {
-                    entry.rrsets.iter().any(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA))
-                });
-                if has_address {
-                    continue;
-                }
-                let message = format!("the name server {} of {} has no address", server.name, zone.apex);
-                let help = if is_unused {
-                    "a published zone needs none; set serve.advertise only if you delegate it to mcdns".to_owned()
-                } else if server.name.is_at_or_below(&zone.apex) {
-                    "write the server's IP address there, or set serve.advertise".to_owned()
-                } else {
-                    // `serve.advertise` applies only to name servers inside the zone that they serve.
-                    format!(
-                        "give it an address in {}, or write its IP address there",
-                        self.layer.zones().list[holder].apex
-                    )
-                };
-                let key = NamespacedName::new(&self.facts.options().system_namespace, &domain.name);
-                let finding = Diagnostic::new(FindingCode::ZoneTarget, message)
-                    .with_severity(if is_unused { Severity::Info } else { Severity::Warning })
-                    .with_subject(ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name))
-                    .field("nameServer")
-                    .help(help);
-                findings.push(finding.at_origin(origin_of(self.layer.model().domains.get(&key))));
-            }
-        }
-        findings
     }
 
     fn placement_findings(&self) -> Vec<Diagnostic> {

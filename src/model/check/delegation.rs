@@ -102,7 +102,7 @@ pub fn compare(
         let help = "give it an address, or remove it from the NS of the zone and of its parent";
         Finding::new(FindingCode::DelegationLame, format!("{name} has no address")).help(help)
     }));
-    findings.extend(serials(apex, servers));
+    findings.extend(serials(apex, servers, 1));
     findings.stable_sort();
     findings
 }
@@ -115,14 +115,27 @@ fn with_server_names<'a>(what: &'a str, servers: SortedMap<Finding, Vec<&'a str>
     })
 }
 
+/// Returns the help that lists the NS records and the glue with which the parent delegates a zone.
+#[doc(hidden)]
+pub fn delegation_help(apex: &OwnerName, name_servers: &NameServers) -> String {
+    if name_servers.is_empty() {
+        return format!("add the NS records of {apex} to the parent zone");
+    }
+    let mut records: Vec<_> = name_servers.keys().map(|name| format!("`{} NS {}`", apex.fqdn(), name.fqdn())).collect();
+    for (name, addresses) in name_servers.iter().filter(|(name, _)| name.is_at_or_below(apex)) {
+        for address in addresses {
+            records.push(format!("`{} {} {address}`", name.fqdn(), if address.is_ipv4() { "A" } else { "AAAA" }));
+        }
+    }
+    format!("add these records to the parent zone: {}", records.join(", "))
+}
+
 fn check_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Finding> {
     let (name_servers, ds) = match says {
         ParentSays::Delegates { name_servers, ds } => (name_servers, *ds),
         ParentSays::Nothing(status) => {
             let message = format!("there is no delegation of {apex}: {status}");
-            let names: Vec<String> = zone.name_servers.keys().map(OwnerName::fqdn).collect();
-            let separator = if names.is_empty() { "" } else { ": " };
-            let help = format!("put NS of {apex} into the parent zone{separator}{}", names.join(", "));
+            let help = delegation_help(apex, &zone.name_servers);
             return vec![Finding::new(FindingCode::DelegationMissing, message).help(help)];
         }
         ParentSays::Itself => {
@@ -212,21 +225,22 @@ fn differing_names(apex: &OwnerName, theirs: &BTreeSet<OwnerName>, zone: &ZoneSa
     findings
 }
 
-/// The part of [`compare`] that reports different serials.
+/// The part of [`compare`] that reports different serials. Each of the zone's `primaries` may have its own.
 #[doc(hidden)]
-pub fn serials(apex: &OwnerName, servers: &[(String, ServerSays)]) -> Option<Finding> {
+pub fn serials(apex: &OwnerName, servers: &[(String, ServerSays)], primaries: usize) -> Option<Finding> {
     let mut by_serial: SortedMap<u32, Vec<&str>> = SortedMap::new();
     for (name, says) in servers {
         if let Ok(SoaAnswer { authoritative: true, serial: Some(serial), .. }) = &says.udp {
             by_serial.entry(*serial).or_default().push(name);
         }
     }
-    if by_serial.len() < 2 {
+    if by_serial.len() <= primaries {
         return None;
     }
     let shown: Vec<_> = by_serial.iter().map(|(serial, names)| format!("{serial} at {}", names.join(", "))).collect();
     let message = format!("the servers of {apex} have different serials: {}", shown.join("; "));
-    let help = "check again later; if they still differ, check transfers and notifications";
+    let help = "check again later; if they still differ, check transfers and notifications; linked sites have their own \
+                serials, so name the host cluster of one with --context";
     Some(Finding::new(FindingCode::DelegationSerial, message).help(help))
 }
 
@@ -274,6 +288,14 @@ mod tests {
         let servers = [("a".to_owned(), good_server(7)), ("b".to_owned(), good_server(7))];
         let parent = delegates("ns1.example.com 192.0.2.1 2001:db8::1; ns.example.net", 0);
         assert_eq!(found(&parent, &servers), [""; 0]);
+    }
+
+    #[test]
+    fn each_primary_explains_one_serial() {
+        let apex = "example.com".parse().expect("a name");
+        let servers = [7, 8, 8, 9].map(|serial| (String::new(), good_server(serial)));
+        assert!(serials(&apex, &servers, 2).is_some());
+        assert!(serials(&apex, &servers, 3).is_none());
     }
 
     #[test]

@@ -52,13 +52,28 @@ impl ProblemList {
         if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
             list.summaries.insert(Topic::Server, "ready".to_owned());
         }
-        for &source in state.sources.by_id.keys().filter(|source| **source != SourceId::ENGINE) {
+        for &source in state.sources.by_id.keys().filter(|source| !source.has_engine_findings()) {
             let findings = state.sources.problems(source).cloned();
             list.add(source, findings.filter_map(|one| state.engine().inspect().with_known_target(one)));
         }
         list.add(SourceId::ENGINE, of_engine.unwrap_or_else(|| state.diagnostics_of(SourceId::ENGINE).to_vec()));
         list.add(SERVER, of_members(state));
+        list.apply_advice(state.diagnostics_of(SourceId::ADVICE));
         list
+    }
+
+    /// Gives each problem the help of the advice that has its reason, its subject and its DNS name.
+    fn apply_advice(&mut self, all: &[Diagnostic]) {
+        for advice in all {
+            for Problem { diagnostic, .. } in &mut self.problems {
+                if diagnostic.reason == advice.reason
+                    && diagnostic.subject == advice.subject
+                    && diagnostic.dns_name == advice.dns_name
+                {
+                    diagnostic.finding.help.clone_from(&advice.help);
+                }
+            }
+        }
     }
 
     pub(super) fn add(&mut self, source: SourceId, findings: impl IntoIterator<Item = Diagnostic>) {

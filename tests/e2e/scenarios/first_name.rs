@@ -1,28 +1,49 @@
-//! From the chart to a first name and its failover, and the rights that the chart and `mcdns join` grant.
+//! From the chart to a delegated name and its failover, and the rights that the chart and `mcdns join` grant.
 
-use std::{collections::BTreeSet, fs};
+use std::{
+    collections::BTreeSet,
+    fs,
+    net::{Ipv4Addr, SocketAddr},
+};
 
 use e2e::{
-    World,
+    Mcdns, World,
     api::kinds,
+    backend::Backend,
+    bind_resolver::BindResolver,
+    dns,
+    load_balancer::LoadBalancer,
     manifests::{self, Manifests},
-    mcdns::command,
+    mcdns::{Wanted, command},
+    network::{Network, isolated},
     objects::{SYSTEM, service},
-    programs,
+    programs, wait_for,
 };
 use serde_json::{Value, json};
+use support::primary::{Kind, Options, Primary};
 
-use crate::{
-    traffic::{ONE, TWO, backends},
-    tutorials::{Shell, blocks, provision_service, start_pod},
-};
+use crate::tutorials::{Shell, blocks, installed_settings, provision_service, verdict_is_ok};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
 const SHORT_NAME: &str = "hello.example.com";
+/// The load balancers of the application.
+const ONE: &str = "127.1.1.80";
+const TWO: &str = "127.2.1.80";
+const DNS_SERVICE: &str = "kube-federation-system/mcdns";
+/// The load balancer of mcdns.
+const DNS_ADDRESS: &str = "127.1.1.53";
+/// The server of the root zone and of `com`.
+const ROOT: Ipv4Addr = Ipv4Addr::LOCALHOST;
+
+#[test]
+fn the_readme_gives_a_delegated_name_that_fails_over() {
+    let _installed =
+        [programs::kube_apiserver(), programs::helm(), programs::kubectl(), tools::KUBE_CONTROLLER_MANAGER.path()];
+    isolated(2, follow_readme);
+}
 
 /// Runs the commands of the README, unchanged. mcdns has only the rights that they grant.
-#[test]
-fn the_readme_gives_a_name_that_fails_over() {
+fn follow_readme(network: &Network) {
     let readme = fs::read_to_string(programs::repository().join("README.md")).expect("the README");
     let script = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
     let script = script.expect("commands for Kubernetes").replace("\\\n", "");
@@ -39,6 +60,7 @@ fn the_readme_gives_a_name_that_fails_over() {
         cluster.namespace("shop");
         cluster.apply(kinds::SERVICE, &application);
     }
+    host.node("node-1", "us-west-2", "us-west-2a");
     let _controllers = [1, 2].map(|number| world.start_controllers(number));
     for (number, region, address) in [(1, "us-east-2", ONE), (2, "ap-northeast-1", TWO)] {
         let cluster = world.api(number);
@@ -49,7 +71,8 @@ fn the_readme_gives_a_name_that_fails_over() {
     let shell = Shell::new(&world, &[("host", 0), ("ohio-1", 1), ("tokyo-1", 2)]);
 
     shell.run(install);
-    let mcdns = start_pod(&world, &[("MCDNS_ALLOW_LOOPBACK_TARGETS", "true".to_owned())]);
+    let resolver = BindResolver::start(network, ROOT);
+    let mut mcdns = start_pod(&world, &resolver);
     shell.run(join);
     world.until_cluster("ohio-1", "Ready", "True", "ClusterReady");
     mcdns.until_code(NAME, "NXDOMAIN");
@@ -61,15 +84,15 @@ fn the_readme_gives_a_name_that_fails_over() {
         shell.run(&format!("dig @{} -p {} +noall +answer {SHORT_NAME}", mcdns.server.ip(), mcdns.server.port()));
     assert_eq!(answer.split_whitespace().nth(1), Some("30"), "{answer}");
 
-    // Only the port of the policy differs from the README, because port 80 needs root.
-    let [mut ohio, _tokyo] = backends();
+    let backend = |address: &str| Backend::start(SocketAddr::new(address.parse().expect("an address"), 80));
+    let [mut ohio, _tokyo] = [ONE, TWO].map(backend);
     let (_, policy) = blocks(&readme, "yaml")[0].split_once("\n---").expect("a policy after the Service");
-    let policy = policy.replace("port: 80", &format!("port: {}", ohio.address.port()));
     shell.run(&format!("cat > ~/policy.yaml <<'END'\n{policy}END\n{failover}"));
     ohio.stop();
     mcdns.until_data(SHORT_NAME, &[TWO]);
     ohio.revive();
     mcdns.until_data(SHORT_NAME, &[ONE]);
+    delegate(&readme, &world, &shell, &mut mcdns, &resolver);
     shell.run("kubectl delete --filename ~/policy.yaml");
     mcdns.until_data(NAME, &[ONE, TWO]);
 
@@ -103,6 +126,55 @@ fn the_readme_gives_a_name_that_fails_over() {
     assert_eq!(host.list(kinds::CLUSTER).expect("clusters").len(), 3);
     shell.run(install);
     assert_eq!(domain(), before);
+}
+
+/// Runs mcdns with the settings that Helm installed. Like a Pod, it has no address of its own to advertise.
+fn start_pod(world: &World, resolver: &BindResolver) -> Mcdns {
+    let self_check = json!({"interval": "1s", "resolver": resolver.address, "service": DNS_SERVICE});
+    let wanted = Wanted::new(world).settings(&installed_settings(world).expect("the installed settings"));
+    let mut mcdns =
+        wanted.settings(&json!({"allowLoopbackTargets": true, "selfCheck": self_check})).on_wildcard().start();
+    mcdns.until_ready();
+    mcdns
+}
+
+/// Follows the README's delegation with the records that `mcdns status` prints, and resolves the name from the root.
+fn delegate(readme: &str, world: &World, shell: &Shell, mcdns: &mut Mcdns, resolver: &BindResolver) {
+    let script = blocks(readme, "sh").into_iter().find(|block| block.starts_with("mcdns status"));
+    let script = script.expect("commands for the delegation").replace("203.0.113.53", DNS_ADDRESS);
+    let commands: Vec<_> = script.lines().filter_map(|line| line.split(" #").next()).collect();
+    let [status, upgrade, check] = commands[..] else { panic!("not three commands: {script}") };
+    // There is no Pod to forward a port to.
+    let status_of = |mcdns: &Mcdns| shell.run(&format!("{status} --admin {} || true", mcdns.admin));
+    let until_help = |wanted: &str| {
+        wait_for(wanted, || {
+            let output = status_of(mcdns);
+            let line = output.lines().find(|line| line.contains(wanted)).map(str::to_owned);
+            line.ok_or(output)
+        })
+    };
+    until_help("wait until Service");
+    world.host().balance(kinds::SERVICE, DNS_SERVICE, &[DNS_ADDRESS]);
+    let help = until_help("helm upgrade");
+    let mut quoted = help.split('`').skip(1).step_by(2);
+    assert_eq!(quoted.next(), Some(upgrade));
+    let records = quoted.collect::<Vec<_>>().join("\n");
+
+    let options = Options { address: Some((ROOT, 53).into()), read_only: true, ..Options::default() };
+    let root = format!("com. NS ns.com.\nns.com. A {ROOT}");
+    let _parent = Primary::start_with(Kind::Bind, &[(".", &root), ("com", &records)], options);
+    shell.run(upgrade);
+    mcdns.stop();
+    *mcdns = start_pod(world, resolver);
+    let _balancer = LoadBalancer::start(DNS_ADDRESS.parse().expect("an address"), mcdns.server);
+    mcdns.until_data(SHORT_NAME, &[ONE]);
+
+    // Each first query must succeed. BIND replaces the glue with the zone's own answer for the name server.
+    for (name, address) in [("ns1.example.com", DNS_ADDRESS), (SHORT_NAME, ONE), (NAME, ONE)] {
+        assert_eq!(dns::ask(resolver.address, name).expect("an answer").data, [address], "{name}");
+    }
+    assert_eq!(shell.run(&format!("{check} --resolver {}", resolver.address)), "");
+    wait_for("the verdict is ok", || verdict_is_ok(status_of(mcdns)));
 }
 
 #[test]

@@ -343,7 +343,7 @@ fn check_notes(shell: &Shell, notes: &str) {
     assert!(defaults.contains(IMAGE_WARNING), "{defaults}");
 }
 
-fn installed_settings(world: &World) -> Option<Value> {
+pub(crate) fn installed_settings(world: &World) -> Option<Value> {
     let config = world.host().read(kinds::CONFIG_MAP, &format!("{SYSTEM}/mcdns")).ok()?;
     let text = config["data"]["settings.yaml"].as_str().expect("a settings file");
     Some(serde_saphyr::from_str(text).expect("valid YAML"))

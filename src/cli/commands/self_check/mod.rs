@@ -4,6 +4,7 @@
 //! The results are findings. Linked sites are also told whether this site's name server is broken, and which tiers it
 //! serves. The results affect neither answers nor readiness.
 
+mod advertise;
 mod own_addresses;
 mod service;
 mod zone;
@@ -18,6 +19,7 @@ use std::{
 use anyhow::{Context, Result};
 use futures::future::join_all;
 use hickory_proto::rr::{Name, RecordType};
+use mcdns_engine::UnaddressedServer;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     collections::SortedMap,
@@ -30,7 +32,7 @@ use mcdns_runtime::{
 use mcdns_sites::{SiteEvent, tiers};
 use tokio::time::{Instant, sleep};
 
-use self::{service::DnsService, zone::Zone};
+use self::{advertise::Installation, service::DnsService, zone::Zone};
 use super::dns_client;
 use crate::settings::Settings;
 
@@ -67,11 +69,13 @@ pub(super) fn start(host: kube::Client, settings: &Settings, runtime: RuntimeHan
             leadership.until(true).await;
             tokio::select! {
                 _ = check.watch_name_servers() => return,
+                _ = check.watch_unaddressed_servers() => return,
                 _ = check.watch_tiers() => return,
                 () = leadership.until(false) => {}
             }
             check.report(NAME_SERVERS, Vec::new(), SiteEvent::NameServerBroken(false));
             check.report(TIERS, Vec::new(), SiteEvent::Tiers(None));
+            check.advise(Vec::new());
         }
     });
 }
@@ -109,13 +113,9 @@ impl SelfCheck {
     }
 
     async fn check_name_servers(&self, zones: &[Zone]) -> Results {
-        let settings = &self.settings.self_check;
         let mut results = Results::default();
-        let resolver = settings.resolver.value.or_else(dns_client::system_resolver);
-        let service = match &settings.service.value {
-            Some(name) if !zones.is_empty() => Some(DnsService::read(&self.host, name, resolver).await),
-            _ => None,
-        };
+        let resolver = self.resolver();
+        let service = if zones.is_empty() { None } else { self.read_service().await };
         for zones in zones.chunks(CONCURRENCY) {
             for (findings, is_broken) in join_all(zones.iter().map(|zone| zone.check(resolver, service.as_ref()))).await
             {
@@ -124,6 +124,51 @@ impl SelfCheck {
             }
         }
         results
+    }
+
+    fn resolver(&self) -> Option<SocketAddr> {
+        self.settings.self_check.resolver.value.or_else(dns_client::system_resolver)
+    }
+
+    async fn read_service(&self) -> Option<DnsService> {
+        let name = self.settings.self_check.service.value.as_ref()?;
+        Some(DnsService::read(&self.host, name, self.resolver()).await)
+    }
+
+    /// Adds the DNS Service's addresses to the warnings about name servers that have none. Ends with the runtime.
+    async fn watch_unaddressed_servers(&self) -> Option<()> {
+        let mut reported = Vec::new();
+        loop {
+            let mut servers = self.runtime.view(|state: &State| state.engine().inspect().unaddressed_servers()).await?;
+            servers.retain(|server| server.needs_advertise);
+            let latest = self.advice_for(servers).await.unwrap_or_default();
+            if latest != reported {
+                self.advise(latest.clone());
+                reported = latest;
+            }
+            sleep(self.interval.min(POLL)).await;
+        }
+    }
+
+    async fn advice_for(&self, servers: Vec<UnaddressedServer>) -> Option<Vec<Diagnostic>> {
+        if servers.is_empty() {
+            return None;
+        }
+        let has_linked_servers =
+            self.runtime.view(|state: &State| state.sites().roster.servers().next().is_some()).await?;
+        let service = self.read_service().await?;
+        let installation = Installation {
+            service: &service.name,
+            addresses: service.addresses()?,
+            release: service.release.as_deref(),
+            has_linked_servers,
+        };
+        Some(servers.into_iter().map(|one| one.finding.help(installation.help(&one.apex, &one.name))).collect())
+    }
+
+    fn advise(&self, findings: Vec<Diagnostic>) {
+        let status = Some(SourceStatus::with_findings(findings));
+        self.runtime.submit(Input::Source(SourceEvent::new(SourceId::ADVICE, Vec::new(), status)));
     }
 
     /// Reports this site's tiers, and compares them with those of the other servers. Ends with the runtime.

@@ -19,7 +19,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The Service of `selfCheck.service`.
 pub(super) struct DnsService {
-    name: NamespacedName,
+    pub(super) name: NamespacedName,
+    /// The Helm release that has installed it.
+    pub(super) release: Option<String>,
     exposure: Result<Exposure>,
 }
 
@@ -44,7 +46,11 @@ pub(super) struct OwnServer<'a> {
 
 impl DnsService {
     pub(super) async fn read(host: &kube::Client, name: &NamespacedName, resolver: Option<SocketAddr>) -> Self {
-        Self { name: name.clone(), exposure: exposure(host, name, resolver).await }
+        let found = get(host, name).await;
+        let annotations = found.iter().flatten().find_map(|service| service.metadata.annotations.as_ref());
+        let release = annotations.and_then(|all| all.get("meta.helm.sh/release-name")).cloned();
+        let exposure = async { exposure(found?, resolver).await }.await;
+        Self { name: name.clone(), release, exposure }
     }
 
     /// The addresses at which clients reach the Service; `None` if they are unknown.
@@ -99,7 +105,7 @@ fn compare_addresses(balancer: &BTreeSet<IpAddr>, server: &OwnServer<'_>) -> Opt
     Some(Diagnostic::new(Reason::DnsServiceAddress, message).with_severity(severity).help(help))
 }
 
-async fn exposure(host: &kube::Client, name: &NamespacedName, resolver: Option<SocketAddr>) -> Result<Exposure> {
+async fn get(host: &kube::Client, name: &NamespacedName) -> Result<Option<Service>> {
     let services = kube::Api::<Service>::namespaced(host.clone(), &name.namespace);
     let found =
         tokio::time::timeout(TIMEOUT, services.get_opt(&name.name)).await.context("the API server does not answer")?;
@@ -107,7 +113,11 @@ async fn exposure(host: &kube::Client, name: &NamespacedName, resolver: Option<S
         kube::Error::Api(status) => anyhow::Error::msg(status.message),
         other => other.into(),
     });
-    let Some(service) = found.context("the DNS Service cannot be read")? else { return Ok(Exposure::Missing) };
+    found.context("the DNS Service cannot be read")
+}
+
+async fn exposure(service: Option<Service>, resolver: Option<SocketAddr>) -> Result<Exposure> {
+    let Some(service) = service else { return Ok(Exposure::Missing) };
     let Some(spec) = service.spec.filter(|spec| spec.type_.as_deref() == Some("LoadBalancer")) else {
         return Ok(Exposure::Indirect);
     };

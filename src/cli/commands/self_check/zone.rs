@@ -18,7 +18,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     check::{
         Diagnostic, Finding, FindingCode, Reason, Severity,
-        delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare},
+        delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare, delegation_help},
     },
     collections::CollectBTree as _,
 };
@@ -274,7 +274,8 @@ impl Zone {
 
     fn not_delegated(&self) -> Diagnostic {
         let finding = Diagnostic::new(Reason::NotDelegated, "the parent zone does not delegate it to mcdns");
-        let help = format!("if it should, run `mcdns check --delegation {}`", self.apex);
+        let records = delegation_help(&self.apex, &merge(self.views.last()));
+        let help = format!("if it should, {records}; then run `mcdns check --delegation {}`", self.apex);
         self.about_zone(finding.with_severity(Severity::Info).help(help))
     }
 }

@@ -306,6 +306,11 @@ impl Zones {
 }
 
 impl ZoneInfo {
+    /// Whether a name server gets the addresses that mcdns advertises.
+    pub(crate) fn is_advertised(&self, server: &OwnerName) -> bool {
+        self.advertised.contains(server)
+    }
+
     /// Returns why a record may not have `name`, or a CNAME there if `alias` is true; `None` if it may.
     pub(crate) fn refuses(&self, name: &OwnerName, alias: bool) -> Option<String> {
         if self.server_names.contains(name) {

@@ -1,0 +1,92 @@
+//! Says how to give a name server the addresses of the DNS Service, and how to delegate its zone.
+//!
+//! mcdns does not advertise these addresses by itself, because a proxy or NAT may be in front of the Service.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    NamespacedName, check::delegation::delegation_help, collections::CollectBTree as _, view::is_private,
+};
+
+use crate::output::quote;
+
+/// What the advice depends on.
+pub(super) struct Installation<'a> {
+    /// The DNS Service.
+    pub(super) service: &'a NamespacedName,
+    /// The addresses of its load balancer.
+    pub(super) addresses: &'a BTreeSet<IpAddr>,
+    /// The Helm release.
+    pub(super) release: Option<&'a str>,
+    pub(super) has_linked_servers: bool,
+}
+
+impl Installation<'_> {
+    /// Returns the help for a name server of the zone `apex` that has no address.
+    pub(super) fn help(&self, apex: &OwnerName, server: &OwnerName) -> String {
+        let addresses = self.addresses_to_advertise();
+        if addresses.is_empty() {
+            return format!("wait until Service {} has a load balancer address, and run `mcdns status`", self.service);
+        }
+        let list = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        let advertise = match self.release {
+            Some(release) => format!(
+                "run `helm upgrade {} deploy/chart --namespace {} --reuse-values --set 'advertise={{{list}}}'`",
+                quote(release),
+                self.service.namespace
+            ),
+            None => format!("set the chart value `advertise`, or serve.advertise, to [{list}]"),
+        };
+        if self.has_linked_servers {
+            // The name servers of the other sites are unknown until those advertise their addresses.
+            return format!(
+                "{advertise}, and likewise at each linked site; `mcdns check --delegation {apex} --context CONTEXT` \
+                 then shows the records for the parent zone"
+            );
+        }
+        let name_servers = [(server.clone(), addresses)].into_iter().collect_btree();
+        format!("{advertise}, and {}", delegation_help(apex, &name_servers))
+    }
+
+    /// Leaves out the private addresses of a public load balancer. A global IPv6 address does not keep a private IPv4
+    /// address out, because internal load balancers have one too.
+    fn addresses_to_advertise(&self) -> BTreeSet<IpAddr> {
+        let public = || self.addresses.iter().filter(|address| !is_private(**address));
+        let is_displaced = |one: &IpAddr| is_private(*one) && public().any(|other| other.is_ipv4() || one.is_ipv6());
+        self.addresses.iter().copied().filter(|address| !is_displaced(address)).collect_btree()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rstest::rstest;
+
+    use super::*;
+
+    #[rstest]
+    #[case::pending("", Some("dns"), false, "wait until Service system/mcdns has a load balancer address")]
+    #[case::both_families(
+        "192.0.2.1 2001:db8::1",
+        Some("dns"),
+        false,
+        "run `helm upgrade dns deploy/chart --namespace system --reuse-values --set \
+         'advertise={192.0.2.1,2001:db8::1}'`, and add these records to the parent zone: `a.test. NS ns1.a.test.`, \
+         `ns1.a.test. A 192.0.2.1`, `ns1.a.test. AAAA 2001:db8::1`"
+    )]
+    #[case::public_and_private("10.0.0.1 192.0.2.1", None, false, "serve.advertise, to [192.0.2.1], and add")]
+    #[case::internal("10.0.0.1 2001:db8::1", None, false, "to [10.0.0.1,2001:db8::1], and add")]
+    #[case::linked("192.0.2.1", None, true, "to [192.0.2.1], and likewise at each linked site")]
+    fn the_help_has_the_next_step(
+        #[case] addresses: &str,
+        #[case] release: Option<&str>,
+        #[case] has_linked_servers: bool,
+        #[case] expected: &str,
+    ) {
+        let service = &NamespacedName::new("system", "mcdns");
+        let addresses = &addresses.split_whitespace().map(|one| one.parse::<IpAddr>().unwrap()).collect_btree();
+        let installation = Installation { service, addresses, release, has_linked_servers };
+        let help = installation.help(&"a.test".parse().unwrap(), &"ns1.a.test".parse().unwrap());
+        assert!(help.contains(expected), "{help}");
+    }
+}

@@ -1,0 +1,72 @@
+//! Reports the name servers of Domains that are in a served zone but have no address there. Resolvers cannot reach them.
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::{
+    ObjectKey, ResourceKind,
+    check::{Diagnostic, FindingCode, Severity},
+};
+
+use super::{Inspector, findings::origin_of};
+use crate::layer::ZoneInfo;
+
+/// A name server without an address.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct UnaddressedServer {
+    /// The zone that it serves.
+    pub apex: OwnerName,
+    /// Its name.
+    pub name: OwnerName,
+    /// Whether clients use it, and `serve.advertise` would give it an address.
+    pub needs_advertise: bool,
+    /// The finding that reports it.
+    pub finding: Diagnostic,
+}
+
+impl Inspector<'_> {
+    /// Returns the name servers of Domains that have no address.
+    #[doc(hidden)]
+    pub fn unaddressed_servers(&self) -> Vec<UnaddressedServer> {
+        let mut servers = Vec::new();
+        for zone in &self.layer.zones().list {
+            servers.extend(zone.name_servers.iter().filter_map(|server| self.unaddressed_server(zone, &server.name)));
+        }
+        servers
+    }
+
+    pub(super) fn name_server_findings(&self) -> Vec<Diagnostic> {
+        self.unaddressed_servers().into_iter().map(|server| server.finding).collect()
+    }
+
+    fn unaddressed_server(&self, zone: &ZoneInfo, name: &OwnerName) -> Option<UnaddressedServer> {
+        let zones = self.layer.zones();
+        let domain = zone.domains.first()?;
+        let holder = zones.zone_of(name)?;
+        let has_address = self.layer.compose(holder, name).is_some_and(|entry| {
+            entry.rrsets.iter().any(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA))
+        });
+        if has_address {
+            return None;
+        }
+        let is_unused = zones.has_unused_servers(zone, |apex| self.facts.is_provider_zone(apex));
+        let help = if is_unused {
+            "a published zone needs none; set serve.advertise only if you delegate it to mcdns".to_owned()
+        } else if name.is_at_or_below(&zone.apex) {
+            "write the server's IP address there, or set serve.advertise".to_owned()
+        } else {
+            // `serve.advertise` applies only to name servers inside the zone that they serve.
+            format!("give it an address in {}, or write its IP address there", zones.list[holder].apex)
+        };
+        let key = ObjectKey::host(ResourceKind::Domain, &self.facts.options().system_namespace, &domain.name);
+        let message = format!("the name server {name} of {} has no address", zone.apex);
+        let finding = Diagnostic::new(FindingCode::ZoneTarget, message)
+            .with_severity(if is_unused { Severity::Info } else { Severity::Warning })
+            .at_origin(origin_of(self.layer.model().domains.get(&key.namespaced_name())))
+            .with_subject(key)
+            .with_dns_name(name)
+            .field("nameServer")
+            .help(help);
+        let needs_advertise = !is_unused && zone.is_advertised(name) && self.facts.options().advertise.is_empty();
+        Some(UnaddressedServer { apex: zone.apex.clone(), name: name.clone(), needs_advertise, finding })
+    }
+}
