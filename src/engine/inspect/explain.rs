@@ -19,7 +19,7 @@ use super::Inspector;
 use crate::{
     adapters::{NameTemplate, Workload},
     facts::CheckState,
-    layer::{Claimant, ComputedRecord, WantedContent, Winner},
+    layer::{Claimant, ComputedRecord, PoolFault, WantedContent, Winner},
     options::EmptyLevels,
     traffic::{ClusterResult, Coverage},
 };
@@ -441,6 +441,9 @@ impl Inspector<'_> {
                 && let Some(host) = workload.and_then(Workload::shared_host) =>
             {
                 format!("namespace {} owns the host, and supplies no address in this cluster", host.namespace)
+            }
+            _ if one.choice == Choice::Absent && self.clusters_without_hostname(key).contains(&one.name()) => {
+                format!("the Service {}", PoolFault::HostnameMissing.describe())
             }
             _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
                 "its load balancer has no address yet".to_owned()

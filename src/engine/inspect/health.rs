@@ -30,7 +30,9 @@ impl Inspector<'_> {
         }
         findings.extend(self.served_findings(|view| {
             let found = view.layer.records().iter().filter_map(|(key, state)| {
-                let finding = view.redundancy_finding(key, state)?;
+                // `diagnose` has already reported a missing annotation.
+                let finding =
+                    view.redundancy_finding(key, state).filter(|one| one.reason != Reason::HostnameMissing)?;
                 let name = view.summary_of(key)?.names.first()?.to_string();
                 let quote = if name.starts_with('*') { "'" } else { "" };
                 let help = format!("`mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
@@ -154,7 +156,11 @@ impl Inspector<'_> {
             // The pin has its own finding.
             return None;
         }
-        let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
+        let reason = match worst {
+            PoolFault::AddressPending => Reason::AddressPending,
+            PoolFault::HostnameMissing if reason != Reason::FailedOver => Reason::HostnameMissing,
+            _ => reason,
+        };
         let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
         let finding =
             Diagnostic::new(reason, format!("{what}: {}", abridged_list(why, "; "))).with_severity(Severity::Warning);
@@ -190,6 +196,7 @@ impl Inspector<'_> {
     pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
         let workload = self.layer.model().workload(key);
         let tiers = policy.failover.tiers.len();
+        let without_hostname = self.clusters_without_hostname(key);
         let others =
             self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
         let missing = others.filter_map(|(name, cluster)| {
@@ -200,6 +207,7 @@ impl Inspector<'_> {
             }
             let left_out = state.usage.left_out.iter().find(|(pool, _)| pool == name).map(|(_, fault)| *fault);
             let fault = match workload?.export_in(name) {
+                Lookup::Absent if without_hostname.contains(&name) => Some(PoolFault::HostnameMissing),
                 Lookup::Absent if !self.facts.may_lack_targets(key) => left_out.or(Some(PoolFault::Absent)),
                 Lookup::Found(_) => return None,
                 _ => self.is_lost(name).then_some(PoolFault::ClusterLost),

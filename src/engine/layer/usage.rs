@@ -87,6 +87,8 @@ pub enum PoolFault {
     Private,
     /// The cluster does not have the object.
     Absent,
+    /// Its Service does not list the host in `mcdns.io/hostname`. The pool otherwise counts as [`Self::Absent`].
+    HostnameMissing,
     /// Its cluster is cordoned. Only a [`PoolHealth`](crate::PoolHealth) has this fault, because no finding reports it.
     Cordoned,
 }
@@ -132,6 +134,7 @@ impl PoolFault {
             Self::AddressPending => "has no load balancer address yet",
             Self::Private => "has only private addresses, which a public host leaves out",
             Self::Absent => "does not have the object, or no source selects it there",
+            Self::HostnameMissing => "lacks the name in the annotation mcdns.io/hostname",
             Self::Cordoned => "is cordoned",
         }
     }
@@ -140,7 +143,7 @@ impl PoolFault {
 impl PoolUsage {
     /// Whether the cluster lacks the object, or counts as if it did.
     pub(crate) fn is_absent(&self) -> bool {
-        matches!(self.fault, Some(PoolFault::Absent | PoolFault::Private))
+        matches!(self.fault, Some(PoolFault::Absent | PoolFault::Private | PoolFault::HostnameMissing))
     }
 
     fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {

@@ -8,6 +8,7 @@ use mcdns_core::{
 };
 use mcdns_model::{
     ResourceKind, Scope,
+    check::{Reason, Severity},
     report::{ListId, Shard, SiteReport, Substitution},
 };
 use rstest::rstest;
@@ -18,6 +19,7 @@ use super::{
     hops::{GATEWAY, INGRESS, annotate, explanation, federation, set_ready},
     own_targets::in_each_view,
     routers::{HOST, TRAEFIK, octets},
+    views::put_policy,
 };
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
@@ -108,9 +110,8 @@ fn one_dnsendpoint_has_the_name_and_the_levels() {
     assert_eq!(BTreeSet::from_iter(records), [workload.record(Some(HOST)), workload.record(None)].into());
 }
 
-#[test]
-fn the_name_is_taken_from_a_report() {
-    let mut reader = federation(&labelled(ANNOTATION), &[]);
+/// Returns a server that knows the Services only from the report of `reader`.
+fn from_report(mut reader: Files) -> Files {
     reader.restart_without_origins();
     let entry = |key| reader.engine.report_entry(&key).map(|entry| (key, entry));
     let shard: Shard = reader.engine.exporters().into_iter().filter_map(entry).collect();
@@ -120,7 +121,62 @@ fn the_name_is_taken_from_a_report() {
     let mut files = Files::new(&[SourceKind::Labels]);
     files.engine.substitute(Substitution { report, lists, ..Substitution::default() });
     files.wait(0);
-    assert_eq!(octets(&files), "1 2");
+    files
+}
+
+#[test]
+fn the_name_is_taken_from_a_report() {
+    assert_eq!(octets(&from_report(federation(&labelled(ANNOTATION), &[]))), "1 2");
+    assert_eq!(problems(&from_report(forgotten_in_ohio(&[]))), [(Reason::HostnameMissing, Severity::Info)]);
+}
+
+fn forgotten_in_ohio(views: &[&str]) -> Files {
+    let mut files = federation(&labelled(ANNOTATION), views);
+    files.put(WEB, &labelled(""));
+    files
+}
+
+fn problems(files: &Files) -> Vec<(Reason, Severity)> {
+    files.engine.inspect().problems().iter().map(|one| (one.reason, one.severity)).collect()
+}
+
+#[rstest]
+#[case::no_selection("ttl: 30", Severity::Info)]
+#[case::named_standby("failover: {tiers: [{clusters: [paris]}, {clusters: [ohio]}]}", Severity::Warning)]
+#[case::standby_region("failover: {tiers: [{regions: [eu]}, {regions: [us]}]}", Severity::Warning)]
+#[case::implied_standby("failover: {tiers: [{clusters: [paris]}]}", Severity::Warning)]
+#[case::weighted("weights: {clusters: {paris: 1, '*': 1}}", Severity::Warning)]
+#[case::weight_zero("weights: {clusters: {paris: 1, ohio: 0}}", Severity::Info)]
+fn a_forgotten_annotation_is_reported_once(
+    #[case] policy: &str,
+    #[case] severity: Severity,
+    #[values(&[][..], &["office", "partners"][..])] views: &[&str],
+) {
+    let mut files = forgotten_in_ohio(views);
+    put_policy(&mut files, policy);
+    assert_eq!(problems(&files), [(Reason::HostnameMissing, severity)], "{}", files.findings());
+    assert_finding(&files, "metadata.annotations[mcdns.io/hostname]: does not list www.example.com in ohio");
+    assert!(explanation(&files).contains("the Service lacks the name in the annotation"), "{}", explanation(&files));
+    files.put(WEB, &labelled(ANNOTATION));
+    assert_eq!(problems(&files), []);
+}
+
+#[test]
+fn a_failover_names_the_forgotten_annotation() {
+    let mut files = forgotten_in_ohio(&[]);
+    put_policy(&mut files, "failover: {tiers: [{clusters: [ohio]}]}");
+    let problems = format!("{:?}", files.engine.inspect().problems());
+    assert!(problems.contains("failed over to paris: ohio lacks the name in the annotation"), "{problems}");
+}
+
+#[rstest]
+#[case::not_labelled(service("", "type: LoadBalancer"))]
+#[case::named_for_external_dns(labelled("new/hostname: www.example.com"))]
+#[case::private_address(labelled(ANNOTATION).replace("192.0.2.1", "10.0.0.1"))]
+fn the_annotation_is_not_blamed_for_other_causes(#[case] in_ohio: String) {
+    let mut files = federation(&labelled(ANNOTATION), &[]);
+    files.put(WEB, &in_ohio);
+    assert!(problems(&files).iter().all(|(reason, _)| *reason != Reason::HostnameMissing), "{}", files.findings());
 }
 
 #[rstest]
