@@ -158,6 +158,10 @@ fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses,
              one TrafficPolicy",
         ),
         UnusedAddresses::Private => private_addresses(name, clusters),
+        UnusedAddresses::PrivateBesidePublic => private_addresses(name, clusters).with_severity(Severity::Info).help(
+            "it gets the public addresses of the same load balancer; to give internal clients the private ones, use \
+             serve.views",
+        ),
         UnusedAddresses::Standby => finding
             .with_severity(Severity::Info)
             .help("an older object with the same TrafficPolicy is used there until it is deleted or cannot serve"),

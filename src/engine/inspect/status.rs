@@ -121,14 +121,14 @@ impl Inspector<'_> {
         let causes: [DegradedCause; 16] = [
             // Problems of the record itself come first, because the statuses of its clusters show the others.
             repeat(accepted, !accepted.status),
-            ("HostNameUnresolved", target_problems(computed, true)),
+            ("HostNameUnresolved", target_problems(computed, workload, true)),
             ("NameLeftOut", left_out(computed)),
             (
                 "OutsideZones",
                 self.outside_zones(computed).map(|name| format!("{name} is not in any zone of this server")).collect(),
             ),
             repeat(conflict, conflict.status),
-            ("TargetLeftOut", target_problems(computed, false)),
+            ("TargetLeftOut", target_problems(computed, workload, false)),
             ("UnknownCluster", self.unknown(workload)),
             ("HealthCheckFailing", removed_pools(computed, |removal| *removal == Removal::Failing)),
             ("HealthCheckFailing", all_checks_failing(computed)),
@@ -310,12 +310,13 @@ fn accepted(computed: &ComputedRecord) -> RecordCondition {
 }
 
 /// Returns messages about unresolved host names if `unresolved` is set, and otherwise about all other unusable targets.
-fn target_problems(computed: &ComputedRecord, unresolved: bool) -> Vec<String> {
+fn target_problems(computed: &ComputedRecord, workload: Workload<'_>, unresolved: bool) -> Vec<String> {
     let problems = computed
         .traffic
         .clusters
         .iter()
-        .flat_map(|one| one.load_balancer.problems.iter().map(move |problem| (one, problem)));
+        .flat_map(|one| one.load_balancer.problems.iter().map(move |problem| (one, problem)))
+        .filter(|(one, problem)| !one.is_harmless(problem, workload));
     let problems = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)) == unresolved);
     problems.map(|(one, problem)| format!("cluster {}: {problem}", one.name())).collect()
 }

@@ -75,7 +75,11 @@ impl Context<'_> {
                 | TargetProblem::Unreachable(target)
                 | TargetProblem::Unreadable(target)) = problem;
                 let finding = about(reason, message).help(help).with_dns_name(target);
-                findings.push(at_target_annotation(finding, workload, one.name()));
+                findings.push(if one.is_harmless(problem, workload) {
+                    finding.with_severity(Severity::Info).help("the load balancer's other addresses are used")
+                } else {
+                    at_target_annotation(finding, workload, one.name())
+                });
             }
         }
         if computed.traffic.is_all_down() && computed.in_force() {

@@ -32,9 +32,17 @@ impl Context<'_> {
         }
         let message =
             format!("{name} has public addresses in {} and private ones in {}", public.join(", "), private.join(", "));
-        let help = "correct the wrong load balancer, or finish the move; until then, `mcdns drain CLUSTER --namespace \
-                    NAMESPACE --record WORKLOAD` moves a cluster's traffic; or serve a view whose `addresses` are those \
-                    that your clients can reach: [private], [public] or [private, public]";
+        let fix = if private.iter().all(|cluster| public.contains(cluster)) {
+            "one load balancer lists both kinds; make it list only one, at Hetzner with the Service annotation \
+             load-balancer.hetzner.cloud/disable-private-ingress: \"true\""
+        } else {
+            "correct the wrong load balancer, or finish the move; until then, `mcdns drain CLUSTER --namespace \
+             NAMESPACE --record WORKLOAD` moves a cluster's traffic"
+        };
+        let help = format!(
+            "{fix}; or serve a view whose `addresses` are those that your clients can reach: [private], [public] or \
+             [private, public]"
+        );
         Some(Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
     }
 

@@ -57,6 +57,8 @@ pub(crate) enum UnusedAddresses {
     Conflicting,
     /// The addresses are private, and the host is public.
     Private,
+    /// The addresses are private, and the host has the public addresses of the same load balancer.
+    PrivateBesidePublic,
     /// An older object with the same policy has another load balancer there, as during a move.
     Standby,
 }

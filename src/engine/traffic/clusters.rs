@@ -7,11 +7,12 @@ use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterName, LoadBalancerItem,
     health::Participation,
-    steering::{Choice, LoadBalancer, Target},
+    steering::{Choice, LoadBalancer, Target, TargetProblem},
     traffic::{Backends, BestCluster, Decision, Pool, PoolDecision},
 };
 
 use super::pools::ClusterPool;
+use crate::{adapters::Workload, store::Lookup};
 
 /// The result for one cluster, and why.
 #[derive(Debug, Clone)]
@@ -63,6 +64,14 @@ impl ClusterResult {
 
     pub(crate) fn name(&self) -> &ClusterName {
         &self.pool.name
+    }
+
+    /// Whether a problem is only an unresolved host name beside a usable address, in a status that users cannot edit.
+    /// Some controllers list a name that resolves only in their own network.
+    pub(crate) fn is_harmless(&self, problem: &TargetProblem, workload: Workload<'_>) -> bool {
+        matches!(problem, TargetProblem::Unresolved(_))
+            && !self.load_balancer.addresses.is_empty()
+            && !matches!(workload.export_in(self.name()), Lookup::Found(export) if export.target_annotation.is_some())
     }
 
     /// Returns the lowest TTL of the load balancer's host names, which limits the record's TTL. The host names count

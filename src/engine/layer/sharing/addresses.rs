@@ -183,15 +183,18 @@ impl<'h, 'a> Suppliers<'h, 'a> {
             let mut same_policy = self.all.iter().filter(|one| have_same_policy(one, member));
             let why = if member.namespace() != self.all[0].namespace() {
                 UnusedAddresses::OfGuest
-            } else if self.is_kept_private(offer) || is_in_use && self.public.displaces(offer.addresses) {
+            } else if self.is_kept_private(offer) {
                 UnusedAddresses::Private
+            } else if is_in_use && self.public.displaces(offer.addresses) {
+                UnusedAddresses::PrivateBesidePublic
             } else if same_policy.any(|one| used.iter().any(|used| used.offer.id == one.id)) {
                 UnusedAddresses::Standby
             } else {
                 UnusedAddresses::Conflicting
             };
             // Private addresses are reported even while they cannot serve, so that nobody relies on them as a standby.
-            if why == UnusedAddresses::Private || is_serving(offer.export()) && has_backends(offer.export()) {
+            let is_private = matches!(why, UnusedAddresses::Private | UnusedAddresses::PrivateBesidePublic);
+            if is_private || is_serving(offer.export()) && has_backends(offer.export()) {
                 unused.insert(offer.cluster().clone(), why);
             }
         }

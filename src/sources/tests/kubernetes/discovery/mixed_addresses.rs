@@ -1,7 +1,7 @@
 //! Tests one object that has a public load balancer in one cluster and an internal one in another.
 
 use mcdns_core::discovery::SourceKind;
-use mcdns_model::view::View;
+use mcdns_model::{check::Severity, view::View};
 use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 
@@ -78,6 +78,42 @@ fn both_families_count(#[case] ohio: &str, #[case] paris: &str, #[case] answer: 
     let files = federation("Ingress", ohio, paris);
     assert_eq!(both_families(&files), answer);
     assert_eq!(warnings(&files), Vec::from_iter(message));
+}
+
+fn severities(files: &Files) -> Vec<Severity> {
+    let mut all: Vec<_> = files.engine.inspect().problems().iter().map(|one| one.severity).collect();
+    all.sort();
+    all
+}
+
+#[test]
+fn one_load_balancer_with_both_kinds_gets_advice_that_applies() {
+    let mut files = federation("Service", "192.0.2.1 2001:db8::1 10.0.0.1", "192.0.2.2 10.0.0.2");
+    assert_eq!(both_families(&files), "192.0.2.1 192.0.2.2 2001:db8::1");
+    // Only the names below `svc` have both kinds.
+    assert_eq!(severities(&files), [Severity::Warning, Severity::Info], "{}", files.findings());
+    assert!(files.findings().contains("one load balancer lists both kinds"), "{}", files.findings());
+    assert!(!files.findings().contains("wrong load balancer"), "{}", files.findings());
+    files.restart(&views()[1..]);
+    assert_eq!(severities(&files), []);
+}
+
+#[rstest]
+#[case::beside_an_address("web.tail1234.ts.net 100.101.1.1", Severity::Info)]
+#[case::alone("web.tail1234.ts.net", Severity::Error)]
+fn an_unresolved_host_name_is_an_error_only_if_no_address_is_left(
+    #[case] status: &str,
+    #[case] worst: Severity,
+    #[values(false, true)] has_views: bool,
+) {
+    let mut files = federation("Service", status, "100.101.1.2");
+    if has_views {
+        files.restart(&views());
+    }
+    resolve(&mut files, "web.tail1234.ts.net", &[]);
+    assert_eq!(severities(&files).first(), Some(&worst), "{}", files.findings());
+    let explanation = format!("{:?}", files.engine.explain(&HOST.parse().unwrap()));
+    assert_eq!(explanation.contains("HostNameUnresolved"), worst == Severity::Error, "{explanation}");
 }
 
 #[test]
