@@ -42,7 +42,8 @@ pub(super) struct Installed {
     /// The zone as computed from the host. It lacks the records of master files, so it is used only if no server of the
     /// zone answers.
     zone: Option<ZoneSays>,
-    other_sites: BTreeSet<IpAddr>,
+    /// For each linked server, the addresses that it advertises.
+    other_sites: Vec<Vec<IpAddr>>,
 }
 
 impl Installed {
@@ -55,14 +56,22 @@ impl Installed {
     ) -> Result<Self> {
         let loaded = live::load(host, settings, output)?;
         let zone = zone_from_snapshot(apex, select_view(&loaded.engine, view, None)?.snapshot());
-        Ok(Self { zone, other_sites: addresses_of_other_sites(&loaded.sites) })
+        Ok(Self { zone, other_sites: advertised_by_other_sites(&loaded.sites).map(<[_]>::to_vec).collect() })
+    }
+
+    /// Whether the host serves the zone together with linked sites.
+    pub(super) fn is_linked(&self) -> bool {
+        self.zone.is_some() && !self.other_sites.is_empty()
     }
 }
 
 /// The name server addresses that the linked servers advertise.
 pub(super) fn addresses_of_other_sites(sites: &Sites) -> BTreeSet<IpAddr> {
-    let headers = sites.roster.servers().filter_map(|(_, peer)| peer.header());
-    headers.flat_map(|header| &header.name_servers.addresses).copied().collect_btree()
+    advertised_by_other_sites(sites).flatten().copied().collect_btree()
+}
+
+fn advertised_by_other_sites(sites: &Sites) -> impl Iterator<Item = &[IpAddr]> {
+    sites.roster.servers().map(|(_, peer)| peer.header().map_or(&[][..], |header| &header.name_servers.addresses[..]))
 }
 
 /// Queries all servers and compares their responses. `local_zone` is the zone from the given files; without it, the
@@ -119,10 +128,7 @@ pub(super) async fn check(
         Some(zone) => zone,
         None => zone_from_servers(apex, &addresses, &responses).await.or(installed.zone).unwrap_or_default(),
     };
-    // Each linked site numbers its SOA serials independently, so linked sites are left out of the comparison.
-    let is_linked = |address| installed.other_sites.contains(&address) || is_joined_site(apex, &zone, address);
-    let copies = addresses.iter().zip(&responses).filter(|(address, _)| !is_linked(address.ip()));
-    let serials = delegation::serials(apex, &copies.map(|(_, response)| response.clone()).collect::<Vec<_>>());
+    let serials = compare_serials(apex, &zone, &installed.other_sites, &addresses, &responses);
     // Servers that do not answer are already reported, so the chain of trust is checked only at the others.
     let parent_servers =
         filter_servers(parent_servers, &parents, |response| matches!(response, ParentSays::Delegates { .. }));
@@ -139,6 +145,23 @@ pub(super) async fn check(
     }
     findings.stable_sort();
     Ok(findings)
+}
+
+/// Reports serials that differ by more than the linked sites explain. Each site numbers its serials independently.
+fn compare_serials(
+    apex: &OwnerName,
+    zone: &ZoneSays,
+    other_sites: &[Vec<IpAddr>],
+    addresses: &[SocketAddr],
+    responses: &[(String, ServerSays)],
+) -> Option<Finding> {
+    let is_linked =
+        |address| other_sites.iter().any(|site| site.contains(&address)) || is_joined_site(apex, zone, address);
+    let compared = addresses.iter().zip(responses).filter(|(address, _)| !is_linked(address.ip()));
+    let compared: Vec<_> = compared.map(|(_, response)| response.clone()).collect();
+    // A site that advertises none of the addresses may be any of the compared servers.
+    let unidentified = other_sites.iter().filter(|site| addresses.iter().all(|address| !site.contains(&address.ip())));
+    delegation::serials(apex, &compared, 1 + unidentified.count())
 }
 
 /// Whether an address belongs to a name server `ns-SITE.APEX`, the name that mcdns gives a site when it is linked.

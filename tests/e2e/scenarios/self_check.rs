@@ -1,5 +1,7 @@
 //! The leaders of two linked sites check themselves against a BIND parent, in a network namespace without a route out.
 
+use std::time::UNIX_EPOCH;
+
 use e2e::{
     api::kinds,
     backend::Backend,
@@ -85,6 +87,7 @@ fn a_site_without_advertise_reports_its_lost_service() {
         until_tokyo_survives(&sites, false);
         delegate(&bind, ZONE, "ns2", &tokyo.address(53));
         until_tokyo_survives(&sites, true);
+        own_serials(&sites);
 
         tokyo.api().delete(kinds::SERVICE, SERVICE);
         drop(of_tokyo);
@@ -112,6 +115,22 @@ fn delegation(sites: &Sites, bind: &Primary) {
     until_found(&sites["ohio"], &["error delegation-ds"]);
     set_ds(bind, ZONE, &wanted_ds(sites));
     until_found(&sites["ohio"], &[]);
+    assert_delegation_is_right(sites);
+}
+
+/// Linked sites have their own serials, also if neither their names nor `advertise` identify them.
+fn own_serials(sites: &Sites) {
+    let soa = |site: &str| sites[site].mcdns.ask(&format!("{ZONE} SOA")).map(|answer| answer.data);
+    // Serials come from the clock, so they may be equal by chance. A leader never goes below the one in its Domain.
+    let tomorrow = UNIX_EPOCH.elapsed().expect("a clock").as_secs() + 86_400;
+    let annotations = json!({"mcdns.io/published": json!({"serial": tomorrow, "digest": "0"}).to_string()});
+    let patch = json!({"metadata": {"annotations": annotations}});
+    sites["tokyo"].api().patch(kinds::DOMAIN, "kube-federation-system/galactic", "", &patch);
+    until_equal("the serials differ", &true, || soa("ohio") != soa("tokyo"));
+    assert_delegation_is_right(sites);
+}
+
+fn assert_delegation_is_right(sites: &Sites) {
     for context in ["", "--context tokyo"] {
         assert_eq!(sites.run(&format!("check --delegation {ZONE} --parent {PARENT_SERVER} {context}")), "");
     }
