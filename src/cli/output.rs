@@ -6,11 +6,13 @@
 
 use std::{
     io::{self, IsTerminal, Write},
+    thread,
     time::Duration,
 };
 
 use comfy_table::{ColumnConstraint, ContentArrangement, Width, presets};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
+use mcdns_kube_client::may_be_prompting;
 use mcdns_model::check::{Finding, OneLine, Severity, escape_invisible};
 pub use mcdns_runtime::plural;
 
@@ -212,7 +214,11 @@ impl Output {
         if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} {elapsed}") {
             bar.set_style(style);
         }
-        bar.enable_steady_tick(Duration::from_millis(120));
+        if !bar.is_hidden() {
+            bar.tick();
+            let spinner = bar.downgrade();
+            thread::spawn(move || animate(&spinner));
+        }
         bar
     }
 
@@ -224,6 +230,17 @@ impl Output {
         }
         bar.enable_steady_tick(Duration::from_millis(500));
         bar
+    }
+}
+
+/// Redraws a spinner until it ends, except while that could erase the prompt of a credential plug-in.
+fn animate(spinner: &WeakProgressBar) {
+    loop {
+        thread::sleep(Duration::from_millis(120));
+        let Some(bar) = spinner.upgrade().filter(|bar| !bar.is_finished()) else { return };
+        if !may_be_prompting() {
+            bar.tick();
+        }
     }
 }
 
@@ -258,7 +275,11 @@ pub(crate) fn always_quote(argument: &str) -> String {
 /// An error with its causes on one line, followed by the help texts of all parts.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
     const HELP: &str = "\n  help: ";
-    let parts: Vec<String> = error.chain().map(ToString::to_string).collect();
+    // This error only puts the name of a layer before its cause.
+    let is_wrapper = |error: &(dyn std::error::Error + 'static)| {
+        error.downcast_ref::<Box<kube::Error>>().is_some_and(|error| matches!(**error, kube::Error::Service(_)))
+    };
+    let parts: Vec<String> = error.chain().filter(|error| !is_wrapper(*error)).map(ToString::to_string).collect();
     let mut messages = Vec::new();
     let mut help = String::new();
     for part in &parts {

@@ -98,7 +98,7 @@ fn faults_of_join_say_what_would_be_right() {
         ),
         (
             &["run", "--kubeconfig", KUBECONFIG, "--context", "expired"],
-            "`sh`, which the kubeconfig names for credentials, gave none: exit status: 255 run aws sso login\n  help: run it",
+            "`/bin/sh`, which the kubeconfig names for credentials, gave none: exit status: 255\n  help: run it",
         ),
         (&["records"], "name one with --kubeconfig FILE"),
         (&["records", DEMO, "--context", "x"], "cannot be used with"),

@@ -58,6 +58,6 @@ users:
   user:
     exec:
       apiVersion: client.authentication.k8s.io/v1
-      command: sh
+      command: /bin/sh
       args: [-c, "echo run aws sso login >&2; exit 255"]
       interactiveMode: Never

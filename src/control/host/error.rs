@@ -21,7 +21,9 @@ const NOT_APPLICABLE: &str = "failed to create typed patch object";
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// 401: the credentials are refused.
-    #[error("the API server refuses the credentials (401): {message}; renew the token")]
+    #[error(
+        "the API server refuses the credentials (401): {message}; renew the token (for OIDC, run `kubectl version`)"
+    )]
     Unauthorized {
         /// The server's message.
         message: String,

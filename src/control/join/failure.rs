@@ -45,8 +45,8 @@ impl Failure {
         match &self.0 {
             kube::Error::Api(status) => match status.code {
                 401 => {
-                    "\n  help: the credentials of the context are not accepted; log in again (aws sso login, for \
-                     instance)"
+                    "\n  help: the credentials of the context are not accepted; run `kubectl version` with it to renew an \
+                     OIDC token, or log in again (aws sso login, for instance)"
                 }
                 // A terminating namespace also causes a 403, which is not about permissions.
                 403 if status.message.contains("being terminated") => "\n  help: try again when the namespace is gone",

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kube::{Config, config::AuthInfo};
+use mcdns_kube_client::proxy;
 use mcdns_model::collections::SortedMap;
 use serde::{
     Deserialize, Deserializer,
@@ -10,7 +11,7 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use super::{credentials::eks, member_client, proxy};
+use super::{credentials::eks, member_client};
 
 /// Deserializes a struct as Go does: keys are case-insensitive, and the last duplicate wins. `T` must use lower-case
 /// keys.

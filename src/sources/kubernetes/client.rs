@@ -5,16 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kube::{
-    Client, Config,
-    client::{AuthError, ConfigExt as _},
-};
-use mcdns_model::check::said;
+use kube::{Client, Config};
+use mcdns_kube_client::Error as BuildError;
 use thiserror::Error;
 
 use super::{
     kubeconfig::{config as config_of, read},
-    proxy, reloading_client, tls,
+    reloading_client,
 };
 
 /// The help text for errors about a missing host cluster.
@@ -76,7 +73,7 @@ pub enum ClientError {
     Program {
         /// The plug-in's command.
         program: String,
-        /// Its exit status and standard error.
+        /// Its exit status, or what is wrong with its output.
         told: String,
     },
     /// The certificates or the address cannot be used.
@@ -126,37 +123,15 @@ pub(super) fn watching_client(mut config: Config) -> Result<Client, ClientError>
 /// # Errors
 ///
 /// [`ClientError`] if the plug-in fails or the configuration is invalid.
-pub fn client_of(mut config: Config) -> Result<Client, ClientError> {
-    add_proxy(&mut config)?;
-    Client::try_from(config.clone()).map_err(|error| ClientError::new(&config, error))
-}
-
-/// Like [`watching_client`], but runs a plug-in that prints a token once instead of three times. A plug-in may take
-/// seconds, or ask the user for a second factor.
-pub(super) fn user_client(mut config: Config) -> Result<Client, ClientError> {
-    add_proxy(&mut config)?;
-    let auth = config.auth_layer().map_err(|error| ClientError::new(&config, error))?;
-    if auth.is_none() {
-        return watching_client(config);
-    }
-    config.auth_info.exec = None;
-    tls::client_with(&config, None, auth.as_ref()).map_err(|error| ClientError::new(&config, error))
-}
-
-fn add_proxy(config: &mut Config) -> Result<(), ClientError> {
-    proxy::add_from_environment(config).map_err(|why| ClientError::new(config, kube::Error::Service(why.into())))
-}
-
-impl ClientError {
-    fn new(config: &Config, error: kube::Error) -> Self {
-        let program = config.auth_info.exec.as_ref().and_then(|exec| exec.command.clone()).unwrap_or_default();
-        match error {
-            kube::Error::Auth(AuthError::AuthExecStart(source)) => Self::NoProgram { program, source },
-            kube::Error::Auth(AuthError::AuthExecRun { out, .. }) => {
-                let told = said(&format!("{} {}", out.status, String::from_utf8_lossy(&out.stderr)));
-                Self::Program { program, told }
-            }
-            source => Self::Unusable { server: config.cluster_url.to_string(), source: Box::new(source) },
+pub fn client_of(config: Config) -> Result<Client, ClientError> {
+    let server = config.cluster_url.to_string();
+    mcdns_kube_client::client(config).map_err(|error| match error {
+        BuildError::PluginNotStarted { program, kind, reason } => {
+            ClientError::NoProgram { program, source: io::Error::new(kind, reason) }
         }
-    }
+        BuildError::PluginFailed { program, reason } => ClientError::Program { program, told: reason },
+        BuildError::Invalid(why) => {
+            ClientError::Unusable { server, source: Box::new(kube::Error::Service(why.into())) }
+        }
+    })
 }

@@ -100,8 +100,13 @@ impl ApiError {
                     Server::Karmada => "renew the credentials in sources.karmada.kubeconfig",
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
-                    Server::Member(_) => "join the cluster again with `mcdns join NAME` to renew it",
-                    Server::Context => "log in again, as for kubectl",
+                    Server::Member(_) => {
+                        "join the cluster again with `mcdns join NAME` to renew it, and not through a gateway such as \
+                         Rancher or Teleport"
+                    }
+                    Server::Context => {
+                        "run `kubectl version` with this context to renew an OIDC token, or log in again"
+                    }
                     Server::Site => "run `mcdns link CONTEXT...` again to renew it",
                 };
                 format!("the token is not accepted ({detail}); {advice}")
@@ -156,6 +161,7 @@ impl ApiError {
             ),
             kube::Error::SerdeError(error) => Self::Malformed(error.to_string()),
             kube::Error::FromUtf8(_) => Self::Malformed("it is not UTF-8".to_owned()),
+            kube::Error::Auth(_) => Self::Unreachable(causes(error)),
             error => {
                 let chain = causes(error);
                 if chain.contains("certificate") {

@@ -222,11 +222,12 @@ mod tests {
     use hyper::server::conn::http1;
     use hyper_util::{rt::TokioIo, service::TowerToHyperService};
     use kube::Config;
+    use mcdns_kube_client::{client_with, tls::DisabledChecks};
     use rstest::rstest;
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::kubernetes::{client::watching_client, member_client::BuiltClient, tls};
+    use crate::kubernetes::{client::watching_client, member_client::BuiltClient};
 
     const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -261,7 +262,7 @@ mod tests {
     }
 
     fn member(config: Config) -> Client {
-        tls::client(config, tls::DisabledChecks::default()).unwrap()
+        client_with(config, DisabledChecks::default()).unwrap()
     }
 
     fn host(config: Config) -> Client {

@@ -11,11 +11,10 @@ use std::{
 use http::Uri;
 use kube::{
     Config,
-    config::{ExecAuthCluster, Kubeconfig, KubeconfigError},
+    config::{AuthInfo, ExecAuthCluster, Kubeconfig, KubeconfigError},
 };
+use mcdns_kube_client::{kubeconfig::parse, tls};
 use mcdns_model::text;
-
-use super::tls;
 
 /// Reads the named file, else the files in `$KUBECONFIG`, else `~/.kube/config`.
 ///
@@ -41,13 +40,7 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |error| KubeconfigError::ReadConfig(error, path.to_owned());
     let bytes = fs::read(path).map_err(unreadable)?;
     let text = text::decode(&bytes).map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-    let mut kubeconfig = Kubeconfig::from_yaml(&text).map_err(|error| match error {
-        // Removes the source excerpt from a parse error, because it could show credentials.
-        KubeconfigError::Parse(error) => {
-            KubeconfigError::Parse(Box::new(serde::de::Error::custom(error.without_snippet())))
-        }
-        other => other,
-    })?;
+    let mut kubeconfig = parse(&text)?;
     // Paths in a kubeconfig are relative to its directory.
     for file in referenced_files(&mut kubeconfig) {
         *file = path.with_file_name(&*file).to_string_lossy().into_owned();
@@ -83,11 +76,17 @@ pub fn config(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Config, 
     let user = kubeconfig.auth_infos.iter().find(|one| Some(&one.name) == context.user.as_ref());
 
     let server = cluster.server.as_deref().ok_or(KubeconfigError::MissingClusterUrl)?;
-    let mut config = Config::new(server.parse().map_err(KubeconfigError::ParseClusterUrl)?);
+    // For kubectl, an address without a scheme means HTTP without credentials, as `kubectl proxy` serves it.
+    let has_scheme = server.contains("://");
+    let url = if has_scheme { server.to_owned() } else { format!("http://{server}") };
+    let mut config = Config::new(url.parse().map_err(KubeconfigError::ParseClusterUrl)?);
     // This conversion loads the certificate authority, from its file or from base64.
     let loaded = ExecAuthCluster::try_from(cluster)?;
     config.root_cert = loaded.certificate_authority_data.as_deref().map(tls::certificates);
     config.auth_info = user.and_then(|one| one.auth_info.clone()).unwrap_or_default();
+    if !has_scheme {
+        config.auth_info = without_credentials(config.auth_info);
+    }
     if let Some(exec) = config.auth_info.exec.as_mut().filter(|exec| exec.provide_cluster_info) {
         exec.cluster = Some(loaded);
     }
@@ -100,6 +99,11 @@ pub fn config(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Config, 
     let proxy = cluster.proxy_url.as_deref().filter(|url| !url.is_empty());
     config.proxy_url = proxy.map(str::parse::<Uri>).transpose().map_err(KubeconfigError::ParseProxyUrl)?;
     Ok(config)
+}
+
+fn without_credentials(user: AuthInfo) -> AuthInfo {
+    let AuthInfo { impersonate, impersonate_uid, impersonate_groups, impersonate_user_extra, .. } = user;
+    AuthInfo { impersonate, impersonate_uid, impersonate_groups, impersonate_user_extra, ..AuthInfo::default() }
 }
 
 #[cfg(test)]

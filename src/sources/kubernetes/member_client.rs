@@ -16,14 +16,15 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::{
     Client, Config,
     client::Body,
-    config::{AuthInfo, ExecConfig, Kubeconfig},
+    config::{AuthInfo, ExecConfig},
 };
 use mcdns_api::has_valid_port;
 use mcdns_config::TokenFile;
+use mcdns_kube_client::{client_with, kubeconfig::parse, proxy, tls};
 use mcdns_model::{Inventory, collections::SortedMap, discovery::InventoryOptions, text};
 use tower::BoxError;
 
-use super::{argocd, credentials::eks, kubeconfig, member_spec::ConnectionSettings, proxy, resource::escape, tls};
+use super::{argocd, credentials::eks, kubeconfig, member_spec::ConnectionSettings, resource::escape};
 
 /// Time limit for connecting, including TLS. It equals the default timeout of a health probe.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -98,7 +99,7 @@ impl BuiltClient {
 /// Makes the client of a member.
 pub(super) fn build(prepared: ClientConfig) -> Result<BuiltClient, String> {
     let ClientConfig { config, disabled_checks, digest, server, token_file_help, .. } = prepared;
-    let client = tls::client(config, disabled_checks)?;
+    let client = client_with(config, disabled_checks).map_err(|error| format!("no client can be made: {error}"))?;
     Ok(BuiltClient { client, digest, server, token_file_help })
 }
 
@@ -246,7 +247,7 @@ pub(super) fn authorities(
 /// Parses an untrusted kubeconfig from a Secret.
 fn parse_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
     // The parser's error is discarded, because its message could quote credentials.
-    let config = Kubeconfig::from_yaml(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
+    let config = parse(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
     for user in config.auth_infos.iter().filter_map(|user| user.auth_info.as_ref()) {
         let refused = [
             ("an exec plug-in", user.exec.as_ref().is_some_and(|exec| parse_exec(exec).is_none())),
@@ -269,7 +270,7 @@ fn parse_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String
     let config = kubeconfig::config(&config, None);
     let mut config = config.map_err(|_| "has no usable context, cluster or user".to_owned())?;
     if config.cluster_url.scheme_str() == Some("http") {
-        return Err("has a server with http://, which would send the token in the clear".to_owned());
+        return Err("has a server without https://, which would send the token in the clear".to_owned());
     }
     let request = config.auth_info.exec.take().as_ref().and_then(parse_exec);
     Ok((config, request))
@@ -355,10 +356,14 @@ mod tests {
             configure(&ConnectionSettings::default(), &secret, "system")
         };
         assert!(read("token: abc", "").is_ok());
+        assert!(read("token: abc, tokenFile: '', exec: null", ", certificate-authority: ''").is_ok());
+        assert!(why(read("token: abc", ", server: 'a:6443'")).contains("without https://"));
         for (user, cluster) in [
             ("exec: {apiVersion: client.authentication.k8s.io/v1, command: sh}", ""),
             ("auth-provider: {name: gcp, config: {}}", ""),
             ("tokenFile: /etc/passwd", ""),
+            ("token: abc, tokenFile: '', tokenFile: /a", ""),
+            ("token: '', exec: {command: /a, interactiveMode: ''}", ""),
             ("client-certificate: /a, client-key: /b", ""),
             ("token: abc", ", certificate-authority: /etc/passwd"),
         ] {

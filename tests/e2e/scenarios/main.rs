@@ -24,6 +24,7 @@ mod host_return;
 mod install;
 mod inventories;
 mod karmada;
+mod kubeconfigs;
 mod kubefed;
 mod linking;
 mod member_checks;

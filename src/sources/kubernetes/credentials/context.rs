@@ -9,12 +9,12 @@ use kube::Config;
 use mcdns_model::check::causes;
 
 use crate::kubernetes::{
-    client::{ClientError, user_client},
+    client::{ClientError, watching_client},
     kubeconfig,
     member_client::BuiltClient,
 };
 
-/// The minimum time between two logins after a rejection, because a plug-in may open a browser.
+/// The minimum time between two reads of the kubeconfig after a rejection.
 const LOGIN_PAUSE: Duration = Duration::from_mins(1);
 
 /// Names a context.
@@ -25,7 +25,7 @@ pub(in crate::kubernetes) struct ContextRef {
     pub(in crate::kubernetes) name: String,
 }
 
-/// A successful login. The client runs the plug-in again by itself whenever a token expires.
+/// A successful login. The client runs the plug-in again by itself when a credential expires or is refused.
 pub(in crate::kubernetes) struct Login {
     at: Instant,
     is_rejected: bool,
@@ -54,8 +54,9 @@ impl Login {
 fn connect(context: &ContextRef) -> Result<BuiltClient, String> {
     let config = read_config(context).map_err(|error| format!("the kubeconfig cannot be used: {}", causes(&error)))?;
     let server = config.cluster_url.to_string();
-    let client = user_client(config).map_err(|error| match error {
-        ClientError::NoProgram { .. } | ClientError::Program { .. } => error.to_string().replace("\n  help: ", "; "),
+    let client = watching_client(config).map_err(|error| match error {
+        ClientError::NoProgram { ref source, .. } => error.to_string().replace("\n  help: ", &format!(": {source}; ")),
+        ClientError::Program { .. } => error.to_string().replace("\n  help: ", "; "),
         other => causes(&other),
     })?;
     Ok(BuiltClient::of_context(client, &server))

@@ -4,16 +4,12 @@
 //! a member therefore cannot have a token sent elsewhere.
 
 use std::{
-    fs::File,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use mcdns_api::token::claims_of;
-use mcdns_model::{
-    bounded::{self, SECRET_LIMIT},
-    check::said,
-};
+use mcdns_model::check::said;
 use serde_json::Value;
 
 /// How often the file is checked for a new token.
@@ -60,21 +56,13 @@ impl FileToken {
 }
 
 fn read_token(path: &Path) -> Result<String, String> {
-    let unusable = |why: &str| format!("the token file {} {why}; check sources.tokenFiles", path.display());
     // Opening a named pipe would block.
-    if path.exists() && !path.is_file() {
-        return Err(unusable("is not a regular file"));
-    }
-    let text = File::open(path).and_then(|file| bounded::text(file, SECRET_LIMIT));
-    let text = text.map_err(|error| unusable(&format!("cannot be read: {error}")))?;
-    let token = text.trim();
-    if token.is_empty() {
-        return Err(unusable("is empty"));
-    }
-    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(unusable("must contain one token and nothing else"));
-    }
-    Ok(token.to_owned())
+    let token = if path.exists() && !path.is_file() {
+        Err(format!("the token file {} is not a regular file", path.display()))
+    } else {
+        mcdns_kube_client::read_token(path)
+    };
+    token.map_err(|why| format!("{why}; check sources.tokenFiles"))
 }
 
 fn show_claim(claim: &Value) -> String {

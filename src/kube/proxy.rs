@@ -5,7 +5,7 @@ use kube::Config;
 use mcdns_api::has_valid_port;
 
 /// Sets the proxy that the environment names for the server, unless the settings have one of their own.
-pub(super) fn add_from_environment(config: &mut Config) -> Result<(), String> {
+pub fn add_from_environment(config: &mut Config) -> Result<(), String> {
     let url = &config.cluster_url;
     let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
     if let Some(own) = &config.proxy_url {
@@ -20,7 +20,7 @@ pub(super) fn add_from_environment(config: &mut Config) -> Result<(), String> {
 }
 
 /// Parses the URL of a proxy. The error names its `origin`, but not the URL, which may contain a password.
-pub(super) fn parse(origin: &str, url: &str) -> Result<Uri, String> {
+pub fn parse(origin: &str, url: &str) -> Result<Uri, String> {
     let uri = url.parse::<Uri>().ok().filter(|uri| uri.authority().is_some_and(|one| has_valid_port(one.as_str())));
     let uri = uri.ok_or_else(|| format!("{origin} is not a URL such as http://proxy.example:3128"))?;
     if !matches!(uri.scheme_str(), Some("http" | "https" | "socks5")) {
