@@ -7,8 +7,8 @@ use indicatif::ProgressBar;
 use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_control::{
     join::{
-        self, Access, Clients, Credential, Existing, IAM_GROUP, JoinOptions, JoinRequest, MemberEndpoint, MemberName,
-        Planned, Token,
+        self, Access, Clients, Credential, Existing, IAM_GROUP, JoinOptions, JoinOutcome, JoinRequest, MemberEndpoint,
+        MemberName, Planned, Token,
     },
     member_events::allows_events,
     unjoin::{self, UnjoinRequest},
@@ -71,11 +71,11 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
         };
         let access = access(all, sources, events);
         let mut say = step_reporter(&progress, output);
-        let joined = join::join_with_access(&Clients { host, member }, &request, options, &access, &mut say).await?;
+        let joined = join::join_with_outcome(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
     });
     progress.finish_and_clear();
-    let ((joined, credential), sources) = joined?;
+    let (JoinOutcome { joined, credential, is_token_refused, .. }, sources) = joined?;
     if !sources.is_empty() {
         output.say(&format!("{} grants the rights of these sources: {}", request.member, sources.join(", ")));
     }
@@ -84,12 +84,11 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     }
     if let Some(why) = &joined.unanswered {
         output.say(&format!(
-            "{}: {} has joined, but did not answer with its new token within {} s: {why}\n  help: check that {} can be \
-             reached from the host cluster; mcdns keeps trying and reports the result on the KubeFedCluster",
+            "{}: {} has joined, but did not answer with its new token within {} s: {why}\n  help: {}",
             output.paint(Paint::Odd, "warning"),
             request.member,
             arguments.timeout.as_secs(),
-            request.endpoint.url,
+            unanswered_help(&request, is_token_refused),
         ));
         return Ok(Outcome::Findings);
     }
@@ -121,6 +120,21 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     }
     output.say(&format!("{} has joined: {}", request.member, summary(&credential, &joined.expires)));
     Ok(Outcome::Fine)
+}
+
+/// Says what to do about a member that did not answer with its new token.
+fn unanswered_help(request: &JoinRequest, is_token_refused: bool) -> String {
+    let url = &request.endpoint.url;
+    if is_token_refused {
+        return format!(
+            "{url} may be a gateway such as Rancher or Teleport, which refuses the tokens of ServiceAccounts; repeat \
+             this command with --error-on-existing=false and a --cluster-context that reaches the API server directly"
+        );
+    }
+    format!(
+        "check that {url} can be reached from the host cluster; mcdns keeps trying and reports the result on the \
+         KubeFedCluster"
+    )
 }
 
 /// Returns the sources that the settings installed in the host enable. Without such settings, returns the sources whose

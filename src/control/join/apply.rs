@@ -11,7 +11,8 @@ use mcdns_model::{collections::SortedMap, traffic::CHECK_ANNOTATION};
 use serde_json::{Value, json};
 
 use super::{
-    Access, Clients, ControlError, Credential, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token,
+    Access, Clients, ControlError, Credential, Existing, JoinOptions, JoinOutcome, JoinRequest, Joined, Place, Planned,
+    Token,
     access::{EKS_KEYS, TOKEN_USER_KEY},
     duplicates, installed,
     objects::{
@@ -55,13 +56,25 @@ pub async fn join_with_access(
     access: &Access,
     progress: &mut dyn FnMut(String),
 ) -> Result<(Joined, Credential), ControlError> {
+    let outcome = join_with_outcome(clients, request, options, access, progress).await?;
+    Ok((outcome.joined, outcome.credential))
+}
+
+/// As [`join_with_access`], with the whole outcome.
+pub async fn join_with_outcome(
+    clients: &Clients,
+    request: &JoinRequest,
+    options: JoinOptions,
+    access: &Access,
+    progress: &mut dyn FnMut(String),
+) -> Result<JoinOutcome, ControlError> {
     require_host(clients, request).await?;
     let host = objects::identity(&clients.host, Place::Host).await?;
     let (request, previous) = &with_known_names(clients, request).await?;
     let credential = access.credential.as_ref().or(previous.as_ref()).cloned().unwrap_or(Credential::ExpiringToken);
     let check = access.check.as_deref();
     let access = Access { credential: Some(credential.clone()), check: None, ..access.clone() };
-    if !access.has_account() && (request.endpoint.insecure || request.endpoint.proxy.is_some()) {
+    if !access.has_account() && (request.endpoint.insecure || request.endpoint.stored_proxy().is_some()) {
         let method = if access.is_iam() { "IAM authentication" } else { "a token file" };
         let reason = format!("{method} allows neither insecure-skip-tls-verify nor proxy-url");
         return Err(ControlError::Shape { what: "the context of the member".to_owned(), reason });
@@ -117,18 +130,22 @@ pub async fn join_with_access(
         revocation.until_enforced().await;
         apply_in_member(&clients.member, deferred, &host, progress).await?;
     }
-    let (excess, (unanswered, missing)) = if access.has_account() {
+    let (excess, verified) = if access.has_account() {
         let excess = kubefedctl_binding(clients, request).await?;
         progress("waiting for the member to accept its token".to_owned());
         (excess, verify::verify(request, &in_member, &token, options.timeout, progress).await)
     } else {
         // Access cannot be verified, because only the Pods of mcdns have the credential.
         token::delete_account(&clients.member, request, &host).await?;
-        (None, (None, Vec::new()))
+        (None, Ok(Vec::new()))
     };
     let annotations = found.and_then(|found| found.metadata.annotations).unwrap_or_default();
     let is_cordoned = cordon::is_cordon(annotations.get(CORDON_ANNOTATION).map(String::as_str));
-    Ok((Joined { expires: token.expires, unanswered, missing, excess, is_cordoned }, credential))
+    let is_token_refused = verified.as_ref().is_err_and(|unverified| unverified.is_refused);
+    let unanswered = verified.as_ref().err().map(|unverified| unverified.reason.clone());
+    let missing = verified.unwrap_or_default();
+    let joined = Joined { expires: token.expires, unanswered, missing, excess, is_cordoned };
+    Ok(JoinOutcome { joined, credential, is_token_refused })
 }
 
 async fn apply_in_member(

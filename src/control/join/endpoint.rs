@@ -19,7 +19,7 @@ pub struct MemberEndpoint {
     pub authority: Option<String>,
     /// True if the certificate of the server is not checked.
     pub insecure: bool,
-    /// Proxy to use.
+    /// The proxy through which the operator reaches the server.
     pub proxy: Option<String>,
 }
 
@@ -153,7 +153,18 @@ impl MemberEndpoint {
             ));
         }
         let proxy = cluster.proxy_url.clone().filter(|proxy| !proxy.is_empty());
+        if proxy.as_deref().is_some_and(is_loopback) {
+            warnings.push(format!(
+                "proxy-url of cluster `{name}` is this machine, so only this command uses it: if mcdns cannot reach \
+                 {url} directly, set proxyURL in the {kind}"
+            ));
+        }
         Ok((Self { url, authority, insecure, proxy }, warnings))
+    }
+
+    /// `spec.proxyURL`. A proxy on the operator's machine is left out, because in a Pod its address means the Pod.
+    pub(crate) fn stored_proxy(&self) -> Option<&str> {
+        self.proxy.as_deref().filter(|proxy| !is_loopback(proxy))
     }
 
     /// `spec.caBundle`: the CA certificates in base64.
@@ -181,7 +192,10 @@ fn is_loopback(url: &str) -> bool {
     let uri: Option<http::Uri> = url.parse().ok();
     let host = uri.as_ref().and_then(http::Uri::host).unwrap_or_default();
     let address: Option<std::net::IpAddr> = host.trim_matches(['[', ']']).parse().ok();
-    host == "localhost" || address.is_some_and(|address| address.is_loopback() || address.is_unspecified())
+    let address = address.map(|address| address.to_canonical());
+    let last_label = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    last_label.eq_ignore_ascii_case("localhost")
+        || address.is_some_and(|address| address.is_loopback() || address.is_unspecified())
 }
 
 #[cfg(test)]
@@ -219,6 +233,25 @@ mod tests {
         let (endpoint, _) = of("server: 'https://Rancher.example/k8s/clusters/C-1/', proxy-url: 'http://proxy:3128'");
         assert_eq!(endpoint.url, "https://rancher.example/k8s/clusters/C-1");
         assert_eq!(endpoint.proxy.as_deref(), Some("http://proxy:3128"));
+    }
+
+    #[test]
+    fn a_proxy_on_this_machine_is_used_but_not_stored() {
+        for (proxy, is_stored) in [
+            ("socks5://localhost:1234", false),
+            ("http://user:hush@LocalHost.:3128", false),
+            ("http://127.0.0.2:3128", false),
+            ("socks5://[::1]:1234", false),
+            ("socks5://[::ffff:127.0.0.1]:1234", false),
+            ("http://localhost.example:3128", true),
+        ] {
+            let (endpoint, warnings) =
+                of(&format!("server: 'https://a.example', certificate-authority-data: DATA, proxy-url: '{proxy}'"));
+            assert_eq!(endpoint.proxy.as_deref(), Some(proxy));
+            assert_eq!(endpoint.stored_proxy().is_some(), is_stored, "{proxy}");
+            assert_eq!(warnings.is_empty(), is_stored, "{proxy}");
+            assert!(!warnings.concat().contains("hush"));
+        }
     }
 
     #[test]

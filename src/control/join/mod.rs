@@ -39,9 +39,9 @@ use thiserror::Error;
 
 pub use access::{Access, Credential, IAM_GROUP};
 pub(crate) use apply::api;
-#[doc(hidden)]
-pub use apply::require_crd;
 pub use apply::{join, join_with_access};
+#[doc(hidden)]
+pub use apply::{join_with_outcome, require_crd};
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
 #[doc(hidden)]
@@ -118,6 +118,18 @@ pub struct Joined {
     pub excess: Option<String>,
     /// True if the member is cordoned, as after an interrupted unjoin, so that no answer has its addresses.
     pub is_cordoned: bool,
+}
+
+/// Everything that the command reports about a join. Not part of the stable API.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct JoinOutcome {
+    pub joined: Joined,
+    /// The kind of credential that the member has now.
+    pub credential: Credential,
+    /// Whether the server answered the new token with 401 or 403.
+    pub is_token_refused: bool,
 }
 
 /// Why a join, unjoin or cordon failed. The same command can be repeated once the cause is removed.

@@ -146,8 +146,8 @@ pub fn host_objects(request: &JoinRequest, token: &Token) -> Vec<Planned> {
     if request.endpoint.insecure {
         spec["disabledTLSValidations"] = json!(["*"]);
     }
-    if let Some(proxy) = &request.endpoint.proxy {
-        spec["proxyURL"] = proxy.as_str().into();
+    if let Some(proxy) = request.endpoint.stored_proxy() {
+        spec["proxyURL"] = proxy.into();
     }
     [
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": secret, "stringData": data, "type": "Opaque"}),

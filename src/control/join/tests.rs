@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource, account_resources, host_resources};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+    net::TcpListener,
+};
 
 use super::*;
 use crate::{
@@ -197,6 +201,35 @@ async fn an_edited_endpoint_survives_a_rejoin_but_not_a_takeover() {
     host.put_at(CLUSTER, changed);
     join_with(&host, &member, Existing::TakeOver).await.expect("it is taken over again");
     assert_eq!(stored_cluster(&host), Some(joined));
+}
+
+#[tokio::test]
+async fn a_refusal_by_a_gateway_is_told_from_an_outage() {
+    for (status, is_refused) in [(401, true), (403, true), (502, false)] {
+        let gateway = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut request = request();
+        request.endpoint.url = format!("http://{}", gateway.local_addr().unwrap());
+        tokio::spawn(async move {
+            let mut lines = BufReader::new(gateway.accept().await.unwrap().0).lines();
+            while !lines.next_line().await.unwrap().unwrap().is_empty() {}
+            let response = format!("HTTP/1.0 {status} No\r\n\r\n{}", json!({"message": "go away"}));
+            lines.into_inner().write_all(response.as_bytes()).await.unwrap();
+            // Later attempts get no answer.
+            std::future::pending::<()>().await;
+        });
+        let host = new_host();
+        let member = new_member();
+        let clients = Clients { host: host.client(), member: member.client() };
+        let options = JoinOptions { existing: Existing::Repeat, timeout: Duration::from_secs(8) };
+        let mut skip_waiting = |step: String| {
+            if step.ends_with("go away") {
+                tokio::time::pause();
+            }
+        };
+        let outcome = join_with_outcome(&clients, &request, options, &Access::default(), &mut skip_waiting).await;
+        assert_eq!(outcome.unwrap().is_token_refused, is_refused, "{status}");
+        tokio::time::resume();
+    }
 }
 
 #[tokio::test]

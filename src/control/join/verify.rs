@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use http::Request;
-use kube::{Client, Config, config::AuthInfo};
-use mcdns_model::proxy;
+use http::{Request, StatusCode};
+use kube::{Client, Config, client::Body, config::AuthInfo};
+use mcdns_kube_client::{proxy, tls};
+use mcdns_model::check::said;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -13,30 +14,40 @@ use super::{Failure, JoinRequest, Planned, Token};
 /// Pause between attempts. It takes a moment until the authorizer knows new roles.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// Why the member did not answer `/readyz` with the token.
+pub(super) struct Unverified {
+    pub(super) reason: String,
+    /// Whether the status was 401 or 403.
+    pub(super) is_refused: bool,
+}
+
+impl From<String> for Unverified {
+    fn from(reason: String) -> Self {
+        Self { reason, is_refused: false }
+    }
+}
+
 /// Waits for at most `timeout` until the member answers `/readyz` with the token and grants all permissions. Returns
-/// why it did not answer, and which permissions are missing.
+/// the missing permissions.
 pub(super) async fn verify(
     request: &JoinRequest,
     granted: &[Planned],
     token: &Token,
     timeout: Duration,
     progress: &mut dyn FnMut(String),
-) -> (Option<String>, Vec<String>) {
+) -> Result<Vec<String>, Unverified> {
     let deadline = Instant::now() + timeout;
-    let client = match client(request, token) {
-        Ok(client) => client,
-        Err(reason) => return (Some(reason), Vec::new()),
-    };
-    let mut reason = "it did not answer in time".to_owned();
+    let client = client(request, token)?;
+    let mut last = Unverified::from("it did not answer in time".to_owned());
     loop {
         match timeout_at(deadline, ready(&client)).await {
             Ok(Ok(())) => break,
-            Ok(Err(why)) => reason = why,
-            Err(_) => return (Some(reason), Vec::new()),
+            Ok(Err(unverified)) => last = unverified,
+            Err(_) => return Err(last),
         }
-        progress(format!("waiting for the member to accept its token; {reason}"));
+        progress(format!("waiting for the member to accept its token; {}", last.reason));
         if Instant::now() + PAUSE >= deadline {
-            return (Some(reason), Vec::new());
+            return Err(last);
         }
         sleep(PAUSE).await;
     }
@@ -55,50 +66,44 @@ pub(super) async fn verify(
         }
         if refused.is_empty() || Instant::now() + PAUSE >= deadline {
             missing.extend(refused.into_iter().map(|(name, _)| name));
-            return (None, missing);
+            return Ok(missing);
         }
         waiting = refused;
         sleep(PAUSE).await;
     }
 }
 
-/// A client like the one that mcdns in the host will use.
+/// A client like the one that mcdns in the host will use, but with the operator's proxy.
 fn client(request: &JoinRequest, token: &Token) -> Result<Client, String> {
     let endpoint = &request.endpoint;
     let mut config = Config::new(endpoint.url.parse().map_err(|error| format!("{}: {error}", endpoint.url))?);
     config.accept_invalid_certs = endpoint.insecure;
     if let Some(authority) = &endpoint.authority {
-        config.root_cert = Some(certificates(authority)?);
+        config.root_cert = Some(tls::certificates(authority.as_bytes()));
     }
-    let url = &config.cluster_url;
-    let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
-    let from_environment = || proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok());
-    if let Some(proxy) = endpoint.proxy.clone().or_else(|| from_environment().map(|proxy| proxy.url)) {
-        config.proxy_url = Some(proxy.parse().map_err(|error| format!("the proxy URL is not valid: {error}"))?);
-    }
+    config.proxy_url = endpoint.proxy.as_deref().map(|url| proxy::parse("proxy-url", url)).transpose()?;
     config.auth_info = AuthInfo { token: Some(token.secret.clone().into()), ..AuthInfo::default() };
     config.read_timeout = Some(Duration::from_secs(10));
-    Client::try_from(config).map_err(|error| Failure(error).to_string())
+    mcdns_kube_client::client(config).map_err(|error| error.to_string())
 }
 
-/// The certificates of a PEM text, in DER.
-fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
-    let mut found = Vec::new();
-    for part in pem.split("-----BEGIN CERTIFICATE-----").skip(1) {
-        let body = part.split("-----END").next().unwrap_or_default();
-        let der = data_encoding::BASE64_MIME_PERMISSIVE.decode(body.trim().as_bytes());
-        found.push(der.map_err(|error| format!("the certificate authority is not valid PEM: {error}"))?);
-    }
-    if found.is_empty() { Err("the certificate authority holds no certificate".to_owned()) } else { Ok(found) }
-}
-
-async fn ready(client: &Client) -> Result<(), String> {
+async fn ready(client: &Client) -> Result<(), Unverified> {
     // Like the server's probes, this accepts an API server that still serves while it shuts down.
-    let request = Request::get("/readyz?exclude=shutdown").body(Vec::new()).map_err(|error| error.to_string())?;
-    match client.request_text(request).await {
-        Ok(_) => Ok(()),
-        Err(error) => Err(Failure(error).to_string()),
+    let request = Request::get("/readyz?exclude=shutdown").body(Body::empty()).map_err(|error| error.to_string())?;
+    // The HTTP status decides, because a gateway's error is not a `Status` object.
+    let response = client.send(request).await.map_err(|error| Failure(error).to_string())?;
+    let status = response.status();
+    let body = response.into_body().collect_bytes().await.map_err(|error| Failure(error).to_string())?;
+    if status.is_success() {
+        return Ok(());
     }
+    let text = String::from_utf8_lossy(&body);
+    let object: Value = serde_json::from_str(&text).unwrap_or_default();
+    let message = said(object["message"].as_str().unwrap_or(&text));
+    Err(Unverified {
+        reason: if message.is_empty() { status.to_string() } else { message },
+        is_refused: matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN),
+    })
 }
 
 async fn allowed(client: &Client, attributes: &Value) -> Result<bool, String> {

@@ -270,6 +270,13 @@ fn wanted_sites(
     Ok(sites)
 }
 
+/// Returns the kubeconfig's proxy. If that is on the operator's machine, the Site keeps any other proxy that it has.
+fn proxy_url<'a>(endpoint: &'a MemberEndpoint, existing: Option<&'a Site>) -> Option<&'a str> {
+    let of_kubeconfig = endpoint.proxy.as_deref()?;
+    let of_site = existing.map(|old| old.spec.proxy_url.as_str());
+    endpoint.stored_proxy().or(of_site.filter(|url| *url != of_kubeconfig))
+}
+
 /// Adds a server's connection settings. Keeps the existing settings if the operator has edited `apiEndpoint`.
 fn with_connection(name: &str, site: &Site, endpoint: &MemberEndpoint, existing: Option<&Site>) -> Site {
     let mut site = site.clone();
@@ -283,7 +290,7 @@ fn with_connection(name: &str, site: &Site, endpoint: &MemberEndpoint, existing:
                 api_endpoint: endpoint.url.clone(),
                 ca_bundle: endpoint.ca_bundle().unwrap_or_default(),
                 disabled_tls_validations: endpoint.insecure.then(|| "*".to_owned()).into_iter().collect(),
-                proxy_url: endpoint.proxy.clone().unwrap_or_default(),
+                proxy_url: proxy_url(endpoint, existing).unwrap_or_default().to_owned(),
                 ..SiteSpec::default()
             },
         ),

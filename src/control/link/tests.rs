@@ -182,6 +182,20 @@ fn a_moved_coordinator_and_an_edited_endpoint_stay() {
 }
 
 #[test]
+fn a_proxy_on_the_operators_machine_is_not_stored() {
+    let local = "socks5://localhost:1234";
+    let remote = "http://proxy.example";
+    for (proxy, before, stored) in [(local, "", ""), (local, local, ""), (local, remote, remote), (remote, "", remote)]
+    {
+        let mut all = linked();
+        all[0].endpoint.as_mut().unwrap().proxy = Some(proxy.to_owned());
+        before.clone_into(&mut all[1].sites.get_mut("tokyo").unwrap().spec.proxy_url);
+        link(&mut all, &LinkOptions::default());
+        assert_eq!(all[1].sites["tokyo"].spec.proxy_url, stored);
+    }
+}
+
+#[test]
 fn only_flags_change_what_an_agent_may_report() {
     let mut all = installed();
     let options = LinkOptions { namespaces: Some(vec!["shop".to_owned()]), ..LinkOptions::default() };

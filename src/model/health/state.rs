@@ -173,8 +173,8 @@ fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
             Unknown,
             "Unauthorized",
             format!(
-                "the API server rejected the token: {said}; run `mcdns join NAME` again to renew it, or check RBAC \
-                 in the member"
+                "the API server rejected the token: {said}; run `mcdns join NAME` again to renew it, and not through \
+                 a gateway such as Rancher or Teleport, or check RBAC in the member"
             ),
         ),
         ProbeOutcome::CertificateRejected(said) => (

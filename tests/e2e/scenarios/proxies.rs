@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    io,
+    fs, io,
     process::Command,
     sync::{Arc, Mutex},
 };
@@ -15,7 +15,7 @@ use e2e::{
     programs,
     server::ADMINISTRATOR,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
     net::{TcpListener, TcpStream},
@@ -71,6 +71,28 @@ fn commands_choose_the_proxy_per_server_and_report_an_invalid_one() {
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && error.contains("https_proxy must begin with"), "{error}");
     assert!(!error.contains("hunter2"), "{error}");
+}
+
+#[test]
+fn join_uses_a_proxy_on_this_machine_without_storing_it() {
+    let world = World::with_members(1);
+    let [host, member] = [0, 1].map(|number| format!("https://{}", address(&world, number)));
+    let file = world.kubeconfig_for(&[("host", &host, ADMINISTRATOR), ("edge", &member, ADMINISTRATOR)]);
+    let (proxy, tunnels) = start_proxy();
+    let mut kubeconfig: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    kubeconfig["clusters"][1]["cluster"]["proxy-url"] = format!("http://user:p%40ss@{proxy}").into();
+    fs::write(&file, kubeconfig.to_string()).unwrap();
+    let name = format!("{SYSTEM}/edge");
+    let proxy_after_join = || {
+        let mut command = Command::new(programs::mcdns());
+        programs::output(command.env_clear().env("KUBECONFIG", &file).args(["join", "edge", "--timeout=3m"]));
+        world.host().read(kinds::CLUSTER, &name).unwrap()["spec"]["proxyURL"].take()
+    };
+    assert_eq!(proxy_after_join(), Value::Null);
+    assert_eq!(*tunnels.lock().unwrap(), [address(&world, 1)].into());
+
+    world.host().patch(kinds::CLUSTER, &name, "", &json!({"spec": {"proxyURL": "http://proxy.example"}}));
+    assert_eq!(proxy_after_join(), "http://proxy.example");
 }
 
 fn address(world: &World, number: usize) -> String {
