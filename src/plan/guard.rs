@@ -8,7 +8,8 @@
 //! A *loss* is a name that is deleted, or that no longer resolves to an address. CNAMEs that point to it are lost too,
 //! although they do not change. A failover is not a loss: the name gets other addresses, or a CNAME to a name that has
 //! some. Losses are added up per cause, such as one cluster, over a *window* of ten minutes by default, so that a
-//! slowly failing source is noticed, and unrelated deletions do not count towards the same threshold.
+//! slowly failing source is noticed, and unrelated deletions do not count towards the same threshold. The names of a
+//! single Service are not held for their number, but count together with any other loss.
 //!
 //! Taking over a name from a previous writer is always held if it would delete records or routing settings that mcdns
 //! does not replace.
@@ -16,7 +17,12 @@
 //! Only the losses are held; the rest of the plan, and the plans of other zones, are applied. An operator releases held
 //! changes with their checksum, which works once. If more is lost meanwhile, the checksum differs.
 
-use std::collections::{BTreeSet, VecDeque};
+mod one_service;
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
@@ -24,6 +30,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
 };
 
+use self::one_service::is_one_service;
 use super::{Change, Content, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet, takeover::discarded};
 
 /// The thresholds of the guard.
@@ -52,7 +59,8 @@ pub struct Guard {
 struct Loss {
     at: Timestamp,
     cause: String,
-    owner: OwnerName,
+    /// The records that the name had.
+    group: Arc<Group>,
 }
 
 /// The context in which the guard checks a plan.
@@ -139,9 +147,9 @@ impl Guard {
         let mut losses = after.losses(&plan, context.current);
         why.extend(plan.changes.iter().filter_map(|change| takeover_hold(change, context.current)));
         losses.retain(|(_, by)| !why.contains_key(*by) && !queued.contains(by));
-        let is_restored =
-            |loss: &Loss| plan.changes.iter().any(|change| *change.owner() == loss.owner && after.answers(&loss.owner));
-        self.lost.retain(|loss| !is_restored(loss));
+        let is_restored = |owner: &OwnerName| after.changed.contains_key(owner) && after.answers(owner);
+        self.lost.retain(|loss| !is_restored(loss.group.owner()));
+        let published = |owner: &OwnerName| context.current.names.get(owner).map(|existing| &existing.group);
         let owned = if losses.is_empty() { 0 } else { context.current.ours().count() };
         // Each lost name is attributed to the cause of the change that breaks it.
         let mut by_cause: SortedMap<String, BTreeSet<&OwnerName>> = SortedMap::new();
@@ -149,13 +157,15 @@ impl Guard {
             by_cause.entry((context.cause)(by)).or_default().insert(lost);
         }
         for (cause, lost) in &by_cause {
-            let earlier = self.lost.iter().filter(|loss| loss.cause == *cause).map(|loss| &loss.owner);
-            let all: BTreeSet<&OwnerName> = earlier.chain(lost.iter().copied()).collect_btree();
-            let (names, of) = (all.len(), owned + self.count_deleted(context.current));
+            let earlier = self.lost.iter().filter(|loss| loss.cause == *cause).map(|loss| &*loss.group);
+            let groups = earlier.chain(lost.iter().filter_map(|owner| published(owner)));
+            let all: SortedMap<&OwnerName, &Group> = groups.map(|group| (group.owner(), group)).collect();
+            let names = all.len();
+            let of = owned + self.count_deleted(context.current);
             let too_many = of >= self.options.from && names * 100 > self.options.percent * of;
             let reason = if !context.zone_known {
                 HeldWhy::TurnedEmpty { of: owned }
-            } else if too_many {
+            } else if too_many && !is_one_service(&plan.zone, all.values().copied()) {
                 HeldWhy::Loss { cause: cause.clone(), names, of }
             } else {
                 continue;
@@ -172,8 +182,11 @@ impl Guard {
         let held: BTreeSet<&OwnerName> =
             by_reason.iter().flat_map(|(_, changes)| changes).map(Change::owner).collect_btree();
         for (lost, by) in &losses {
-            if !held.contains(by) && !why.contains_key(*by) {
-                self.lost.push_back(Loss { at: now, cause: (context.cause)(by), owner: (*lost).clone() });
+            if !held.contains(by)
+                && !why.contains_key(*by)
+                && let Some(group) = published(lost)
+            {
+                self.lost.push_back(Loss { at: now, cause: (context.cause)(by), group: Arc::new(group.clone()) });
             }
         }
         if by_reason.is_empty() {
@@ -208,7 +221,7 @@ impl Guard {
 
     /// Number of names that were lost within the window and are still gone.
     fn count_deleted(&self, current: &CurrentZone) -> usize {
-        let names: BTreeSet<&OwnerName> = self.lost.iter().map(|loss| &loss.owner).collect_btree();
+        let names: BTreeSet<&OwnerName> = self.lost.iter().map(|loss| loss.group.owner()).collect_btree();
         names.into_iter().filter(|name| !current.names.contains_key(*name)).count()
     }
 }

@@ -243,3 +243,39 @@ fn losses_before_a_release_do_not_count_towards_the_next_hold() {
     assert_eq!(guarded.held(&lines[60..]), 0);
     assert_eq!(guarded.held(&lines[61..]), 0);
 }
+
+/// The five names of a Service in two clusters.
+fn service(label: &str) -> Vec<String> {
+    ["", ".us", ".a.us", ".jp", ".a.jp"].map(|level| format!("{label}.shop.galactic.svc{level} A 192.0.2.1")).into()
+}
+
+#[rstest]
+#[case::alone(&[], 0)]
+#[case::with_its_host_name(&["api A 192.0.2.1"], 0)]
+#[case::with_its_prefix(&["api CNAME api.shop.galactic.svc"], 0)]
+#[case::with_another_workload(&["blog A 192.0.2.2"], 6)]
+#[case::with_the_host_names_of_an_ingress_controller(&["a A 192.0.2.1", "b A 192.0.2.1"], 7)]
+#[case::with_its_namesake_in_another_namespace(&["api.blog.galactic.svc A 192.0.2.1"], 6)]
+fn only_the_loss_of_one_service_may_have_any_size(#[case] others: &[&str], #[case] held: usize) {
+    let others = others.iter().map(ToString::to_string).collect();
+    let mut guarded = GuardedZone::new(&[service("api"), others, addresses(6)].concat());
+    assert_eq!(guarded.held(&addresses(6)), held);
+}
+
+#[test]
+fn a_service_may_vanish_in_any_two_steps_but_counts_towards_the_next_loss() {
+    let names = [service("api"), vec!["api A 192.0.2.1".to_owned()]].concat();
+    let rest = [service("web"), addresses(1)].concat();
+    for subset in 0..1_u32 << names.len() {
+        let mut guarded = GuardedZone::new(&[&names[..], &rest].concat());
+        let kept = names.iter().enumerate().filter(|(index, _)| subset & (1 << index) != 0).map(|(_, line)| line);
+        assert_eq!(guarded.held(&kept.chain(&rest).cloned().collect::<Vec<_>>()), 0, "{subset:b}");
+        assert_eq!(guarded.held(&rest), 0, "{subset:b}");
+        assert_eq!(guarded.held(&addresses(1)), 5, "{subset:b}");
+    }
+}
+
+#[test]
+fn the_only_service_of_a_deleted_zone_is_held() {
+    assert!(GuardedZone::new(&service("api")).plan_by(&[], &|_| String::new(), false).changes.is_empty());
+}
