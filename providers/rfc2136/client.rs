@@ -29,7 +29,7 @@ use crate::{
 
 /// The timeout for connecting, and for each message.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The timeout of [`Client::zones_of`]. It is short, because record changes wait for that lookup.
+/// The timeout of [`Client::zones_of`]. It is short, because routine changes wait for that lookup.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum size of a zone transfer in octets.

@@ -22,11 +22,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType, Ttl, rdata_target};
 use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, PublishError, Publisher, SettingError, Unpublishable, ZoneStore,
+    ApplyReport, Batch, Capabilities, NameLookups, PublishError, Publisher, SettingError, Unpublishable, ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -137,7 +137,12 @@ impl Publisher for Rfc2136 {
     }
 
     fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        Box::pin(self.find_child_zones(apex, wanted).map(Ok))
+        self.with_child_zones(apex, |children| children.schedule(wanted));
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn lookups(&self) -> Option<&dyn NameLookups> {
+        Some(self)
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

@@ -120,12 +120,16 @@ impl Budget {
     }
 }
 
+/// The cost of a batch that is worth a request at any time: half a second's worth of tokens. Many smaller batches would
+/// use up the provider's limit on requests.
+pub(crate) fn full_batch(limit: RateLimit) -> u64 {
+    (limit.per_second / 2).into()
+}
+
 impl Bucket {
     /// The urgency that a zone may send now, and its number of tokens.
     fn share(&self, publisher: &str, apex: &OwnerName, now: Instant) -> Option<(Urgency, u64)> {
-        // Wait for half a second's worth of tokens, because many tiny batches would exceed the provider's request rate
-        // limit.
-        let min_grant = |demand: Demand| demand.total.min((self.limit.per_second / 2).into()).max(demand.first);
+        let min_grant = |demand: Demand| demand.total.min(full_batch(self.limit)).max(demand.first);
         let mut queue = Vec::new();
         for ((name, zone, urgency), claim) in &self.claims {
             let class = self.classes[*urgency as usize];

@@ -78,6 +78,11 @@ impl ZoneConfig {
         self.publisher.without_dangling_sets(Group::new(group.owner().clone(), sets))
     }
 
+    /// Whether the publisher has yet to look up this name.
+    pub(crate) fn awaits_lookup(&self, owner: &OwnerName) -> bool {
+        self.publisher.lookups().is_some_and(|lookups| lookups.is_pending(&self.apex, owner))
+    }
+
     /// The names whose changes need health checks that do not exist at the provider yet.
     pub(crate) fn names_missing_checks<'a>(
         &self,

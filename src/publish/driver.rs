@@ -53,6 +53,8 @@ use crate::{
 /// The shortest interval between comparisons, used after acquiring the publishing lease or losing the response to a
 /// write.
 const FIRST_RECHECK: Duration = Duration::from_secs(10);
+/// At a provider with a rate limit, the pause between the verification of one receipt and that of the next.
+const VERIFY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Starts the task of a zone. `comparing` has one permit for each zone of the publisher that may be read concurrently.
 pub fn start(
@@ -70,7 +72,7 @@ pub fn start(
     let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.config().cuts.clone());
     let (notices, is_dry_run) = (zone.shared_notices(), zone.config().is_dry_run);
     let driver = Driver {
-        zone,
+        zone: zone.with_task(),
         source,
         comparing,
         timing,
@@ -86,6 +88,7 @@ pub fn start(
         stale: true,
         reading: None,
         read: None,
+        looking_up: None,
         previewing: None,
         preview_replies: Vec::new(),
         reviews: Vec::new(),
@@ -127,6 +130,8 @@ struct Driver {
     reading: Option<BoxFuture<'static, ListingProgress>>,
     /// A listing that has not been compared yet.
     read: Option<Result<CurrentZone, PublishError>>,
+    /// The publisher's running lookups, which return the names to plan again.
+    looking_up: Option<BoxFuture<'static, Vec<OwnerName>>>,
     /// The listing for a requested plan, and the clients that wait for it.
     previewing: Option<BoxFuture<'static, Result<CurrentZone, PublishError>>>,
     preview_replies: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
@@ -161,6 +166,7 @@ enum WakeReason {
     Time,
     Leadership,
     ListingProgress(ListingProgress),
+    LookedUp(Vec<OwnerName>),
     Preview(Result<CurrentZone, PublishError>),
     Drift(Option<Result<Drift, PublishError>>),
 }
@@ -215,6 +221,9 @@ impl Driver {
                     }
                 }
             }
+            if leads && self.looking_up.is_none() {
+                self.looking_up = self.zone.begin_lookups().map(spawn_lookups);
+            }
             let wake = if leads { self.next_wake() } else { None };
             let woken = tokio::select! {
                 () = self.inbox.filled.notified() => WakeReason::Inbox,
@@ -222,6 +231,7 @@ impl Driver {
                 () = leadership.until(!leads) => WakeReason::Leadership,
                 () = lease_changed(leadership.fence(), &self.lease) => WakeReason::Leadership,
                 reading = finished(&mut self.reading) => WakeReason::ListingProgress(reading),
+                names = finished(&mut self.looking_up) => WakeReason::LookedUp(names),
                 read = finished(&mut self.previewing) => WakeReason::Preview(read),
                 event = next(&mut drift) => WakeReason::Drift(event),
             };
@@ -252,6 +262,10 @@ impl Driver {
                 WakeReason::ListingProgress(ListingProgress::Done(read)) => {
                     self.reading = None;
                     self.read = Some(read);
+                }
+                WakeReason::LookedUp(names) => {
+                    self.looking_up = None;
+                    self.inbox.lock().again.extend(names.into_iter().map(|name| (name, Cause::Comparison)));
                 }
                 WakeReason::Preview(read) => self.previewed(read).await,
                 WakeReason::Inbox | WakeReason::Time | WakeReason::Leadership => {}
@@ -516,7 +530,7 @@ impl Driver {
             let soon = Instant::now() + self.comparison_interval();
             self.next_comparison = self.next_comparison.map(|time| time.min(soon));
         }
-        // A step that only waited for the rate limiter is neither a success nor a failure.
+        // A step that only waited for the rate limiter or a lookup is neither a success nor a failure.
         let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
         // Reset the backoff while changes are queued. Otherwise it would grow with every batch, and delay changes that
         // were never tried.
@@ -674,7 +688,16 @@ async fn verify_receipts(
                 false
             });
         }
+        if publisher.budget().is_some() {
+            tokio::time::sleep(VERIFY_PAUSE).await;
+        }
     }
+}
+
+/// Runs lookups in a separate task, so that they do not time out during a slow step.
+fn spawn_lookups(lookups: BoxFuture<'static, Vec<OwnerName>>) -> BoxFuture<'static, Vec<OwnerName>> {
+    let mut task = AbortOnDrop(tokio::spawn(lookups.in_current_span()));
+    Box::pin(async move { (&mut task.0).await.unwrap_or_default() })
 }
 
 async fn join_listing(mut task: AbortOnDrop<Result<CurrentZone, PublishError>>) -> Result<CurrentZone, PublishError> {

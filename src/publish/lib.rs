@@ -45,6 +45,7 @@ mod levels;
 mod limitations;
 #[doc(hidden)]
 pub mod limits;
+mod lookups;
 mod notices;
 pub mod ownership;
 mod pause;
@@ -89,6 +90,8 @@ pub use levels::OmittedLevels;
 #[doc(hidden)]
 pub use limitations::RatedLimitation;
 pub use limitations::{Limitation, Limitations};
+#[doc(hidden)]
+pub use lookups::NameLookups;
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
 #[doc(hidden)]

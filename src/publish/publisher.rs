@@ -13,7 +13,7 @@ use mcdns_model::{collections::CollectBTree as _, traffic::AddedField};
 use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet, WantedName};
 
 use crate::{
-    Budget, Capabilities, Leadership, PublishError, RoutedName, Translation, Unpublishable,
+    Budget, Capabilities, Leadership, NameLookups, PublishError, RoutedName, Translation, Unpublishable,
     lease::{LeaseProvider, LeaseStore, ZoneLease},
     limits::ZoneLimits,
     ownership::TxtRegistry,
@@ -96,6 +96,12 @@ pub trait Publisher: Send + Sync + 'static {
         let plain = names.iter().map(|name| &name.wanted).filter(|wanted| !wanted.rrsets.is_empty());
         let plain: Vec<WantedName> = plain.cloned().collect();
         Box::pin(async move { self.prepare(apex, &plain).await })
+    }
+
+    /// Set if [`prepare`](Self::prepare) leaves lookups for later.
+    #[doc(hidden)]
+    fn lookups(&self) -> Option<&dyn NameLookups> {
+        None
     }
 
     /// The apexes of the writable zones, as far as the provider reports them. Used by `plan` and for findings.

@@ -21,7 +21,7 @@ use mcdns_model::{
     collections::CollectBTree as _,
     turns::{Lane, Slots},
 };
-use mcdns_plan::{Change, CurrentZone, Group, Plan, Urgency, type_family, urgencies};
+use mcdns_plan::{Change, CurrentZone, Group, Plan, RateLimit, Urgency, type_family, urgencies};
 use tokio::time::Instant;
 
 use self::{
@@ -29,12 +29,18 @@ use self::{
     references::References,
 };
 use crate::{
-    Applied, Scope, budget::Grant, cache::ProviderCache, config::ZoneConfig, quarantine::Quarantine,
+    Applied, Scope,
+    budget::{Demand, Grant, full_batch},
+    cache::ProviderCache,
+    config::ZoneConfig,
+    quarantine::Quarantine,
     records::has_same_result,
 };
 
 /// How often a zone that waits for tokens polls the rate limiter.
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// With a rate limit, how long changes are collected after a batch that has taken all changes of their urgency.
+const BATCH_PAUSE: Duration = Duration::from_millis(600);
 /// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
 const FAIRNESS_INTERVAL: usize = 8;
 /// The size limit of a routine batch that is sent ahead of urgent changes to avoid starvation.
@@ -58,6 +64,8 @@ pub(crate) struct Scheduler {
     queue: Queue,
     /// When to poll the rate limiter again, if it had no tokens.
     next_token_poll: Option<Instant>,
+    /// For each urgency, the time until which only a full batch is sent.
+    paused_until: [Option<Instant>; 4],
     /// Number of batches that could not take the whole queue.
     partial_batches: usize,
     /// Batches in a row that were interrupted before they had a result.
@@ -104,6 +112,7 @@ impl Scheduler {
         Self {
             queue: Queue::default(),
             next_token_poll: None,
+            paused_until: [None; 4],
             partial_batches: 0,
             stalled_batches: 0,
             overtaking_batches: 0,
@@ -180,11 +189,31 @@ impl Scheduler {
         self.next_token_poll = Some(now + TOKEN_POLL_INTERVAL);
     }
 
-    pub(crate) fn is_ready(&self, state: ZoneState<'_>) -> bool {
-        state.can_send() && self.queue.has_ready()
+    /// Starts a pause if the last batch has left no change of its urgency. Other urgencies do not wait for it.
+    pub(crate) fn pause_if_drained(&mut self, urgency: Urgency, now: Instant) {
+        self.paused_until[urgency as usize] = self.queue.first(urgency).is_none().then_some(now + BATCH_PAUSE);
     }
 
-    /// When the next batch is due; `None` if nothing can be sent until the next plan.
+    /// The tokens to claim for each urgency. A paused urgency claims none until it can fill a batch.
+    pub(crate) fn demands(&self, limit: RateLimit, now: Instant) -> [Option<Demand>; 4] {
+        let mut demands = self.queue.demands();
+        for (demand, paused_until) in demands.iter_mut().zip(self.paused_until) {
+            if paused_until.is_some_and(|until| now < until) {
+                demand.take_if(|demand| demand.total < full_batch(limit));
+            }
+        }
+        demands
+    }
+
+    pub(crate) fn is_ready(&self, state: ZoneState<'_>) -> bool {
+        state.can_send() && (self.queue.has_ready_urgent() || self.can_send_routine(state.zone))
+    }
+
+    fn can_send_routine(&self, zone: &ZoneConfig) -> bool {
+        self.queue.first(Urgency::Routine).is_some_and(|entry| !zone.awaits_lookup(entry.change.owner()))
+    }
+
+    /// When the next batch is due; `None` if nothing can be sent until the next plan or lookup.
     pub(crate) fn next_batch(&self, state: ZoneState<'_>, now: Instant) -> Option<Instant> {
         if self.is_ready(state) {
             return Some(self.next_token_poll.unwrap_or(now));
@@ -200,11 +229,11 @@ impl Scheduler {
 
     /// The urgencies and the size of the next batch, for a provider without a rate limit. Urgent changes never share a
     /// batch with routine ones, whose refusal would delay them.
-    fn next_turn(&mut self, max_changes: usize) -> (Vec<Urgency>, usize) {
+    fn next_turn(&mut self, zone: &ZoneConfig, max_changes: usize) -> (Vec<Urgency>, usize) {
         if !self.queue.has_ready_urgent() {
             return (vec![Urgency::Routine], max_changes);
         }
-        if self.overtaking_batches >= FAIRNESS_INTERVAL && self.queue.first(Urgency::Routine).is_some() {
+        if self.overtaking_batches >= FAIRNESS_INTERVAL && self.can_send_routine(zone) {
             return (vec![Urgency::Routine], max_changes.min(MAX_ROUTINE_AHEAD));
         }
         let mut order = vec![Urgency::Global, Urgency::Region, Urgency::AvailabilityZone];
@@ -223,7 +252,7 @@ impl Scheduler {
         let Some(current) = state.cache.current() else { return Vec::new() };
         let max_changes = state.zone.publisher.capabilities().max_groups.max(1);
         let (order, max_changes) =
-            grant.map_or_else(|| self.next_turn(max_changes), |grant| (vec![grant.urgency], max_changes));
+            grant.map_or_else(|| self.next_turn(state.zone, max_changes), |grant| (vec![grant.urgency], max_changes));
         let held = state.last_plan.held_names().cloned().collect();
         let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
         let mut lanes: HashSet<Lane> = HashSet::new();
@@ -234,7 +263,8 @@ impl Scheduler {
             let would_delay_others = urgency != Urgency::Routine
                 && self.queue.has_only(urgency, &lane, LARGE_BATCH)
                 && lanes.iter().any(|other| *other != lane);
-            if batch.len() == max_changes || cost > tokens || would_delay_others {
+            let awaits_lookup = urgency == Urgency::Routine && state.zone.awaits_lookup(change.owner());
+            if batch.len() == max_changes || cost > tokens || would_delay_others || awaits_lookup {
                 break;
             }
             let references = References { state, queue: &self.queue, current, held: &held };

@@ -53,6 +53,8 @@ pub struct PublishedZone {
     scheduler: Scheduler,
     limitations: Limitations,
     notices: Notices,
+    /// Whether the zone has a background task, which brings further changes and runs the publisher's lookups.
+    has_task: bool,
 }
 
 impl PublishedZone {
@@ -75,6 +77,7 @@ impl PublishedZone {
             scheduler: Scheduler::new(),
             limitations: Limitations::default(),
             notices: Notices::default(),
+            has_task: false,
         }
     }
 
@@ -108,6 +111,10 @@ impl PublishedZone {
     #[must_use]
     pub fn leased(self, lease: ZoneLease) -> Self {
         Self { leadership: Arc::new(Fence::current(lease)), ..self }
+    }
+
+    pub(crate) fn with_task(self) -> Self {
+        Self { has_task: true, ..self }
     }
 
     pub(crate) fn lease(&self) -> Option<&ZoneLease> {

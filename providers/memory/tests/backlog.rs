@@ -269,6 +269,44 @@ async fn a_thousand_global_names_overtake_regional_and_new_names() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stream_of_edits_takes_at_most_two_requests_a_second() {
+    let zone = Fixture::new(AWS).start("test");
+    let hosts = many(200, "host");
+    zone.want(&hosts, BOTH);
+    zone.synced().await;
+    let before = zone.fixture.store.calls();
+    for host in &hosts {
+        zone.want(&[host], ONE);
+        sleep(Duration::from_millis(45)).await;
+    }
+    sleep(Duration::from_millis(700)).await;
+    assert_eq!(zone.count(&hosts, ONE), 200);
+    let calls = zone.fixture.store.calls() - before;
+    assert!((14..=18).contains(&calls), "{calls}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_delays_no_other_urgency_no_other_zone_and_no_full_batch() {
+    let fixture = Fixture::new(AWS);
+    let [zone, other] = ["test", "other"].map(|apex| fixture.start(apex));
+    let levels = LEVELS.map(|level| format!("s.{level}"));
+    let hosts = many(25, "host");
+    zone.want(&[&levels[..], &hosts].concat(), BOTH);
+    other.want(&levels, BOTH);
+    zone.synced().await;
+    let is_immediate = async |zone: &Zone, labels: &[String]| {
+        zone.want(labels, ONE);
+        sleep(Duration::from_millis(1)).await;
+        zone.count(labels, ONE) == labels.len()
+    };
+    assert!(is_immediate(&zone, &many(1, "new")).await);
+    assert!(is_immediate(&zone, &levels).await);
+    assert!(is_immediate(&other, &levels).await);
+    assert!(!is_immediate(&zone, &hosts[..1]).await);
+    assert!(is_immediate(&zone, &hosts).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn endless_urgent_work_does_not_starve_routine_work() {
     let (zone, hosts) = (Fixture::new(SLOW).start("test"), many(10, "host"));
     zone.want(&hosts, ONE);

@@ -68,7 +68,15 @@ impl PublishedZone {
         source: &dyn WantedSource,
         now: Timestamp,
     ) -> Result<Verdict, PublishError> {
-        let (mut plan, desired) = self.draft_from(Inputs { held: &[], ..self.inputs(source, None, current) }).await?;
+        let inputs = Inputs { held: &[], ..self.inputs(source, None, current) };
+        let (mut plan, mut desired) = self.draft_from(inputs).await?;
+        let has_background_lookups = self.has_task && self.leadership.holds();
+        if !has_background_lookups
+            && let Some(lookups) = self.begin_lookups()
+            && !lookups.await.is_empty()
+        {
+            (plan, desired) = self.draft_from(inputs).await?;
+        }
         if !desired.zone_known {
             let why = SkipReason::Unpublishable("no Domain defines this zone; add one, or correct `zones`".to_owned());
             plan.skipped.push(Skipped { owner: self.config.apex.clone(), why });

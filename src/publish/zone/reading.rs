@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_plan::CurrentZone;
 
@@ -12,6 +13,19 @@ use crate::{
 };
 
 impl PublishedZone {
+    /// The publisher's pending lookups, if it has any. They return the names that must be planned again.
+    pub(crate) fn begin_lookups(&self) -> Option<BoxFuture<'static, Vec<OwnerName>>> {
+        if !self.config.publisher.lookups()?.has_pending(&self.config.apex) {
+            return None;
+        }
+        let publisher = self.config.publisher.clone();
+        let apex = self.config.apex.clone();
+        Some(Box::pin(async move {
+            let Some(lookups) = publisher.lookups() else { return Vec::new() };
+            lookups.run(&apex).await
+        }))
+    }
+
     /// Invalidates a name that another writer may have changed, so that it is read again before it is planned.
     pub fn doubt(&mut self, owner: OwnerName) {
         self.cache.invalidate(owner);

@@ -39,7 +39,7 @@ const MAX_THROTTLED: u32 = 5;
 const FAILOVER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl PublishedZone {
-    /// When to call [`PublishedZone::send`]; `None` if nothing can be sent until the next plan.
+    /// When to call [`PublishedZone::send`]; `None` if nothing can be sent until the next plan or lookup.
     pub(crate) fn next_batch(&self) -> Option<Instant> {
         self.scheduler.next_batch(self.state(), Instant::now())
     }
@@ -70,7 +70,15 @@ impl PublishedZone {
     pub(super) async fn flush(&mut self, source: &dyn WantedSource, mut step: Step, now: Timestamp) -> Step {
         let started = Instant::now();
         // A conflict affects only its own batch, so sending continues.
-        while let (Some(time), None | Some(PublishError::Conflict { .. })) = (self.next_batch(), &step.error) {
+        while matches!(step.error, None | Some(PublishError::Conflict { .. })) {
+            let Some(time) = self.next_batch() else {
+                let Some(lookups) = self.begin_lookups() else { break };
+                let names: BTreeSet<_> = lookups.await.into_iter().collect_btree();
+                if !names.is_empty() {
+                    step.add(self.plan(source, Scope::Names(names), current_time(now, started)).await);
+                }
+                continue;
+            };
             if time > Instant::now() {
                 tokio::time::sleep_until(time).await;
             }
@@ -87,9 +95,10 @@ impl PublishedZone {
         self.scheduler.resume(Instant::now());
         let (mut step, mut done) = (Step::default(), Vec::new());
         while self.scheduler.is_ready(self.state()) && step.error.is_none() {
-            let claim = publisher
-                .budget()
-                .map(|budget| budget.claim(publisher.name(), &self.config.apex, self.scheduler.queue().demands()));
+            let claim = publisher.budget().map(|budget| {
+                let demands = self.scheduler.demands(budget.limit(), Instant::now());
+                budget.claim(publisher.name(), &self.config.apex, demands)
+            });
             if matches!(claim, Some(None)) {
                 self.scheduler.wait_for_tokens(Instant::now());
                 break;
@@ -110,7 +119,14 @@ impl PublishedZone {
                 }
             } else if !batch.is_empty() {
                 let batch = self.with_unchecked(source, batch).await;
+                let granted_urgency = grant.as_ref().map(|grant| grant.urgency);
                 step.add(self.apply_batch(source, batch, grant, now, &mut done).await);
+                if self.has_task
+                    && step.done > 0
+                    && let Some(urgency) = granted_urgency
+                {
+                    self.scheduler.pause_if_drained(urgency, Instant::now());
+                }
                 break;
             }
         }

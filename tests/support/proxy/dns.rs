@@ -22,6 +22,9 @@ async fn relay(mut client: TcpStream, server: SocketAddr, state: Arc<State>) -> 
     if matches!(fault, Some(CallFault::LoseRequest)) {
         return Ok(());
     }
+    if matches!(fault, Some(CallFault::Hang)) {
+        return client.read_to_end(&mut Vec::new()).await.map(drop);
+    }
     let mut server = connect(server).await?;
     server.write_all(&with_length(&request)).await?;
     for index in 0.. {

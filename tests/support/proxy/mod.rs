@@ -60,6 +60,8 @@ pub enum CallFault {
     Cut(usize),
     /// gRPC: the call is refused with etcd's "too many requests".
     Throttle,
+    /// DNS: the connection stays open, but the server never gets the request.
+    Hang,
     /// DNS: this message is left out.
     Skip(usize),
     /// DNS: a bit of this message is flipped.
