@@ -85,6 +85,8 @@ pub(crate) enum Benchmark {
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
+    /// The delay and the requests of publishing to Route 53, against external-dns.
+    ExternalDns,
     /// How soon a change reaches BIND by dynamic update, and what a restart writes.
     Rfc2136,
     /// Weighted and proximity answers, compared with gdnsd and Knot.

@@ -143,6 +143,8 @@ enum Benchmark {
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
+    /// The delay and the requests of publishing to Route 53, against external-dns.
+    ExternalDns,
     /// How soon a change reaches BIND by dynamic update, and what a restart writes.
     Rfc2136,
     /// Steered answers against gdnsd and Knot.
@@ -253,6 +255,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Route53 => publish::outage::measure(&setup, &mut report),
+            Benchmark::ExternalDns => publish::external_dns::measure(&setup, &mut report),
             Benchmark::Rfc2136 => publish::rfc2136::measure(&setup, &mut report),
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {

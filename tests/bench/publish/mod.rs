@@ -1,6 +1,7 @@
 //! Publishing: from what is wanted to what other systems hold and answer.
 
 mod etcd;
+pub(crate) mod external_dns;
 pub(crate) mod outage;
 pub(crate) mod rfc2136;
 mod route53;

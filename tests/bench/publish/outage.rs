@@ -101,7 +101,7 @@ fn start(setup: &Setup, folder: &Path, service: &Route53, quotas: &Value) -> any
 }
 
 /// Tests the zone only after a write, because copying it takes CPU time from mcdns.
-fn on_change(service: &Route53, zone: &str, holds: impl Fn(&[RecordSet]) -> bool) -> impl FnMut() -> bool {
+pub(super) fn on_change(service: &Route53, zone: &str, holds: impl Fn(&[RecordSet]) -> bool) -> impl FnMut() -> bool {
     let mut seen = None;
     move || {
         let writes = service.calls().remove("ChangeResourceRecordSets");

@@ -39,7 +39,7 @@ pub(super) const CREDENTIALS: &str =
 const RECORDS: usize = 1_000;
 const CHARACTERS: usize = 32_000;
 /// How long a change is PENDING: of the order that Amazon tells of, and short enough to wait for.
-const PENDING: Duration = Duration::from_secs(2);
+pub(super) const PENDING: Duration = Duration::from_secs(2);
 /// Changes that are timed.
 const CHANGES: usize = 20;
 /// Every third name has one address.
