@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the static binary that the image is made of: build.sh ARCH PROFILE FOLDER, with ARCH amd64 or arm64, PROFILE a
-# profile of cargo (`dist` is what is shipped), and FOLDER where mcdns and its empty state directory are put.
+# profile of cargo (`dist` is what is shipped), and FOLDER for mcdns, its licence notices and its empty state directory.
 set -eu
 arch=$1 profile=$2 folder=$3
 
@@ -36,3 +36,5 @@ dev) built=debug ;;
 esac
 install -D "${CARGO_TARGET_DIR:-target}/$cross/$built/mcdns" "$folder/mcdns"
 install -d -m 0700 "$folder/state"
+install -m 0644 LICENSE "$folder/LICENSE"
+deploy/image/notices.sh "$triple" > "$folder/THIRD-PARTY-NOTICES"

@@ -111,7 +111,7 @@ pub(crate) fn build(workspace_root: &Path, options: &Options) -> Result<()> {
 /// on any distribution.
 fn compile(workspace_root: &Path, profile: &str) -> Result<PathBuf> {
     if cfg!(target_os = "linux") {
-        return image::build_static(workspace_root, profile);
+        return image::build_static(workspace_root, image::architecture()?, profile);
     }
     run(&mut cargo(workspace_root, &["build", "--locked", "--package", "mcdns", "--profile", profile]))?;
     Ok(Path::new(&target(workspace_root)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
@@ -133,6 +133,7 @@ fn stage(workspace_root: &Path, binary: &Path, directory: &Path) -> Result<()> {
         let script = output(&mut command(workspace_root, &binary.to_string_lossy(), &["completions", shell]))?;
         fs::write(directory.join("completions").join(file), script)?;
     }
+    fs::write(directory.join("THIRD-PARTY-NOTICES"), image::notices(workspace_root)?)?;
     for file in ["LICENSE", "README.md"] {
         fs::copy(workspace_root.join(file), directory.join(file))?;
     }

@@ -67,15 +67,21 @@ pub(crate) fn build(workspace_root: &Path, options: &Options, repository: Option
 }
 
 /// Builds the statically linked Linux binary.
-pub(crate) fn build_static(workspace_root: &Path, profile: &str) -> Result<PathBuf> {
+pub(crate) fn build_static(workspace_root: &Path, architecture: &str, profile: &str) -> Result<PathBuf> {
     let target = target(workspace_root)?;
-    let out = Path::new(&target).join("image/out");
-    let mut build = command(workspace_root, "deploy/image/build.sh", &[architecture()?, profile]);
+    let out = Path::new(&target).join("image").join(architecture);
+    let mut build = command(workspace_root, "deploy/image/build.sh", &[architecture, profile]);
     run(build.arg(&out).env("CARGO_TARGET_DIR", &target))?;
     Ok(out.join("mcdns"))
 }
 
-fn architecture() -> Result<&'static str> {
+/// Returns the licence notices of the linked libraries.
+pub(crate) fn notices(workspace_root: &Path) -> Result<String> {
+    output(&mut command(workspace_root, "deploy/image/notices.sh", &[]))
+}
+
+/// The architecture of this machine, as images name it.
+pub(crate) fn architecture() -> Result<&'static str> {
     match ARCH {
         "x86_64" => Ok("amd64"),
         "aarch64" => Ok("arm64"),
@@ -100,7 +106,7 @@ pub(crate) fn write(workspace_root: &Path, binary: &Binary, directory: &Path) ->
     let scratch = tempfile::tempdir()?;
     let (root, layout) = (scratch.path().join("root"), scratch.path().join("layout"));
     fs::create_dir_all(layout.join("blobs/sha256"))?;
-    write_layer(&stage, &binary.path, &root, &layout.join("layer"))?;
+    write_layer(workspace_root, &stage, &binary.path, &root, &layout.join("layer"))?;
     let uncompressed = sha256(&layout, "layer")?;
     run(&mut command(&layout, "gzip", &["--no-name", "layer"]))?;
     let layer = add_blob(&layout, "layer.gz", "layer.v1.tar+gzip")?;
@@ -149,7 +155,7 @@ pub(crate) fn write(workspace_root: &Path, binary: &Binary, directory: &Path) ->
 }
 
 /// Copies the files of `stage` to `root`, and archives them with their owners in `layer`.
-fn write_layer(stage: &Stage, binary: &Path, root: &Path, layer: &Path) -> Result<()> {
+fn write_layer(workspace_root: &Path, stage: &Stage, binary: &Path, root: &Path, layer: &Path) -> Result<()> {
     let mut owners = BTreeMap::new();
     for CopyInstruction { from, to, owner } in &stage.copies {
         let name = Path::new(to.trim_start_matches('/'));
@@ -158,6 +164,8 @@ fn write_layer(stage: &Stage, binary: &Path, root: &Path, layer: &Path) -> Resul
         match from.as_str() {
             "/out/state" => fs::create_dir(file),
             "/out/mcdns" => fs::copy(binary, file).map(drop),
+            "/out/LICENSE" => fs::copy(workspace_root.join("LICENSE"), file).map(drop),
+            "/out/THIRD-PARTY-NOTICES" => fs::write(file, notices(workspace_root)?),
             other => fs::copy(other, file).map(drop),
         }
         .with_context(|| format!("cannot copy {from} into the image"))?;
@@ -281,5 +289,17 @@ mod tests {
         let owned = list.lines().filter(|line| line.starts_with("drwxr-xr-x 65532/65532 "));
         assert_eq!(owned.filter_map(|line| line.rsplit(' ').next()).collect::<Vec<_>>(), ["tmp/", "var/lib/mcdns/"]);
         assert!(list.lines().any(|line| line.starts_with("-rwxr-xr-x 0/0 ") && line.ends_with("/bin/mcdns")), "{list}");
+        assert!(list.contains("doc/mcdns/LICENSE") && list.contains("doc/mcdns/THIRD-PARTY-NOTICES"), "{list}");
+    }
+
+    #[test]
+    fn the_notices_cover_linked_and_bundled_code_but_no_test_library() {
+        let notices = notices(&crate::workspace_root().unwrap()).unwrap();
+        for part in ["= tokio-1.", "= kube-client-", "jemalloc/COPYING", "Rust standard library", "GNU LESSER"] {
+            assert!(notices.contains(part), "{part}");
+        }
+        for part in ["= proptest-", "= mcdns-", ".cargo/registry"] {
+            assert!(!notices.contains(part), "{part}");
+        }
     }
 }
