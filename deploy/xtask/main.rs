@@ -3,6 +3,7 @@
 //! A clean clone needs only Rust. Other programs are listed in [`tools`], and installed if permissions allow. No step
 //! is ever skipped: a missing tool is a failure that says what to do.
 
+mod arm64;
 mod bench;
 mod ci;
 mod console_assets;

@@ -10,6 +10,7 @@ use anyhow::bail;
 use clap::ValueEnum;
 
 use crate::{
+    arm64,
     console::{say, time},
     console_assets, dependencies, dist, docs, e2e, features, full_scale, generate, grafana, instructions, platforms,
     process::{cargo, command, run},
@@ -53,6 +54,8 @@ pub(crate) enum Step {
     Deny,
     /// Type-check the program and its tests for macOS. Installs that target with rustup.
     Macos,
+    /// Cross-compile for arm64, and run the demo's failover and the saved states of the releases in an emulator.
+    Arm64,
     /// Build the API documentation.
     Documentation,
     /// Repeat the steps `tests` and `peers` with all their cases and full sizes, in an optimised build.
@@ -142,6 +145,7 @@ impl Step {
             }
             Self::Platforms => platforms::check(workspace_root),
             Self::Macos => platforms::check_macos(workspace_root),
+            Self::Arm64 => arm64::run(workspace_root).map(add),
             Self::Tests => suite::run(suite::self_contained(workspace_root, Profile::Dev)?, BINARIES_AT_ONCE).map(add),
             Self::Peers => suite::run(suite::peers(workspace_root, Profile::Dev)?, BINARIES_AT_ONCE).map(add),
             Self::FullScale => full_scale::run(workspace_root, &[]).map(add),

@@ -108,6 +108,17 @@ const CONTAINER_RUNTIME: &[Package] = &[
     Package { name: "procps", program: "pgrep", purpose: "finds its first process" },
 ];
 
+/// The packages that build and run the binary for arm64.
+const ARM64_TOOLS: &[Package] = &[
+    Package {
+        name: "gcc-aarch64-linux-gnu",
+        program: "aarch64-linux-gnu-gcc",
+        purpose: "compiles and links for arm64",
+    },
+    Package { name: "libc6-dev-arm64-cross", program: "/usr/aarch64-linux-gnu/lib/libc.a", purpose: "its C library" },
+    Package { name: "qemu-user", program: "qemu-aarch64", purpose: "runs the binary" },
+];
+
 /// Installs the packages in `$@` without starting their services, so that no name server is left on port 53.
 const INSTALL: &str = r#"
 set -eu
@@ -145,6 +156,11 @@ pub fn provide(work_dir: &Path) -> anyhow::Result<()> {
 /// Installs the servers that steered answers are compared with.
 pub fn provide_steering_servers(work_dir: &Path) -> anyhow::Result<()> {
     provide_all(work_dir, STEERING_SERVERS)
+}
+
+/// Installs a cross-compiler and an emulator for arm64.
+pub fn provide_arm64_tools(work_dir: &Path) -> anyhow::Result<()> {
+    provide_all(work_dir, ARM64_TOOLS)
 }
 
 /// Returns the lists of IPv4 and IPv6 ranges by country from `tor-geoipdb`. The data is that of the `IPFire` Project,

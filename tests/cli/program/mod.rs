@@ -42,7 +42,9 @@ pub(crate) fn repository() -> &'static Path {
 /// The program with these arguments, run at the top of the repository, without the environment of whoever runs
 /// the tests: no `MCDNS_` variables, no colours, no terminal, no kubeconfig.
 pub(crate) fn mcdns<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_mcdns"));
+    // The step `arm64` of `cargo xtask test` substitutes another build.
+    let program = std::env::var_os("TESTED_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_mcdns").into());
+    let mut command = Command::new(program);
     command.args(arguments).current_dir(repository()).env_clear().env("HOME", "/nonexistent").stdin(Stdio::null());
     command.env("AWS_EC2_METADATA_DISABLED", "true").envs([support::NO_SELF_CHECK]);
     command
