@@ -20,6 +20,7 @@ use utoipa::ToSchema;
 use crate::{
     monitor::health::{self, ClusterHealth, Health, TrackedPool, TrackedRecord},
     text::{clock_time, place, verb},
+    unpublished::Unpublished,
 };
 
 // "Hosts" are host names here.
@@ -55,7 +56,7 @@ pub struct Impact {
     pub down: usize,
     /// Those that other pools serve.
     pub served_elsewhere: usize,
-    /// Those whose answers still have a failing pool, for example during its grace period.
+    /// Those whose answers or published records still have a failing pool, for example during its grace period.
     pub still_served: usize,
     /// The part of the message before the colon.
     #[serde(skip)]
@@ -144,17 +145,28 @@ impl Impact {
 pub(crate) const NO_EFFECT: &str = "no known workload is affected";
 
 /// Returns the outages that concern `audience`: first those of whole clusters, and then those of workloads.
-pub(crate) fn all(health: &Health, problems: &ProblemList, audience: &Audience, now: Timestamp) -> Vec<Impact> {
+pub(crate) fn all(
+    health: &Health,
+    unpublished: &Unpublished,
+    problems: &ProblemList,
+    audience: &Audience,
+    now: Timestamp,
+) -> Vec<Impact> {
     let namespace = audience.namespace();
-    let mut impacts = of_clusters(health, namespace, now);
+    let mut impacts = of_clusters(health, unpublished, namespace, now);
     if *audience != Audience::Installation {
-        impacts.extend(of_workloads(health, &severities(problems), namespace, now));
+        impacts.extend(of_workloads(health, unpublished, &severities(problems), namespace, now));
     }
     impacts
 }
 
 /// Returns the outages of clusters that are unready and not cordoned. With a namespace, only its workloads count.
-pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timestamp) -> Vec<Impact> {
+pub(crate) fn of_clusters(
+    health: &Health,
+    unpublished: &Unpublished,
+    namespace: Option<&str>,
+    now: Timestamp,
+) -> Vec<Impact> {
     let mut by_place = SortedMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
     for (name, cluster) in
         health.clusters.iter().filter(|(_, cluster)| cluster.participation != Participation::Cordoned)
@@ -176,7 +188,7 @@ pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timesta
     for (key, record) in affected_records(health, namespace) {
         for (pool, _) in record.failing_pools().filter(|(_, fault)| *fault == PoolFault::ClusterLost) {
             if let Some(index) = outage_of.get(&pool.health.name) {
-                outages[*index].add(key, record, Some(pool));
+                outages[*index].add(key, record, Some(pool), unpublished);
             }
         }
     }
@@ -187,6 +199,7 @@ pub(crate) fn of_clusters(health: &Health, namespace: Option<&str>, now: Timesta
 /// Returns the failures of workloads in ready clusters, grouped by their fault and their start.
 fn of_workloads(
     health: &Health,
+    unpublished: &Unpublished,
     severities: &HashMap<RecordId, Severity>,
     namespace: Option<&str>,
     now: Timestamp,
@@ -221,7 +234,7 @@ fn of_workloads(
             let mut outage =
                 Outage { since, severity: Severity::Warning, clusters: BTreeSet::new(), workloads: HashMap::new() };
             for (key, record, severity, pool) in failures {
-                outage.add(key, record, pool);
+                outage.add(key, record, pool, unpublished);
                 outage.clusters.extend(pool.map(|pool| pool.health.name.clone()));
                 if record.state == WorkloadState::Down {
                     outage.severity = outage.severity.min(severity);
@@ -279,10 +292,11 @@ fn sorted(mut impacts: Vec<Impact>) -> Vec<Impact> {
 }
 
 impl Outage {
-    fn add(&mut self, key: &RecordId, record: &TrackedRecord, pool: Option<&TrackedPool>) {
+    fn add(&mut self, key: &RecordId, record: &TrackedRecord, pool: Option<&TrackedPool>, unpublished: &Unpublished) {
         let effect = match record.state {
             WorkloadState::Down => Effect::Down,
             _ if pool.is_some_and(|pool| pool.health.is_served) => Effect::StillServed,
+            _ if unpublished.records.contains(key) => Effect::StillServed,
             _ => Effect::ServedElsewhere,
         };
         let worst = self.workloads.entry(key.without_host()).or_insert(effect);

@@ -59,6 +59,7 @@ mod text;
 mod timeline;
 pub mod traffic;
 mod traffic_metrics;
+mod unpublished;
 mod views;
 mod vitals;
 pub mod webhook_metrics;

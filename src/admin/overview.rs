@@ -15,7 +15,12 @@ use mcdns_runtime::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Admin, attention, error::Result, impact, pools::Pools, readiness, sites::SiteSummary, views::ViewSummary};
+#[doc(hidden)]
+pub use crate::unpublished::UnpublishedFailovers;
+use crate::{
+    Admin, attention, error::Result, impact, pools::Pools, readiness, sites::SiteSummary, unpublished::Unpublished,
+    views::ViewSummary,
+};
 pub use crate::{
     attention::Attention,
     impact::{Impact, WorkloadCounts},
@@ -37,6 +42,10 @@ pub struct Overview {
     /// The verdicts by owner, whichever scope is asked for. Older servers omit them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<ScopeVerdicts>,
+    /// The failovers that have not reached a provider. Absent if there are none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unpublished: Vec<UnpublishedFailovers>,
     /// The outages, the largest first. At most four are listed, unless all are asked for.
     #[serde(default)]
     pub impact: Vec<Impact>,
@@ -94,9 +103,13 @@ pub(crate) async fn overview(
     let shown = index.in_view(view)?;
     let readiness = readiness::of(admin);
     let problems = admin.problems(false).await?;
+    let unpublished = Unpublished::read(admin, audience.namespace()).await?;
     let (mut impact, workloads) = {
         let health = &admin.monitor().health;
-        (impact::all(health, &problems, audience, now()), WorkloadCounts::of(health, audience.namespace()))
+        (
+            impact::all(health, &unpublished, &problems, audience, now()),
+            WorkloadCounts::of(health, audience.namespace()),
+        )
     };
     let more_impact = impact.len().saturating_sub(extent.limit(MAX_IMPACTS));
     impact.truncate(extent.limit(MAX_IMPACTS));
@@ -116,6 +129,7 @@ pub(crate) async fn overview(
     Ok(Overview {
         verdict: Verdict::of(&checks),
         verdicts: Some(problems.verdicts()),
+        unpublished: unpublished.by_publisher,
         impact,
         more_impact,
         workloads: Some(workloads),

@@ -44,6 +44,7 @@ use crate::{
     Cause, Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, Timing, WantedSource, ZoneHandle,
     ZoneReport,
     inbox::{AbortOnDrop, Inbox, Pending, SourceWithCauses},
+    lag::LagTracker,
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
     pause::Pause,
     review::Review,
@@ -454,8 +455,7 @@ impl Driver {
         let pending = to_plan.len() + self.zone.queued() + usize::from(self.is_comparing());
         self.report_sender.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
         let (plans, queued) = (!to_plan.is_empty(), self.zone.queued());
-        let planned =
-            if plans { self.zone.plan(&*self.source, Scope::Names(to_plan), now).await } else { Step::default() };
+        let planned = if plans { self.plan_names(&to_plan, now).await } else { Step::default() };
         self.has_unplanned &= planned.error.is_some() || self.is_comparing();
         let step = self.send(planned).await;
         if plans || step.calls > 0 || step.error.is_some() || !step.again.is_empty() || queued != self.zone.queued() {
@@ -463,11 +463,26 @@ impl Driver {
         }
     }
 
+    async fn plan_names(&mut self, names: &BTreeSet<OwnerName>, now: Timestamp) -> Step {
+        let step = self.zone.plan(&*self.source, Scope::Names(names.clone()), now).await;
+        self.record_plan(Some(names), &step);
+        step
+    }
+
+    fn record_plan(&self, names: Option<&BTreeSet<OwnerName>>, step: &Step) {
+        if step.error.is_none() {
+            let withdrawals = self.zone.withdrawals();
+            self.inbox.lock().lag.record_plan(names, withdrawals);
+        }
+    }
+
     /// Takes the names from the inbox, and records their causes.
     fn take_names(&mut self) -> BTreeSet<OwnerName> {
         let (names, again) = {
             let mut pending = self.inbox.lock();
-            (std::mem::take(&mut pending.names), std::mem::take(&mut pending.again))
+            let names = std::mem::take(&mut pending.names);
+            pending.lag.add_unplanned(names.keys());
+            (names, std::mem::take(&mut pending.again))
         };
         self.has_unplanned |= !names.is_empty();
         let to_plan = names.keys().chain(again.keys()).cloned().collect_btree();
@@ -493,6 +508,7 @@ impl Driver {
             self.zone.release(checksum);
         }
         let step = self.zone.plan_reading(&*self.source, read, self.now()).await;
+        self.record_plan(None, &step);
         self.has_unplanned &= step.error.is_some();
         let step = self.send(step).await;
         if let Some(checksum) = &release_checksum {
@@ -513,6 +529,7 @@ impl Driver {
     fn reset_cache(&mut self) {
         self.zone.forget();
         self.end_reviews();
+        self.inbox.lock().lag = LagTracker::default();
         self.inbox.backlog.store(0, Ordering::Relaxed);
         (self.reading, self.read) = (None, None);
         (self.stale, self.has_unplanned) = (true, true);
@@ -593,6 +610,8 @@ impl Driver {
             ZoneUsage::of(&**self.zone.publisher(), self.zone.apex(), queue.changes().chain(refused));
         let backlog = self.zone.scheduler().backlog(self.zone.config());
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
+        let withdrawals = self.zone.withdrawals();
+        self.inbox.lock().lag.set_withdrawals(withdrawals);
         let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
         self.report_sender.send_modify(|report| {
             update(report);

@@ -10,7 +10,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ChangedNames, RoutedRule};
 use mcdns_model::{NamespacedName, check::shorten, collections::SortedMap, steering::Target, traffic::AddedField};
-use mcdns_plan::{Plan, WantedName};
+use mcdns_plan::{Plan, SkipReason, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
     task::JoinHandle,
@@ -20,6 +20,7 @@ use crate::{
     Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
     guard::HeldTeams,
+    lag::{Lag, LagTracker},
     lease::{LeaseStatus, ZoneLease},
     notices::Notices,
     report::Unsent,
@@ -93,6 +94,8 @@ pub(crate) struct Pending {
     pub(crate) reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
     /// Requests to report when these names are in effect.
     pub(crate) barriers: Vec<(BTreeSet<OwnerName>, oneshot::Sender<()>)>,
+    /// The progress of the names that have left `names`.
+    pub(crate) lag: LagTracker,
 }
 
 impl ZoneHandle {
@@ -195,6 +198,21 @@ impl ZoneHandle {
     pub fn held_teams(&self, checksum: &str) -> HeldTeams {
         let holds = self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner);
         holds.get(checksum).cloned().unwrap_or_default()
+    }
+
+    /// How far the provider is behind; `None` if it is not, or if another replica or site publishes without an error.
+    pub(crate) fn lag(&self) -> Option<Lag> {
+        let report = self.report.borrow().clone();
+        let is_failing = report.last_error.is_some();
+        if self.is_dry_run || !(report.leading || is_failing) {
+            return None;
+        }
+        let kept_by_policy = report.skipped.iter().filter(|one| matches!(one.why, SkipReason::Policy(_)));
+        let pending = self.inbox.lock();
+        match pending.lag.lag(is_failing, pending.names.keys().chain(kept_by_policy.map(|one| &one.owner))) {
+            Lag::Names(names) if names.is_empty() => None,
+            lag => Some(lag),
+        }
     }
 
     /// Subscribes to the status of the zone.

@@ -39,6 +39,7 @@ mod error;
 mod fixture;
 mod guard;
 mod inbox;
+mod lag;
 #[doc(hidden)]
 pub mod lease;
 mod levels;
@@ -83,6 +84,8 @@ pub use error::{PublishError, Retry};
 #[doc(hidden)]
 pub use guard::HeldTeams;
 pub use inbox::{Reviewed, ZoneHandle};
+#[doc(hidden)]
+pub use lag::Lag;
 #[doc(inline)]
 pub use lease::Leadership;
 #[doc(hidden)]

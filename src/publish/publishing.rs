@@ -30,7 +30,7 @@ use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Cause, Destination, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
+    Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
     PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
@@ -467,6 +467,12 @@ impl Publishing {
         self.zones
             .iter()
             .map(|(name, apex, handle)| (name.as_str(), apex, handle.inbox.backlog.load(Ordering::Relaxed)))
+    }
+
+    /// Each publisher and zone that is behind the answers.
+    #[doc(hidden)]
+    pub fn lags(&self) -> Vec<(String, OwnerName, Lag)> {
+        self.published().filter_map(|(name, apex, handle)| Some((name.clone(), apex.clone(), handle.lag()?))).collect()
     }
 
     /// Subscribes to changes of the zone reports, for the loop that writes conditions.

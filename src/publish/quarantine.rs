@@ -59,6 +59,10 @@ impl Quarantine {
         self.refused.values().map(|entry| &entry.change)
     }
 
+    pub(crate) fn urgent_names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.refused.iter().filter(|(_, entry)| entry.is_urgent).map(|(name, _)| name)
+    }
+
     /// Whether the provider has refused a change with the same result.
     pub(crate) fn contains(&self, change: &Change) -> bool {
         self.refused.get(change.owner()).is_some_and(|entry| has_same_result(&entry.change, change))

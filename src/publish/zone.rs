@@ -243,6 +243,11 @@ impl PublishedZone {
         self.scheduler.queued(self.state())
     }
 
+    /// The names whose queued or refused change removes a target.
+    pub(crate) fn withdrawals(&self) -> Vec<OwnerName> {
+        self.scheduler.queue().urgent_names().chain(self.quarantine.urgent_names()).cloned().collect()
+    }
+
     /// The namespaces that each hold concerns, by its checksum.
     pub(crate) fn held_teams(&self) -> SortedMap<String, crate::guard::HeldTeams> {
         self.last_plan().held.iter().map(|hold| (hold.checksum.clone(), self.guard.teams_of(hold))).collect()

@@ -19,6 +19,7 @@ use crate::{
     paging::Limit,
     pools::{ClusterStatus, ClusterSummary, MemberCheck, Pools},
     timeline::TimelineQuery,
+    unpublished::Unpublished,
 };
 
 const PATH: &str = "/ui/cluster";
@@ -35,7 +36,8 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
         let error = ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
         return Err(error.help("the overview lists all clusters"));
     };
-    let mut outages = crate::impact::of_clusters(&admin.monitor().health, None, now());
+    let unpublished = Unpublished::read(&admin, None).await?;
+    let mut outages = crate::impact::of_clusters(&admin.monitor().health, &unpublished, None, now());
     outages.retain(|outage| outage.clusters.iter().any(|other| other == name));
     let affected = affected_names(&admin, name, &query).await?;
     let last_hour =
@@ -43,7 +45,7 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
             .await?;
     let names = |key| link("/ui/names", &[(key, name), ("view", view.as_deref().unwrap_or_default())]);
     let live = html! {
-        (impact::list(&outages, 0))
+        (impact::list(&unpublished.by_publisher, &outages, 0))
         (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), PATH, &query))
         dl.figures {
             @if let Some(cluster) = cluster {

@@ -11,15 +11,22 @@ use super::{
 use crate::{
     Admin,
     impact::{self, Impact, NO_EFFECT, WorkloadCounts},
+    unpublished::{Unpublished, UnpublishedFailovers},
 };
 
 /// The most clusters that a link to the list of names filters by. With more, the link has no filter by cluster.
 const MAX_LINKED_CLUSTERS: usize = 50;
 
-/// One banner for each outage. `more` is the number of further outages.
-pub(super) fn list(impacts: &[Impact], more: usize) -> Markup {
+/// One banner for each publisher that lacks failovers, and for each outage. `more` is the number of further outages.
+pub(super) fn list(unpublished: &[UnpublishedFailovers], impacts: &[Impact], more: usize) -> Markup {
     html! {
         div #impact {
+            @for failovers in unpublished {
+                p.banner.impact.(Tone::Bad.class()) {
+                    (Tone::Bad.icon())
+                    a href="/ui/publishers" { strong { (failovers.message) } }
+                }
+            }
             @for impact in impacts { (sentence(impact)) }
             @if more > 0 { p.summary { a href="/?all=true" { (plural(more, "further outage")) } } }
         }
@@ -27,9 +34,11 @@ pub(super) fn list(impacts: &[Impact], more: usize) -> Markup {
 }
 
 /// The largest outage of clusters, for the top of the other pages.
-pub(super) fn banner(admin: &Admin) -> Markup {
-    let impacts = impact::of_clusters(&admin.monitor().health, None, now());
-    list(&impacts[..impacts.len().min(1)], impacts.len().saturating_sub(1))
+pub(super) async fn banner(admin: &Admin) -> Markup {
+    // This fails only if the server is stopping, which the page itself reports.
+    let unpublished = Unpublished::read(admin, None).await.unwrap_or_default();
+    let impacts = impact::of_clusters(&admin.monitor().health, &unpublished, None, now());
+    list(&unpublished.by_publisher, &impacts[..impacts.len().min(1)], impacts.len().saturating_sub(1))
 }
 
 fn sentence(impact: &Impact) -> Markup {

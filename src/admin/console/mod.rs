@@ -124,10 +124,14 @@ where
         let pairs = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
         let pairs = pairs.map(|(key, value)| (key.into_owned(), value.trim().to_owned()));
         let view = render(admin.clone(), Query(pairs.filter(|(_, value)| !value.is_empty()).collect())).await;
+        let outages = match section {
+            // These two pages begin with their outages anyway.
+            Section::Overview | Section::Cluster => html! {},
+            _ => impact::banner(&admin).await,
+        };
         let banners = html! {
             @if !admin.runtime.status().stale.is_empty() { (layout::stale_banner()) }
-            // These two pages begin with their outages anyway.
-            @if !matches!(section, Section::Overview | Section::Cluster) { (impact::banner(&admin)) }
+            (outages)
         };
         let document = |view: &View| layout::document(view, Some(section), &banners);
         match view {

@@ -33,7 +33,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
     let last_hour = history::last_hour(&admin, TimelineQuery::default()).await?;
     let live = html! {
-        (impact::list(&overview.impact, overview.more_impact))
+        (impact::list(&overview.unpublished, &overview.impact, overview.more_impact))
         @if admin.has_federation { (impact::counts(overview.workloads.unwrap_or_default())) }
         p.summary {
             a href="#attention" { (Tone::of_verdict(overview.verdict).badge(&format!("Verdict: {}", overview.verdict.as_str()))) } " "

@@ -55,6 +55,8 @@ pub(crate) struct TrackedPool {
     pub(crate) health: PoolHealth,
     /// When its role last changed, or its fault began.
     pub(crate) since: Timestamp,
+    /// When it last entered or left the answers.
+    moved_at: Timestamp,
 }
 
 /// What a pool does for a record, as the page of a name draws it.
@@ -106,6 +108,7 @@ pub(crate) fn describe(fault: PoolFault) -> &'static str {
         PoolFault::AwaitsFailback => "a manual failback is awaited",
         PoolFault::NoAddress | PoolFault::AddressPending => "the load balancer has no address",
         PoolFault::Private => "the addresses are private",
+        PoolFault::HostnameMissing => "mcdns.io/hostname lacks the name",
         PoolFault::Absent => "the object is missing",
         PoolFault::Cordoned => "a cordon is in force",
     }
@@ -235,7 +238,11 @@ fn transition_time(cluster: &ClusterState, now: Timestamp) -> Option<Timestamp> 
 
 impl TrackedRecord {
     fn new(health: RecordHealth, failed_at: Timestamp, now: Timestamp) -> Self {
-        let pools = health.pools.into_iter().map(|health| TrackedPool { health, since: failed_at }).collect();
+        let pools = health
+            .pools
+            .into_iter()
+            .map(|health| TrackedPool { health, since: failed_at, moved_at: failed_at })
+            .collect();
         Self { state: health.state, since: failed_at, pools, known_since: now, changes: Vec::new() }
     }
 
@@ -246,6 +253,17 @@ impl TrackedRecord {
     /// Returns the pools that have a fault, with that fault.
     pub(crate) fn failing_pools(&self) -> impl Iterator<Item = (&TrackedPool, PoolFault)> {
         self.pools.iter().filter_map(|pool| Some((pool, pool.health.fault?)))
+    }
+
+    /// When a failing or cordoned pool last left the answers; `None` if none has, or if no other pool took over.
+    pub(crate) fn failed_over_at(&self) -> Option<Timestamp> {
+        if self.state == WorkloadState::Down {
+            return None;
+        }
+        let has_left = |(pool, fault): &(&TrackedPool, PoolFault)| {
+            pool.health.is_preferred && !pool.health.is_served && *fault != PoolFault::Private
+        };
+        self.failing_pools().filter(has_left).map(|(pool, _)| pool.moved_at).max()
     }
 
     /// When the most recent of its current faults began.
@@ -273,7 +291,9 @@ impl TrackedRecord {
             let has_same_fault = |known: &&TrackedPool| known.health.fault.is_some() == health.fault.is_some();
             let unchanged =
                 known.filter(has_same_fault).filter(|known| PoolRole::of(&known.health) == PoolRole::of(&health));
-            pools.push(TrackedPool { health, since: unchanged.map_or(failed_at, |known| known.since) });
+            let unmoved = known.filter(|known| known.health.is_served == health.is_served);
+            let moved_at = unmoved.map_or(failed_at, |known| known.moved_at);
+            pools.push(TrackedPool { health, since: unchanged.map_or(failed_at, |known| known.since), moved_at });
         }
         for (name, gone) in before {
             self.changes.push(PoolChange { at: now, pool: name.clone(), before: Some(PoolRole::of(&gone.health)) });

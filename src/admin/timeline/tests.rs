@@ -10,6 +10,7 @@ use super::{query::Filter, *};
 use crate::{
     impact,
     monitor::health::{ClusterHealth, Health, HealthChanges},
+    unpublished::Unpublished,
 };
 
 const CLUSTERS: [(&str, &str); 4] = [("a", "east"), ("b", "east"), ("c", "east"), ("w", "west")];
@@ -115,7 +116,7 @@ fn outage() -> World {
 #[test]
 fn the_loss_of_a_region_is_one_sentence_and_three_entries() {
     let world = outage();
-    let impacts = impact::of_clusters(&world.health, None, world.now);
+    let impacts = impact::of_clusters(&world.health, &Unpublished::default(), None, world.now);
     let [only] = &impacts[..] else { panic!("{impacts:?}") };
     assert_eq!(
         only.message,
@@ -137,7 +138,7 @@ fn a_cluster_that_fails_much_later_is_another_outage() {
     world.lose("a");
     world.now = world.now.plus_seconds(600);
     world.lose("b");
-    let impacts = impact::of_clusters(&world.health, None, world.now);
+    let impacts = impact::of_clusters(&world.health, &Unpublished::default(), None, world.now);
     let causes: Vec<_> = impacts.iter().map(|impact| &*impact.cause).collect();
     assert_eq!(causes, ["b is down since 00:10:00 UTC", "a is down since 00:00:00 UTC"]);
     assert_eq!(world.summaries(&Filter::default()), ["a became unready", "b became unready"]);

@@ -209,6 +209,11 @@ impl Queue {
         self.urgent > 0
     }
 
+    pub(crate) fn urgent_names(&self) -> impl Iterator<Item = &OwnerName> {
+        let urgent = self.entries.iter().filter(|(_, entry)| entry.urgency != Urgency::Routine);
+        urgent.take(self.urgent).map(|(name, _)| name)
+    }
+
     pub(crate) fn has_ready_urgent(&self) -> bool {
         self.ready[..Urgency::Routine as usize].iter().any(|names| !names.is_empty())
     }

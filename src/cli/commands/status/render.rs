@@ -28,6 +28,9 @@ const VERDICT_WIDTH: usize = 7;
 pub(super) fn impact(overview: &Overview, filter: Filter<'_>, output: Output) -> String {
     let Some(workloads) = overview.workloads else { return String::new() };
     let mut lines = Vec::new();
+    for failovers in &overview.unpublished {
+        lines.push(output.paint(Paint::Bad, &failovers.message));
+    }
     for impact in &overview.impact {
         lines.push(
             output.paint(if impact.severity == Severity::Error { Paint::Bad } else { Paint::Odd }, &impact.message),
@@ -107,6 +110,9 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
     )];
     let notes = overview.attention.iter().filter(|item| item.severity == Severity::Info);
     lines.extend(notes.map(|item| format!("  {}", OneLine(&item.message))));
+    for failovers in &overview.unpublished {
+        lines.push(format!("  publisher {} has not confirmed the shares below", OneLine(&failovers.publisher)));
+    }
     let share = |percent: f64| {
         let filled = (0..BAR_WIDTH)
             .filter(|step| output.is_terminal() && (f64::from(*step) + 0.5) * 100.0 <= percent * f64::from(BAR_WIDTH));

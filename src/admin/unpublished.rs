@@ -1,0 +1,111 @@
+//! Finds the failovers that are in this server's answers, but have not reached a provider.
+
+use std::collections::HashSet;
+
+use mcdns_dns::OwnerName;
+use mcdns_engine::ServedView;
+use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
+use mcdns_publish::Lag;
+use mcdns_runtime::{now, plural};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    Admin,
+    error::Result,
+    text::{clock_time, verb},
+};
+
+/// The failovers that have not reached the provider of one publisher.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct UnpublishedFailovers {
+    /// The name of the publisher.
+    pub publisher: String,
+    /// The number of workloads.
+    pub workloads: usize,
+    /// When the first of them failed over, in milliseconds since 1970.
+    #[schema(value_type = i64)]
+    pub since: Timestamp,
+    /// The same in one sentence.
+    pub message: String,
+}
+
+/// The unpublished failovers of all publishers.
+#[derive(Default)]
+pub(crate) struct Unpublished {
+    pub(crate) by_publisher: Vec<UnpublishedFailovers>,
+    /// The records whose failed pool is known to be still published.
+    pub(crate) records: HashSet<RecordId>,
+}
+
+/// A record, and when it failed over.
+type Failover = (RecordId, Timestamp);
+
+impl Unpublished {
+    /// With a namespace, only its workloads count.
+    pub(crate) async fn read(admin: &Admin, namespace: Option<&str>) -> Result<Self> {
+        let Some(publishing) = admin.runtime.publishing() else { return Ok(Self::default()) };
+        let mut lags = SortedMap::<String, Vec<_>>::new();
+        for (publisher, apex, lag) in publishing.lags() {
+            lags.entry(publisher).or_default().push((apex, lag));
+        }
+        if lags.is_empty() {
+            return Ok(Self::default());
+        }
+        let failovers = failovers(admin, namespace);
+        let views = publishing.views().clone();
+        let unpublished = admin.view(move |state| {
+            let mut unpublished = Self::default();
+            for (publisher, zones) in lags {
+                if let Some(view) = views.engine(state.engine(), &publisher) {
+                    unpublished.add(publisher, &view, &zones, &failovers);
+                }
+            }
+            unpublished
+        });
+        unpublished.await
+    }
+
+    fn add(&mut self, publisher: String, view: &ServedView<'_>, zones: &[(OwnerName, Lag)], failovers: &[Failover]) {
+        let mut waiting = Vec::new();
+        let mut is_known = true;
+        for (record, since) in failovers {
+            match lag_of(record, view, zones) {
+                None => continue,
+                Some(Lag::Unknown) => is_known = false,
+                Some(Lag::Names(_)) => _ = self.records.insert(record.clone()),
+            }
+            waiting.push((record.without_host(), *since));
+        }
+        let Some(since) = waiting.iter().map(|(_, since)| *since).min() else { return };
+        let workloads = waiting.into_iter().map(|(workload, _)| workload).collect::<HashSet<_>>().len();
+        let count = plural(workloads, "failover");
+        let time = clock_time(since, now());
+        let message = if is_known {
+            format!("{count} {} not yet at publisher {publisher} (since {time})", verb(workloads, ["is", "are"]))
+        } else {
+            format!("{count} may not be at publisher {publisher} yet, whose records cannot be read (since {time})")
+        };
+        self.by_publisher.push(UnpublishedFailovers { publisher, workloads, since, message });
+    }
+}
+
+fn failovers(admin: &Admin, namespace: Option<&str>) -> Vec<Failover> {
+    let monitor = admin.monitor();
+    let records = monitor.health.records.iter();
+    let selected = records.filter(|(key, _)| namespace.is_none_or(|namespace| *key.name.namespace == *namespace));
+    selected.filter_map(|(key, record)| record.failed_over_at().map(|since| (key.clone(), since))).collect()
+}
+
+/// Returns the lag of the first zone that is behind at a name of the record.
+fn lag_of<'a>(record: &RecordId, view: &ServedView<'_>, zones: &'a [(OwnerName, Lag)]) -> Option<&'a Lag> {
+    let names_by_zone = view.names_by_zone(record);
+    zones.iter().find_map(|(apex, lag)| {
+        let names = names_by_zone.get(apex)?;
+        match lag {
+            Lag::Unknown => Some(lag),
+            Lag::Names(behind) => names.iter().any(|name| behind.contains(name)).then_some(lag),
+        }
+    })
+}

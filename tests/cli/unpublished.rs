@@ -1,0 +1,79 @@
+//! What `status` and the console say while a failover has not reached Route 53.
+
+use rstest::rstest;
+use serde_json::json;
+use support::route53::Fault;
+
+use crate::{
+    estimates::{Fixture, Targets},
+    outage::{ask, until_prints},
+    program::{Program, eventually, set_ohio_ready},
+};
+
+const WAITING: &str = "3 failovers are not yet at publisher aws (since 10:02:11 UTC)\n";
+
+fn fixture() -> Fixture {
+    let fixture = Fixture::new(3, Targets::DualStack, None);
+    fixture.publish(&[fixture.route53("aws", json!({"requestsPerSecond": 1000}))]);
+    fixture
+}
+
+fn start_and_publish(fixture: &Fixture) -> Program {
+    let program = fixture.start();
+    until_prints(&program, "status", "names published");
+    eventually("the zone is published", || {
+        let plan = program.api("GET plan");
+        if plan["plans"][0]["changes"] == json!([]) { Ok(()) } else { Err(plan) }
+    });
+    program
+}
+
+#[rstest]
+#[case::unreachable("*", Fault::Cut, "cannot be published")]
+#[case::denied("ChangeResourceRecordSets", Fault::AccessDenied, "AccessDenied")]
+#[case::refused("ChangeResourceRecordSets", Fault::InvalidChangeBatch("frozen".into()), "frozen")]
+#[case::hanging("*", Fault::Hang, "us-east-2 is down")]
+fn status_begins_with_the_failovers_that_a_provider_lacks(
+    #[case] action: &str,
+    #[case] fault: Fault,
+    #[case] symptom: &str,
+) {
+    let fixture = fixture();
+    let program = start_and_publish(&fixture);
+    fixture.service.fail(action, fault, u32::MAX);
+    set_ohio_ready(&fixture.federation, false);
+    until_prints(&program, "status", symptom);
+
+    let status = until_prints(&program, "status", "3 workloads still get traffic there");
+    assert!(status.starts_with(WAITING) && !status.contains("served elsewhere"), "{status}");
+    assert_eq!(program.api("GET overview")["unpublished"][0]["workloads"], 3);
+    for page in ["/", "/ui/names", "/ui/cluster?name=ohio-1"] {
+        assert!(program.page(page).1.contains("3 failovers are not yet at"), "{page}");
+    }
+    assert!(!ask(&program, "status -n blog").stdout.contains("failovers"));
+}
+
+#[test]
+fn a_cordon_is_reported_until_it_is_published() {
+    let fixture = fixture();
+    let program = start_and_publish(&fixture);
+    fixture.service.fail("*", Fault::Cut, u32::MAX);
+    ask(&program, "cordon ohio-1").expect_code(0);
+    until_prints(&program, "status", WAITING);
+
+    fixture.service.clear_faults();
+    eventually("the line is gone", || {
+        let status = ask(&program, "status").stdout;
+        if status.contains("not yet at") { Err(status) } else { Ok(()) }
+    });
+    let published = format!("{:?}", fixture.service.records(&fixture.zone));
+    assert!(published.contains("52.0.2.0") && !published.contains("52.0.1."), "{published}");
+}
+
+#[test]
+fn a_provider_that_was_never_read_confirms_no_failover() {
+    let fixture = fixture();
+    fixture.service.fail("*", Fault::Cut, u32::MAX);
+    set_ohio_ready(&fixture.federation, false);
+    until_prints(&fixture.start(), "status", "3 failovers may not be at publisher aws yet");
+}
