@@ -73,6 +73,24 @@ fn every_output_block_is_an_excerpt_of_its_golden() {
     assert!(count > 5 && wrong.is_empty(), "{count} blocks, of which these differ from their goldens: {wrong:#?}");
 }
 
+/// Returns the contents of all fenced code blocks, one after the other.
+fn code_of(text: &str) -> String {
+    let blocks = text.split("```").skip(1).step_by(2);
+    blocks.filter_map(|block| block.split_once('\n')).map(|(_, code)| code).collect()
+}
+
+/// The end-to-end tests run the blocks of the tutorials. In the README, a comment line stands for omitted steps.
+#[rstest]
+#[case("Sync Route 53 from EKS", "docs/tutorials/route53.md")]
+#[case("Look up a service with `dig`", "docs/tutorials/lookup.md")]
+fn a_job_in_the_readme_is_an_excerpt_of_its_tutorial(#[case] heading: &str, #[case] tutorial: &str) {
+    let readme = read(Path::new("README.md"));
+    let section = readme.split("\n## ").find(|section| section.starts_with(heading)).expect("the section");
+    let code = code_of(section);
+    let lines: Vec<&str> = code.lines().map(|line| if line.starts_with('#') { "..." } else { line }).collect();
+    assert!(is_excerpt(&lines, &code_of(&read(Path::new(tutorial)))), "{tutorial} lacks these lines:\n{code}");
+}
+
 /// Returns the lines of the program that have a string, without comments and tests. Continued strings are joined.
 fn lines_with_strings() -> Vec<String> {
     let mut lines = Vec::new();

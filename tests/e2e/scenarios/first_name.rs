@@ -47,10 +47,8 @@ fn follow_readme(network: &Network) {
     let readme = fs::read_to_string(programs::repository().join("README.md")).expect("the README");
     let script = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
     let script = script.expect("commands for Kubernetes").replace("\\\n", "");
-    let (first_name, failover) = script.split_once("\n\n").expect("two groups of commands");
-    let [install, join, label, annotate] = first_name.lines().collect::<Vec<_>>()[..] else {
-        panic!("not four commands: {first_name}")
-    };
+    let commands: Vec<_> = script.lines().filter_map(|line| line.split(" #").next()).collect();
+    let [install, join, label, annotate] = commands[..] else { panic!("not four commands: {script}") };
     let world = World::empty(2);
     let host = world.host();
     let member = world.api(1);
@@ -86,8 +84,10 @@ fn follow_readme(network: &Network) {
 
     let backend = |address: &str| Backend::start(SocketAddr::new(address.parse().expect("an address"), 80));
     let [mut ohio, _tokyo] = [ONE, TWO].map(backend);
-    let (_, policy) = blocks(&readme, "yaml")[0].split_once("\n---").expect("a policy after the Service");
-    shell.run(&format!("cat > ~/policy.yaml <<'END'\n{policy}END\n{failover}"));
+    // The README describes these steps in words.
+    shell.run(&[join, label, annotate].join("\n").replace("ohio-1", "tokyo-1"));
+    shell.run(&format!("cat > ~/policy.yaml <<'END'\n{}END", blocks(&readme, "yaml")[0]));
+    shell.run("kubectl create namespace shop\nkubectl apply --filename ~/policy.yaml");
     ohio.stop();
     mcdns.until_data(SHORT_NAME, &[TWO]);
     ohio.revive();

@@ -12,10 +12,10 @@ const LOOKUP_ZONE: &str = "fed.example.com";
 fn the_readme_gives_a_name_that_a_pod_resolves() {
     let readme = read("README.md");
     let commands = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
-    let (first_cluster, _) = commands.and_then(|block| block.split_once("\n\n")).expect("two groups of commands");
+    let commands = commands.expect("commands for Kubernetes");
     with_clusters([OHIO, TOKYO], |[host, member]| {
         deploy_web(&member);
-        Terminal::new(&[("host", &host), ("ohio-1", &member)]).run(first_cluster);
+        Terminal::new(&[("host", &host), ("ohio-1", &member)]).run(commands);
         host.provision_load_balancers();
         until_served(&host, &[member.location.web]);
         until_a_pod_resolves(&member, "example.com", member.location.web);
