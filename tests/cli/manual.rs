@@ -70,18 +70,29 @@ fn first_cells(text: &str) -> BTreeSet<String> {
     cells.map(|(cell, _)| cell.to_owned()).collect()
 }
 
+/// Returns the doc comment of a reason from `source`, the text of the table of reasons.
+fn meaning(source: &str, reason: Reason) -> String {
+    let row = format!(" {reason:?} = \"{}\"", reason.as_str());
+    let (above, _) = source.split_once(&row).expect("the row of the reason");
+    let mut lines: Vec<&str> =
+        above.trim_end().lines().rev().map_while(|line| line.trim_start().strip_prefix("/// ")).collect();
+    assert!(!lines.is_empty(), "{reason:?} has no doc comment directly above its row");
+    lines.reverse();
+    lines.join(" ")
+}
+
 #[test]
 fn the_manual_lists_every_finding_code_and_reason() {
     let mut codes = "| code | severity | means |\n|---|---|---|\n".to_owned();
     for code in FindingCode::ALL {
         writeln!(codes, "| `{}` | {} | {} |", code.as_str(), code.severity(), code.explanation()).expect("written");
     }
-    let reasons = FindingCode::ALL.iter().filter_map(|finding_code| {
-        let of_code: Vec<_> = Reason::ALL.iter().filter(|reason| reason.code() == *finding_code).collect();
-        let names = of_code.iter().map(|reason| reason.as_str());
-        (!of_code.is_empty()).then(|| [reference::code([finding_code.as_str()]), reference::code(names)])
+    let source = read(&top().join("src/model/check/reason.rs"));
+    let reasons = FindingCode::ALL.iter().flat_map(|code| Reason::ALL.iter().filter(move |one| one.code() == *code));
+    let rows = reasons.map(|reason| {
+        [reference::code([reason.code().as_str()]), reference::code([reason.as_str()]), meaning(&source, *reason)]
     });
-    let reasons = reference::table(["Code", "Reasons"], reasons);
+    let reasons = reference::table(["Code", "Reason", "Meaning"], rows);
     assert_generated("findings.md", &[("findings", &codes), ("reasons", &reasons)]);
 }
 
