@@ -1,9 +1,9 @@
-//! Runs the cases against any server that has the zones, for whoever writes one or the other.
+//! Runs the conformance cases against any server that has the test zones. Use it when you work on a case or a server.
 //!
 //! ```text
-//! conformance zones FOLDER                 writes the master files into FOLDER
-//! conformance ask nsd [rfc4592.txt …]      starts a control and asks it
-//! conformance ask 127.0.0.1:5300           asks a server that runs
+//! conformance zones FOLDER                 writes the zone files into FOLDER
+//! conformance ask nsd [rfc4592.txt …]      starts a reference server and tests it
+//! conformance ask 127.0.0.1:5300           tests a running server
 //! ```
 
 use std::{
@@ -17,19 +17,19 @@ use anyhow::bail;
 use clap::Parser;
 use conformance::{Target, Who, controls::Control, zones};
 
-/// Holds a name server against the sentences of the RFCs
+/// Tests a name server for conformance with the RFCs
 #[derive(Debug, Parser)]
 enum Command {
-    /// Write the master files that the cases are about
+    /// Write the zone files that the cases need
     Zones {
-        /// Where to
+        /// The output directory
         folder: PathBuf,
     },
-    /// Ask a server
+    /// Run the cases against a server
     Ask {
-        /// nsd, knot, bind, or the address of a server that is held against the cases without notes
+        /// nsd, knot, bind, or the address of a running server, which is expected to behave like mcdns
         server: String,
-        /// Files of cases, as rfc1035.txt; all when none is named
+        /// Case files, such as rfc1035.txt; the default is all of them
         files: Vec<String>,
     },
 }

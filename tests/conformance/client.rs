@@ -1,4 +1,4 @@
-//! Asks what a case says, over UDP or TCP, and tells what was not as expected.
+//! Sends the queries of a case over UDP or TCP, and reports unexpected responses.
 
 use std::{
     collections::BTreeMap,
@@ -21,25 +21,25 @@ use crate::{
     tsig::Signature,
 };
 
-/// How long an answer may take; a server that is late by this is not there.
+/// The response timeout. A server that exceeds it counts as down.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// How long an answer may take from a server that is known to deviate, perhaps by giving none.
+/// The response timeout for a server with a known deviation, which may be that it does not respond.
 const SHORT_PATIENCE: Duration = Duration::from_millis(500);
-/// How long an answer that must not come is waited for, after the answer to a question that was asked later came.
+/// How long to keep waiting for a response that must not arrive, after a later query has been answered.
 const SILENCE: Duration = Duration::from_millis(150);
-/// Apex that every server knows, for the question after one that gets no answer.
+/// The name in the sentinel query, which follows a query that may get no response. Every server has this zone.
 const SENTINEL: &str = "plain.test.";
-/// ID of the first message of a step; raw messages have other ones.
+/// The ID of the first message of a step. Raw messages use other IDs.
 const FIRST_ID: u16 = 0x7000;
-/// ID of the question after one that gets no answer.
+/// The ID of the sentinel query.
 const SENTINEL_ID: u16 = 0x6fff;
 const IXFR: u16 = 251;
 const AXFR: u16 = 252;
 
-/// Options that the server gave so far, by code.
+/// The EDNS options that the server has returned so far, by option code.
 type Given = BTreeMap<u16, Vec<u8>>;
 
-/// Runs all steps of a case; returns what went wrong, for a person to read.
+/// Runs all steps of a case. Returns a readable description of the failure, if there is one.
 pub fn run(target: &Target, case: &Case) -> Option<String> {
     let mut given = Given::new();
     let patience = if case.deviation(target.who).is_some() { SHORT_PATIENCE } else { PATIENCE };
@@ -60,10 +60,10 @@ pub fn run(target: &Target, case: &Case) -> Option<String> {
     None
 }
 
-/// One question without anything, until the server answers it; for starting.
+/// Checks with a plain SOA query that the server has loaded a zone. Callers poll this while a server starts.
 ///
 /// # Errors
-/// No answer, or one without the apex's SOA.
+/// Fails if there is no response, or if it lacks the zone's SOA record.
 pub fn knows(address: SocketAddr, apex: &str) -> anyhow::Result<()> {
     let sent = soa_query(apex)?.encode(SENTINEL_ID, |_| Vec::new(), 0)?;
     let reply = exchange(address, &sent.octets, Duration::from_millis(500))?;
@@ -73,10 +73,10 @@ pub fn knows(address: SocketAddr, apex: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The serial of a zone as a server has it now.
+/// Returns the server's current serial for a zone.
 ///
 /// # Errors
-/// No answer, or one without a SOA.
+/// Fails if there is no response, or if it has no SOA record.
 pub fn serial(address: SocketAddr, apex: &str) -> anyhow::Result<u32> {
     let sent = soa_query(apex)?.encode(SENTINEL_ID, |_| Vec::new(), 0)?;
     let reply = exchange(address, &sent.octets, PATIENCE)?;
@@ -84,11 +84,11 @@ pub fn serial(address: SocketAddr, apex: &str) -> anyhow::Result<u32> {
     Ok(soa.split(' ').nth(5).context("no serial")?.parse()?)
 }
 
-/// The records of a zone as a server gives them to AXFR: the SOA first, and the others in the order of their text.
-/// With a key, every signature is checked.
+/// Transfers a zone with AXFR. Returns the SOA record first, and then the other records sorted as text. With a TSIG
+/// key, every signature is verified.
 ///
 /// # Errors
-/// A refusal, a transfer that is not whole, a wrong signature.
+/// Fails if the transfer is refused or incomplete, or if a signature is wrong.
 pub fn transfer(address: SocketAddr, apex: &str, key: Option<&str>) -> anyhow::Result<Vec<String>> {
     let key = key.map(|key| format!("+key={key}")).unwrap_or_default();
     let reply = query(address, &format!("{apex} AXFR +tcp {key}"))?;
@@ -104,7 +104,7 @@ pub fn transfer(address: SocketAddr, apex: &str, key: Option<&str>) -> anyhow::R
 /// Sends one query, written as in a case: `name [class] type +options`.
 ///
 /// # Errors
-/// No response, a malformed one, or a successful one with a wrong signature.
+/// Fails if there is no response, if it is malformed, or if a NOERROR response has a wrong signature.
 pub fn query(address: SocketAddr, text: &str) -> anyhow::Result<Reply> {
     let mut transport = Transport::Udp;
     let drafts = vec![Draft::Query(Box::new(question(text, &mut transport)?))];
@@ -154,7 +154,7 @@ fn ask(address: SocketAddr, step: &Step, given: &Given, patience: Duration) -> a
         });
     }
     let asked = asked(step, &sent);
-    // None: it may well be that nothing comes.
+    // If the case accepts that there is no response, `patience` becomes `None`.
     let may_be_silent = step.expected.iter().any(|expected| expected.silence);
     let patience = (!may_be_silent).then_some(patience);
     let outcome = match step.transport {
@@ -181,7 +181,7 @@ fn asked(step: &Step, sent: &[Sent]) -> Asked {
     asked
 }
 
-/// The serial that the server has now, where the question needs it.
+/// Returns the server's current serial if the query needs it, and 0 otherwise.
 fn current_serial(address: SocketAddr, query: &Query) -> anyhow::Result<u32> {
     match query.serial {
         Some(ClientSerial::Current) => serial(address, &name::read(&query.question.name, 0)?.text),
@@ -198,7 +198,7 @@ fn exchange(address: SocketAddr, message: &[u8], patience: Duration) -> anyhow::
     Reply::read(&buffer[..length])
 }
 
-/// Connected, so that a port where nobody listens is told at once.
+/// Returns a connected UDP socket, which reports a closed port immediately.
 fn connected(address: SocketAddr) -> io::Result<UdpSocket> {
     let local: IpAddr = if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
     let socket = UdpSocket::bind((local, 0))?;
@@ -276,7 +276,7 @@ fn over_tcp(
     }
 }
 
-/// Octets as they are; the answer is that the connection is closed, or nothing.
+/// Sends raw bytes over TCP without a length prefix. The server normally closes the connection or does not respond.
 fn over_stream(address: SocketAddr, sent: &[Sent]) -> anyhow::Result<Outcome> {
     let mut stream = TcpStream::connect_timeout(&address, PATIENCE).context("TCP")?;
     stream.set_read_timeout(Some(SILENCE))?;
@@ -295,11 +295,11 @@ fn over_stream(address: SocketAddr, sent: &[Sent]) -> anyhow::Result<Outcome> {
     }
 }
 
-/// Answers to the messages of a step, taken together.
+/// Collects the responses to the messages of one step.
 struct Answers {
-    /// IDs that have no answer yet.
+    /// The IDs of the queries that still await a response.
     open: Vec<u16>,
-    /// AXFR or IXFR, which take more than one message.
+    /// The query type if it is AXFR or IXFR, whose response can span several messages.
     transfer: Option<u16>,
     /// The first record of a transfer.
     first: Option<String>,
@@ -321,7 +321,7 @@ impl Answers {
         }
     }
 
-    /// Takes an answer; true if it was the last that is waited for.
+    /// Adds a response. Returns true if no further response is expected.
     fn take(&mut self, message: &[u8]) -> anyhow::Result<bool> {
         if message.len() < HEADER {
             bail!("an answer of {} octets", message.len());
@@ -344,7 +344,7 @@ impl Answers {
             let first = self.first.get_or_insert_with(|| reply.answer.first().cloned().unwrap_or_default());
             match self.all.as_ref().map_or(0, |all| all.answer.len()) + reply.answer.len() {
                 0 => true,
-                // One SOA alone says that there is nothing newer (RFC 1995 section 2), or it is the first message.
+                // A single SOA record means that the client is up to date (RFC 1995 section 2), or it starts an AXFR.
                 1 => asked == AXFR,
                 _ => soa(first) && reply.answer.last() != Some(first),
             }

@@ -1,4 +1,4 @@
-//! An answer held against what a case expects.
+//! Compares a response with what a case expects.
 
 use data_encoding::HEXLOWER;
 
@@ -11,36 +11,36 @@ use crate::{
 
 const NOERROR: u16 = 0;
 const NXDOMAIN: u16 = 3;
-/// EDNS option for extended errors, which any answer may have (RFC 8914 section 3).
+/// The EDNS option code for Extended DNS Errors, which any response may include (RFC 8914 section 3).
 const EXTENDED_ERROR: u16 = 15;
 
-/// What of the question matters for the answer.
+/// The properties of a query that determine which response is correct.
 #[derive(Debug, Clone, Default)]
 pub struct Asked {
-    /// The half-word with the flags.
+    /// The 16-bit flags field of the header.
     pub flags: u16,
     /// The question section as it was sent.
     pub question: Vec<u8>,
-    /// True if the question had EDNS.
+    /// True if the query used EDNS.
     pub edns: bool,
-    /// Octets that the client takes, over UDP.
+    /// The largest response that the client accepts over UDP, in octets.
     pub limit: usize,
-    /// True if the question was signed.
+    /// True if the query was signed with TSIG.
     pub signed: bool,
 }
 
-/// What came back.
+/// The result of sending a query.
 #[derive(Debug, Clone)]
 pub enum Outcome {
-    /// No answer, with the way that it did not come.
+    /// No response arrived. The text describes how the wait ended.
     Silence(String),
-    /// An answer, and whether its signature is right: None where there is none to check.
+    /// A response, and the result of verifying its signature (`None` if the query was not signed).
     Answer(Box<Reply>, Option<Result<(), String>>),
-    /// An answer that is none.
+    /// The response was malformed or incomplete, or the exchange failed.
     Broken(String),
 }
 
-/// Every way in which the outcome is not what is expected; none if it is.
+/// Returns every difference between the outcome and the expected response.
 pub fn differences(asked: &Asked, expected: &Expected, outcome: &Outcome) -> Vec<String> {
     match outcome {
         Outcome::Silence(_) if expected.silence => Vec::new(),
@@ -83,7 +83,7 @@ fn header(asked: &Asked, expected: &Expected, reply: &Reply, found: &mut Vec<Str
     if reply.flags & 0x7800 != asked.flags & 0x7800 {
         found.push("OPCODE is not as it was sent".to_owned());
     }
-    // An error may be a header alone; RFC 1035 wants nothing else of it.
+    // An error response may consist of only a header; RFC 1035 requires no more.
     let cut_short = reply.question.is_empty() && !matches!(reply.rcode, NOERROR | NXDOMAIN);
     if !expected.any_question && !cut_short && reply.question != asked.question {
         found.push(format!("the question came back as {:?}", reply.question_text));
@@ -96,7 +96,7 @@ fn header(asked: &Asked, expected: &Expected, reply: &Reply, found: &mut Vec<Str
 
 fn section(wanted: &Section, name: &str, records: &[String], exact: bool, found: &mut Vec<String>) {
     let same = |wanted: &str, record: &str| matches(wanted, record, exact);
-    // Which of the expected records each one is, each at most once.
+    // Match each received record with an expected one. An expected record matches at most once.
     let mut left: Vec<&String> = wanted.records.iter().collect();
     let mut extra = Vec::new();
     for record in records {
@@ -143,7 +143,7 @@ fn section(wanted: &Section, name: &str, records: &[String], exact: bool, found:
     }
 }
 
-/// Compares word by word; `<anything>` stands for one word.
+/// Compares two records word by word. A word in angle brackets, such as `<serial>`, matches any one word.
 fn matches(wanted: &str, record: &str, exact: bool) -> bool {
     let mut wanted = wanted.split(' ');
     let mut record = record.split(' ');

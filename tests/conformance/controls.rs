@@ -1,5 +1,5 @@
-//! NSD, Knot and BIND with the zones of the cases, each in a folder of its own on a free port of the loopback
-//! interface.
+//! Runs the reference servers (NSD, Knot and BIND) with the test zones. Each has its own directory and a free loopback
+//! port.
 
 use std::{fmt::Write as _, fs, path::Path};
 
@@ -16,29 +16,29 @@ use crate::{
     zones::{self, Transfer, ZONES},
 };
 
-/// What servers answer where they are asked for their name (RFC 5001).
+/// The name server identifier (NSID, RFC 5001) of every server.
 pub const NSID: &str = "conformance";
-/// Secret of 16 octets from which server cookies are made (RFC 9018).
+/// The 16-octet secret for generating server cookies (RFC 9018).
 pub const COOKIE_SECRET: &str = "000102030405060708090a0b0c0d0e0f";
 
-/// A server that runs until this is dropped.
+/// A running reference server. Dropping this value stops it.
 #[derive(Debug)]
 pub struct Control {
     _process: Process,
-    /// Which server, and where.
+    /// The server's implementation and address.
     pub target: Target,
-    /// Everything that the server writes.
+    /// The directory for all files that the server writes.
     _folder: TempDir,
 }
 
 impl Control {
-    /// Starts a server and waits until it knows every zone.
+    /// Starts a server and waits until it has loaded every zone.
     ///
     /// # Errors
-    /// Files that cannot be written.
+    /// Fails if a file cannot be written, or if `who` is mcdns.
     ///
     /// # Panics
-    /// If the program is missing or does not come up.
+    /// Panics if the program is missing or does not start.
     pub fn start(who: Who) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         zones::write(folder.path())?;

@@ -1,11 +1,11 @@
-//! A message that is going to be sent, right or wrong in every part that a case wants wrong.
+//! Builds the messages to send. A case can make any part of a message invalid on purpose.
 
 use crate::{
     name,
     tsig::{Signature, Signer},
 };
 
-/// Set in answers.
+/// Set in responses.
 pub const QR: u16 = 0x8000;
 /// Authoritative answer.
 pub const AA: u16 = 0x0400;
@@ -22,15 +22,15 @@ pub const AD: u16 = 0x0020;
 /// Checking disabled.
 pub const CD: u16 = 0x0010;
 
-/// Type of an OPT record.
+/// The OPT record type.
 pub(crate) const OPT: u16 = 41;
-/// Type of a SOA record.
+/// The SOA record type.
 pub(crate) const SOA: u16 = 6;
 
-/// What is asked.
+/// The question section of a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// In wire format.
+    /// QNAME, in wire format.
     pub name: Vec<u8>,
     /// QTYPE.
     pub record_type: u16,
@@ -45,49 +45,49 @@ pub struct Edns {
     pub size: u16,
     /// EDNS version.
     pub version: u8,
-    /// DO is the highest bit.
+    /// The EDNS flags. DO is the highest bit.
     pub flags: u16,
     /// Options, in the order in which they are sent.
     pub options: Vec<(u16, OptionData)>,
-    /// How many such records there are; more than one is an error.
+    /// The number of OPT records to send. More than one makes the query invalid.
     pub copies: u16,
 }
 
-/// What an option holds.
+/// The data of an EDNS option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OptionData {
-    /// These octets.
+    /// Literal data.
     Octets(Vec<u8>),
-    /// What the server gave in its last answer of this case.
+    /// The data that the server last returned for this option in the same case.
     Again,
 }
 
-/// The SOA record in the authority section of a question for IXFR (RFC 1995 section 3).
+/// The serial of the SOA record in the authority section of an IXFR query (RFC 1995 section 3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientSerial {
-    /// This one.
+    /// A fixed serial.
     Is(u32),
-    /// The one that the server has now.
+    /// The server's current serial.
     Current,
 }
 
-/// A message that is going to be sent.
+/// A message to send.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Draft {
-    /// Octet by octet as the case has it.
+    /// The literal bytes from the case file.
     Raw(Vec<u8>),
-    /// A question, made when it is sent.
+    /// A query that is encoded when it is sent.
     Query(Box<Query>),
 }
 
-/// A question with everything around it.
+/// A query: its header flags, question and optional records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Query {
-    /// Flags and OPCODE, as the second half-word of the header.
+    /// The flags and OPCODE, as in the second 16-bit field of the header.
     pub flags: u16,
-    /// What is asked.
+    /// The question section.
     pub question: Question,
-    /// For IXFR.
+    /// The client's serial, for IXFR.
     pub serial: Option<ClientSerial>,
     /// EDNS, if any.
     pub edns: Option<Edns>,
@@ -97,20 +97,21 @@ pub struct Query {
     pub signer: Option<Signer>,
 }
 
-/// A message as it is sent.
+/// An encoded message.
 #[derive(Debug, Clone)]
 pub struct Sent {
-    /// The octets.
+    /// The message in wire format.
     pub octets: Vec<u8>,
-    /// What is needed to check the signature of an answer.
+    /// The state for verifying the TSIG signature of the response.
     pub signature: Option<Signature>,
 }
 
 impl Query {
-    /// The message with this ID. `again` is what the server gave before for an option, `serial` its current one.
+    /// Encodes the query with this ID. `again` returns the data that the server last sent for an EDNS option, and
+    /// `current` is the server's current serial.
     ///
     /// # Errors
-    /// A signer that cannot sign.
+    /// Fails if the query cannot be signed.
     pub fn encode(&self, id: u16, again: impl Fn(u16) -> Vec<u8>, current: u32) -> anyhow::Result<Sent> {
         let mut octets = Vec::new();
         let additional = self.edns.as_ref().map_or(0, |edns| edns.copies) + u16::try_from(self.extra.len())?;
@@ -156,10 +157,10 @@ impl Query {
     }
 }
 
-/// A record in wire format.
+/// Encodes a record in wire format.
 ///
 /// # Errors
-/// More than 65,535 octets of data.
+/// Fails if the data is longer than 65,535 octets.
 pub fn record(owner: &[u8], record_type: u16, class: u16, ttl: u32, data: &[u8]) -> anyhow::Result<Vec<u8>> {
     let mut octets = owner.to_vec();
     octets.extend(record_type.to_be_bytes());
@@ -170,10 +171,10 @@ pub fn record(owner: &[u8], record_type: u16, class: u16, ttl: u32, data: &[u8])
     Ok(octets)
 }
 
-/// A plain question for the SOA of a zone.
+/// Returns a plain query for the SOA record of a zone.
 ///
 /// # Errors
-/// An apex that is no name.
+/// Fails if `apex` is not a valid domain name.
 pub fn soa_query(apex: &str) -> anyhow::Result<Query> {
     Ok(Query {
         flags: 0,

@@ -1,18 +1,19 @@
-//! Holds a name server against the sentences of the RFCs, over the network alone.
+//! Tests a name server for conformance with the RFCs, using only DNS messages over the network.
 //!
 //! ```text
 //!   cases/rfcNNNN.txt ──► script ──► client ──► server ──► reply ──► compare ──► report
-//!   (sentence, question,             (UDP, TCP, TSIG)      (text)    (expected against got)
-//!    answer in text)
+//!   (RFC quotation, query,           (UDP, TCP, TSIG)      (text)    (expected against actual)
+//!    expected response)
 //! ```
 //!
-//! Every case stands below the sentence that asks for it. All servers load the same master files (`zones/`) and are
-//! asked the same; the controls (NSD, Knot, BIND) show by failing where a case is wrong. A control that is known to
-//! deviate is named in the case with the reason, and must deviate: a note that is no longer true fails as well. Where
-//! every control deviates, the case says why this server differs from them all. This server deviates from a SHOULD at
-//! most, and says why.
+//! Every case quotes the RFC text that requires its behaviour. All servers load the same zone files (`zones/`) and get
+//! the same queries. The reference servers (NSD, Knot and BIND) validate the cases: a wrong case fails against them.
 //!
-//! Nothing of this project's own code reads or writes a message here: what is proved must not be its own proof.
+//! If a reference server is known to deviate, the case names it and gives the reason. That server must then deviate, so
+//! an outdated `deviates` line fails too. If all reference servers deviate, the case explains why mcdns differs from
+//! them. mcdns may deviate only from a SHOULD, and the case must give the reason.
+//!
+//! This crate uses none of mcdns's code to encode or parse messages, so that mcdns is not tested against itself.
 
 pub mod client;
 pub mod compare;
@@ -36,42 +37,42 @@ use anyhow::Context;
 
 pub use script::{Case, Who};
 
-/// A server that can be asked.
+/// A server under test.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// Which notes of the cases are about it.
+    /// The implementation, which selects the `deviates` lines that apply.
     pub who: Who,
-    /// Where it answers over UDP and TCP.
+    /// The server's UDP and TCP address.
     pub address: SocketAddr,
-    /// True if what the cases say about deviations was found with this very version. With another one, a control may
-    /// deviate or not.
+    /// True if the known deviations were observed with this version of the server. With another version, a case that
+    /// lists a deviation passes whether or not the server deviates.
     pub notes_hold: bool,
 }
 
-/// How all cases went.
+/// The results of a run.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Cases that were as expected, noted deviations among them.
+    /// The number of cases that passed, including those with a known deviation.
     pub passed: usize,
-    /// What was not, each with expected and got in presentation format.
+    /// The failed cases, each with the expected and the actual response in presentation format.
     pub failures: Vec<Failure>,
 }
 
-/// A case that went wrong.
+/// A failed case.
 #[derive(Debug)]
 pub struct Failure {
-    /// `rfc1035.txt:12`.
+    /// The file and line of the case, such as `rfc1035.txt:12`.
     pub place: String,
     /// Title of the case.
     pub title: String,
-    /// What was expected and what came.
+    /// A description of the expected and the actual response.
     pub story: String,
 }
 
-/// All cases, in the order of their files.
+/// Returns all cases, in file order.
 ///
 /// # Errors
-/// A case that cannot be read, with its file and line.
+/// Fails if a case cannot be parsed. The error names the file and line.
 pub fn cases() -> anyhow::Result<Vec<Case>> {
     let mut all = Vec::new();
     for (file, text) in words::FILES {
@@ -80,7 +81,7 @@ pub fn cases() -> anyhow::Result<Vec<Case>> {
     Ok(all)
 }
 
-/// Asks the server everything in `cases`, one after the other.
+/// Runs the cases against a server, one at a time.
 pub fn run(target: &Target, cases: &[Case]) -> Report {
     let mut report = Report::default();
     for case in cases {

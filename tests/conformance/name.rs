@@ -1,17 +1,17 @@
-//! Names between text and wire format (RFC 1035 sections 3.1 and 5.1).
+//! Converts domain names between presentation format and wire format (RFC 1035 sections 3.1 and 5.1).
 
 use std::fmt::Write as _;
 
 use anyhow::bail;
 
-/// Longest chain of compression pointers that is followed; a name has at most 127 labels.
+/// The longest chain of compression pointers to follow. A name has at most 127 labels.
 const MAX_POINTERS: usize = 127;
 
-/// A name in text, absolute with or without its last dot, in wire format. Lengths are not checked beyond what a
-/// length octet can say, so that wrong names can be sent too.
+/// Converts an absolute name, with or without its trailing dot, to wire format. Only the length of each label is
+/// checked, so that cases can send names that are too long.
 ///
 /// # Errors
-/// An empty label, a label of more than 63 octets, or a broken escape.
+/// Fails on an empty label, a label of more than 63 octets, or an invalid escape sequence.
 pub fn to_wire(text: &str) -> anyhow::Result<Vec<u8>> {
     if text == "." {
         return Ok(vec![0]);
@@ -52,22 +52,22 @@ pub fn to_wire(text: &str) -> anyhow::Result<Vec<u8>> {
     Ok(wire)
 }
 
-/// A name as it stands in a message.
+/// A name that was read from a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decoded {
-    /// In presentation format, with its last dot.
+    /// The name in presentation format, with its trailing dot.
     pub text: String,
-    /// Octet behind it.
+    /// The offset of the first octet after the name.
     pub end: usize,
-    /// True if a part of it is a pointer.
+    /// True if the name contains a compression pointer.
     pub compressed: bool,
 }
 
-/// Reads the name at `at`, through pointers.
+/// Reads the name at offset `at`, following compression pointers.
 ///
 /// # Errors
-/// What makes it no name; above all a pointer that does not lead backwards (RFC 1035 section 4.1.4 speaks of "a prior
-/// occurance").
+/// Fails if the name is malformed, in particular if a pointer does not point backwards (RFC 1035 section 4.1.4 speaks
+/// of "a prior occurance").
 pub fn read(message: &[u8], at: usize) -> anyhow::Result<Decoded> {
     let mut text = String::new();
     let mut place = at;

@@ -1,4 +1,4 @@
-//! Settings of mcdns with which it is what the controls are.
+//! Configures mcdns in the same way as the reference servers.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use crate::{
     zones::{Transfer, ZONES},
 };
 
-/// The settings file.
+/// Returns the contents of the settings file.
 pub fn settings() -> String {
     let mut text = format!(
         "version: 1\nserve:\n  nsid: {NSID}\n  cookies: {{enabled: true, secret: \"{COOKIE_SECRET}\"}}\n  keys:\n"

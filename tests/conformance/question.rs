@@ -1,14 +1,14 @@
-//! What stands behind `ask`, `and` and `send`.
+//! Parses the arguments of `ask`, `and` and `send` in a case file.
 //!
-//! | option | means |
+//! | Option | Meaning |
 //! |---|---|
-//! | `+tcp`, `+slowly`, `+halfclose` | over TCP; octet by octet; the client's side is closed when all is sent |
-//! | `+aa +tc +rd +ra +z +ad +cd`, `+opcode=4` | in the header |
+//! | `+tcp`, `+slowly`, `+halfclose` | use TCP; write one octet at a time; close the client's side after sending |
+//! | `+aa +tc +rd +ra +z +ad +cd`, `+opcode=4` | header flags and OPCODE |
 //! | `+edns`, `+bufsize=600`, `+version=1`, `+do`, `+eflags=7fff`, `+copies=2` | an OPT record |
-//! | `+option=COOKIE:0102`, `+option=COOKIE:again` | an EDNS option: octets, or what the server gave before |
-//! | `+soa=7`, `+soa=current` | the SOA of a question for IXFR |
+//! | `+option=COOKIE:0102`, `+option=COOKIE:again` | an EDNS option: hex data, or the data that the server last sent |
+//! | `+soa=7`, `+soa=current` | the SOA serial of an IXFR query |
 //! | `+key=NAME`, then `+algorithm=`, `+secret=`, `+wrong-secret`, `+skew=SECONDS`, `+mac=OCTETS` | a TSIG record |
-//! | `+extra=HEX` | a record behind all others |
+//! | `+extra=HEX` | a record to append to the additional section |
 
 use anyhow::{Context, bail};
 use data_encoding::HEXLOWER_PERMISSIVE;
@@ -21,10 +21,10 @@ use crate::{
     words::{self, CLASSES, OPTIONS, TYPES},
 };
 
-/// Payload size of questions that do not name one: what the flag day of 2020 agreed on.
+/// The default EDNS UDP payload size, as agreed for DNS Flag Day 2020.
 const PAYLOAD: u16 = 1232;
 
-/// `name [class] type +options`
+/// Parses a query of the form `name [class] type +options`.
 pub(crate) fn question(text: &str, transport: &mut Transport) -> anyhow::Result<Query> {
     let mut words = text.split_whitespace().peekable();
     let name = name::to_wire(words.next().context("no name")?)?;
@@ -106,7 +106,7 @@ fn set_edns(query: &mut Query, option: &str, value: &str) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Octets in hexadecimal digits; `@name` is a name in wire format.
+/// Parses hexadecimal bytes. A word of the form `@name` inserts that name in wire format.
 pub(crate) fn raw(text: &str) -> anyhow::Result<Vec<u8>> {
     let mut octets = Vec::new();
     for word in text.split_whitespace() {

@@ -1,7 +1,7 @@
-//! Record data in presentation format.
+//! Formats record data (RDATA) in presentation format.
 //!
-//! Only what the cases print has a form of its own; everything else is printed as for an unknown type
-//! (RFC 3597 section 5), which every type may be.
+//! Only the types that the cases need have a specific format. All others use the generic format for unknown types
+//! (RFC 3597 section 5), which is valid for every type.
 
 use std::{
     fmt::Write as _,
@@ -13,31 +13,31 @@ use data_encoding::HEXLOWER;
 
 use crate::name;
 
-/// How the fields of a type follow each other.
+/// The encoding of one RDATA field.
 #[derive(Debug, Clone, Copy)]
 enum Field {
     Ipv4,
     Ipv6,
-    /// A name, which may be compressed (RFC 3597 section 4: the types of RFC 1035 alone).
+    /// A name that may be compressed. RFC 3597 section 4 allows this only for the types of RFC 1035.
     Name,
-    /// A name, which must not be compressed (the same section).
+    /// A name that must not be compressed (RFC 3597 section 4).
     WholeName,
     Number8,
     Number16,
     Number32,
     /// One character-string.
     String,
-    /// Character-strings up to the end.
+    /// Character-strings up to the end of the data.
     Strings,
-    /// The rest in hexadecimal digits.
+    /// The remaining data, printed in hexadecimal.
     Hex,
-    /// The rest as one quoted text.
+    /// The remaining data, printed as one quoted string.
     Quoted,
 }
 
 use Field::{Hex, Ipv4, Ipv6, Name, Number8, Number16, Number32, Quoted, String as Text, Strings, WholeName};
 
-/// The fields of a type.
+/// The RDATA fields of each record type.
 const LAYOUTS: &[(u16, &[Field])] = &[
     (1, &[Ipv4]),
     (2, &[Name]),
@@ -48,7 +48,7 @@ const LAYOUTS: &[(u16, &[Field])] = &[
     (14, &[Name, Name]),
     (15, &[Number16, Name]),
     (16, &[Strings]),
-    // RP, AFSDB, RT, KX, SRV, NAPTR, DNAME: newer than RFC 1035.
+    // RP, AFSDB, RT, KX, SRV, NAPTR and DNAME are newer than RFC 1035, so their names must not be compressed.
     (17, &[WholeName, WholeName]),
     (18, &[Number16, WholeName]),
     (21, &[Number16, WholeName]),
@@ -67,10 +67,11 @@ const LAYOUTS: &[(u16, &[Field])] = &[
     (257, &[Number8, Text, Quoted]),
 ];
 
-/// Prints the data of a record that stands in `message` from `start` to `end`.
+/// Formats the RDATA between the offsets `start` and `end` of `message`.
 ///
 /// # Errors
-/// Data that the type cannot have: fields that do not end where it ends, compression where none is allowed.
+/// Fails if the data is invalid for the type: its fields do not end at `end`, or a name is compressed where that is not
+/// allowed.
 pub(crate) fn print(message: &[u8], record_type: u16, start: usize, end: usize) -> anyhow::Result<String> {
     let data = message.get(start..end).context("data ends behind the message")?;
     let Some((_, fields)) = LAYOUTS.iter().find(|(known, _)| *known == record_type) else {
@@ -148,7 +149,7 @@ impl Reader<'_> {
     }
 }
 
-/// A character-string, always in quotes.
+/// Formats a character-string, always in quotes.
 fn quoted(octets: &[u8]) -> String {
     let mut text = String::from("\"");
     for &octet in octets {

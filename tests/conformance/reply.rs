@@ -1,4 +1,4 @@
-//! An answer taken apart, in presentation format, and what is wrong with it whatever was asked.
+//! Parses a response into presentation format, and checks the rules that apply to every response.
 
 use std::fmt;
 
@@ -11,59 +11,59 @@ use crate::{
     words::{self, CLASSES, OPTIONS, RCODES, TYPES},
 };
 
-/// Octets of a header.
+/// The length of the message header, in octets.
 pub(crate) const HEADER: usize = 12;
 
-/// An answer.
+/// A parsed response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reply {
-    /// ID.
+    /// The message ID.
     pub id: u16,
-    /// The second half-word of the header.
+    /// The 16-bit flags field of the header.
     pub flags: u16,
     /// RCODE with its upper bits from EDNS (RFC 6891 section 6.1.3).
     pub rcode: u16,
-    /// The question section as it came, octet by octet.
+    /// The question section in wire format, exactly as received.
     pub question: Vec<u8>,
     /// The question section as text.
     pub question_text: Vec<String>,
-    /// Answer section: `owner ttl [class] type data`, class IN left out.
+    /// The answer section, as `owner ttl [class] type data`. Class IN is omitted.
     pub answer: Vec<String>,
     /// Authority section.
     pub authority: Vec<String>,
     /// Additional section without OPT and TSIG.
     pub additional: Vec<String>,
-    /// OPT.
+    /// The OPT record.
     pub edns: Option<Edns>,
-    /// TSIG.
+    /// The TSIG record.
     pub tsig: Option<tsig::Seen>,
-    /// Octets of the message.
+    /// The length of the message, in octets.
     pub length: usize,
 }
 
-/// What the OPT record of an answer says.
+/// The OPT record of a response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Edns {
     /// Responder's UDP payload size.
     pub size: u16,
     /// EDNS version.
     pub version: u8,
-    /// DO is the highest bit.
+    /// The EDNS flags. DO is the highest bit.
     pub flags: u16,
-    /// Options in their order.
+    /// The options, in the order received.
     pub options: Vec<(u16, Vec<u8>)>,
 }
 
-/// The sections of records in their order.
+/// The names of the record sections, in message order.
 pub const SECTIONS: [&str; 3] = ["answer", "authority", "additional"];
 
 impl Reply {
-    /// Takes a message apart.
+    /// Parses a message.
     ///
     /// # Errors
-    /// Whatever makes it no message, and what no answer may have: octets behind the last record, two OPT records,
-    /// a TSIG record that is not the last one, names that are compressed where they must not be, RRsets with two TTLs
-    /// (RFC 2181 section 5.2) or with a record twice (section 5).
+    /// Fails if the message is malformed or contains something that no response may contain: data after the last
+    /// record, two OPT records, a TSIG record that is not last, a name that is compressed where that is not allowed, or
+    /// an RRset with different TTLs (RFC 2181 section 5.2) or a duplicate record (section 5).
     pub fn read(message: &[u8]) -> anyhow::Result<Self> {
         let number = |at: usize| -> anyhow::Result<u16> {
             let octets = message.get(at..at + 2).context("the message ends too early")?;
@@ -141,13 +141,13 @@ impl Reply {
         [&self.answer, &self.authority, &self.additional][index]
     }
 
-    /// Flags by name, without QR and RD.
+    /// Returns the names of the flags that are set, except QR and RD.
     pub fn flag_names(&self) -> Vec<&'static str> {
         let names = [(AA, "aa"), (TC, "tc"), (RA, "ra"), (Z, "z"), (AD, "ad"), (CD, "cd")];
         names.into_iter().filter(|(bit, _)| self.flags & bit != 0).map(|(_, name)| name).collect()
     }
 
-    /// Takes the next message of a transfer in.
+    /// Merges the next message of a zone transfer into this response.
     pub(crate) fn append(&mut self, next: Self) {
         self.flags &= next.flags | !(QR | AA);
         self.flags |= next.flags & (TC | RA | Z | AD | CD | RD);
@@ -166,7 +166,7 @@ type RawRecord = (String, u32, u16, u16, String);
 
 fn check_rrsets(records: &[RawRecord]) -> anyhow::Result<()> {
     for (index, (owner, ttl, class, record_type, data)) in records.iter().enumerate() {
-        // A transfer has its SOA twice.
+        // A zone transfer contains its SOA record twice.
         if *record_type == crate::draft::SOA {
             continue;
         }

@@ -1,25 +1,26 @@
-//! Cases as they stand in their files.
+//! Parses the case files.
 //!
 //! ```text
 //! # A comment.
 //! === Title: a sentence about behaviour
-//! > RFC 1035 section 4.1.1: "The sentence that asks for it."
-//! ask www.plain.test A +rd +edns          a question, with what is special about it
-//! rcode NOERROR                           needed; `silence` is one too; `NOERROR|REFUSED` leaves a choice
-//! flags aa tc?                            without QR and RD; `?`: or not; `any`; none when left out
-//! answer in order                         nothing, `in order`, `some`, `at most`, `any`, `count N`, `transfer`
-//!     www.plain.test. 300 A 192.0.2.1     class IN is left out; `<word>` stands for any one word
+//! > RFC 1035 section 4.1.1: "The text that requires the behaviour."
+//! ask www.plain.test A +rd +edns          a query with its options
+//! rcode NOERROR                           required; `silence` means no response; `NOERROR|REFUSED` accepts either
+//! flags aa tc?                            except QR and RD; `?` marks an optional flag; `any`; the default is none
+//! answer in order                         no mode, `in order`, `some`, `at most`, `any`, `count N` or `transfer`
+//!     www.plain.test. 300 A 192.0.2.1     class IN is omitted; `<word>` matches any one word
 //! option NSID 636f                        `any`, `maybe`, `octets 16 32`, or hexadecimal digits
-//! or                                      another answer that is as good
+//! or                                      starts another acceptable response
 //! rcode REFUSED
-//! tsig none                               an error and `signed` or `unsigned`, or no TSIG record at all
-//! deviates nsd, knot: why                 these do not answer like this; mcdns too, where the sentence has a SHOULD
-//! differs: why mcdns is unlike every control
+//! tsig none                               no TSIG record; or a TSIG error followed by `signed` or `unsigned`
+//! deviates nsd, knot: why                 these servers respond differently; mcdns may deviate only from a SHOULD
+//! differs: why mcdns differs from all reference servers
 //! ```
 //!
-//! What is not named must not be there: sections are empty, options absent; EDNS is there exactly if it was in the
-//! question; RD is as it was sent; the question comes back octet by octet. A second `ask` begins the next step of
-//! the case, `and` asks on the same connection without waiting for the answer before.
+//! Anything that a case does not list must be absent from the response: by default, sections are empty and there are no
+//! EDNS options. The response must use EDNS if and only if the query did, and must echo the RD flag and the exact
+//! question section. A second `ask` starts the next step of the case. `and` sends another query on the same connection
+//! without waiting for the previous response.
 
 use std::fmt;
 
@@ -32,10 +33,10 @@ use crate::{
     words::{self, OPTIONS, RCODES},
 };
 
-/// TSIG errors, whose numbers partly mean something else as RCODEs (RFC 8945 section 3).
+/// TSIG error codes. Some of these numbers have a different meaning as RCODEs (RFC 8945 section 3).
 const TSIG_ERRORS: words::Words = &[("NOERROR", 0), ("BADSIG", 16), ("BADKEY", 17), ("BADTIME", 18), ("BADTRUNC", 22)];
 
-/// Whom a note is about.
+/// A name server implementation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
     /// This project's own server.
@@ -48,158 +49,159 @@ pub enum Who {
     Bind,
 }
 
-/// A case.
+/// A conformance test case.
 #[derive(Debug, Clone)]
 pub struct Case {
-    /// Its file.
+    /// The name of the case file.
     pub file: &'static str,
-    /// Its line.
+    /// The line on which the case starts.
     pub line: usize,
-    /// A sentence about behaviour.
+    /// A sentence that describes the behaviour.
     pub title: String,
-    /// The sentences that ask for it, with RFC and section.
+    /// The RFC text that requires the behaviour, with the RFC and section numbers.
     pub quotation: String,
-    /// What is asked, one after the other.
+    /// The steps, in the order in which they run.
     pub steps: Vec<Step>,
-    /// Servers that do otherwise, with the reason.
+    /// The servers that are known to deviate, with the reason.
     pub deviations: Vec<(Vec<Who>, String)>,
-    /// Why mcdns is unlike all controls.
+    /// Why mcdns differs from all reference servers.
     pub differs: Option<String>,
 }
 
-/// A question, or several that are asked at once, and the answer.
+/// One query, or several that are sent together, and the acceptable responses.
 #[derive(Debug, Clone)]
 pub struct Step {
-    /// Its line.
+    /// The line on which the step starts.
     pub line: usize,
-    /// As it stands in the file.
+    /// The query lines from the case file.
     pub text: Vec<String>,
-    /// What is sent.
+    /// The messages to send.
     pub drafts: Vec<Draft>,
-    /// How.
+    /// The transport for the messages.
     pub transport: Transport,
-    /// Answers that are right.
+    /// The acceptable responses.
     pub expected: Vec<Expected>,
 }
 
 /// How messages are sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
-    /// A datagram each.
+    /// One UDP datagram for each message.
     Udp,
-    /// One connection for all of a step.
+    /// One TCP connection for all messages of a step.
     Tcp {
-        /// In writes of one octet.
+        /// True to write one octet at a time.
         slowly: bool,
-        /// The client's side is closed when all is sent.
+        /// True to close the client's side of the connection after sending.
         half_close: bool,
     },
-    /// The octets alone on a connection, without the length in front.
+    /// Raw bytes on a TCP connection, without the length prefix.
     Stream,
 }
 
-/// An answer that is right.
+/// An acceptable response.
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a line that a case may have or not")]
 pub struct Expected {
-    /// As it stands in the file.
+    /// The lines from the case file that describe this response.
     pub text: Vec<String>,
-    /// RCODEs that are right.
+    /// The acceptable RCODEs.
     pub rcodes: Vec<u16>,
-    /// No answer is right.
+    /// True if it is acceptable that the server does not respond.
     pub silence: bool,
-    /// Flags with whether they may be absent; None: any.
+    /// The expected flags, each with whether it is optional. `None` accepts any flags.
     pub flags: Option<Vec<(String, bool)>>,
-    /// True if the question section may be any.
+    /// True if the question section is not checked.
     pub any_question: bool,
-    /// Answer, authority, additional.
+    /// The answer, authority and additional sections.
     pub sections: [Section; 3],
-    /// True if the OPT record may be there or not.
+    /// True if the OPT record is optional.
     pub any_edns: bool,
-    /// DO in the answer; None: as in the question or not.
+    /// The expected DO bit. `None` accepts either value.
     pub dnssec_ok: Option<bool>,
-    /// Options that the answer has, or may have.
+    /// The EDNS options that the response must or may have.
     pub options: Vec<(u16, OptionTest)>,
-    /// Octets that the message has at most.
+    /// The maximum length of the message, in octets.
     pub size: Option<usize>,
-    /// True if upper and lower case count in records.
+    /// True if records are compared case-sensitively.
     pub exact: bool,
-    /// What the TSIG record has to be; without it, the answer is signed exactly if the question was.
+    /// The expected TSIG record. With `None`, the response must be signed if and only if the query was.
     pub tsig: Option<TsigTest>,
 }
 
-/// What a section has to be.
+/// The expected contents of a section.
 #[derive(Debug, Clone, Default)]
 pub struct Section {
     /// How the records are compared.
     pub mode: Mode,
-    /// The records.
+    /// The expected records.
     pub records: Vec<String>,
 }
 
 /// How the records of a section are compared.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// These, in any order.
+    /// The section has exactly the listed records, in any order.
     #[default]
     Exactly,
-    /// These, in this order.
+    /// The section has exactly the listed records, in the listed order.
     InOrder,
-    /// At least these.
+    /// The section has at least the listed records.
     Some,
-    /// None but these.
+    /// The section has no records other than the listed ones.
     AtMost,
-    /// Whatever it is.
+    /// The section is not checked.
     Any,
-    /// So many.
+    /// The section has this number of records.
     Count(usize),
-    /// These in any order between the first and the last (RFC 5936 section 2.2).
+    /// The section has exactly the listed records. Only the first and the last have a fixed position (RFC 5936 section
+    /// 2.2).
     Transfer,
 }
 
-/// What an option has to be.
+/// The expectation for an EDNS option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OptionTest {
-    /// It is there.
+    /// The option must be present, with any data.
     Any,
-    /// It may be there.
+    /// The option may be present.
     Maybe,
-    /// It has so many octets.
+    /// The length of the option's data must be in this inclusive range.
     Octets(usize, usize),
-    /// It begins with these.
+    /// The option's data must start with these octets.
     Starts(Vec<u8>),
 }
 
-/// What the TSIG record of an answer has to be.
+/// The expectation for the TSIG record of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TsigTest {
-    /// It is not there.
+    /// The response must have no TSIG record.
     Absent,
-    /// It is there.
+    /// The response must have a TSIG record.
     Present {
-        /// TSIG error.
+        /// The expected TSIG error code.
         error: u16,
-        /// True if the MAC is right, false if there is none.
+        /// True if the MAC must be valid, false if it must be empty.
         signed: bool,
     },
 }
 
 impl Case {
-    /// `rfc1035.txt:12`.
+    /// Returns the file and line of the case, such as `rfc1035.txt:12`.
     pub fn place(&self) -> String {
         format!("{}:{}", self.file, self.line)
     }
 
-    /// Why this server does otherwise, where it is known to.
+    /// Returns the reason why a server deviates from this case, if it is known to.
     pub fn deviation(&self, who: Who) -> Option<&str> {
         self.deviations.iter().find(|(whose, _)| whose.contains(&who)).map(|(_, reason)| reason.as_str())
     }
 }
 
-/// All cases of a file.
+/// Parses all cases of a file.
 ///
 /// # Errors
-/// What cannot be read, with its line.
+/// Fails if a case is invalid. The error names the line.
 pub fn read(file: &'static str, text: &str) -> anyhow::Result<Vec<Case>> {
     let mut reader = Reader { file, cases: Vec::new(), open: Open::Nothing };
     for (index, line) in text.lines().enumerate() {
@@ -232,7 +234,7 @@ impl Case {
     }
 }
 
-/// What an indented line goes on with.
+/// The item that an indented line continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Open {
     Nothing,

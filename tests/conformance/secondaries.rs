@@ -6,7 +6,7 @@
 //!                              └── AXFR ── the test, which compares
 //! ```
 //!
-//! Every port is chosen before anything starts, since a primary has to know whom to notify and a secondary whom to ask.
+//! All ports are chosen before any server starts, because the primary and the secondaries need each other's addresses.
 
 use std::{fs, net::SocketAddr, path::Path};
 
@@ -16,10 +16,10 @@ use tempfile::TempDir;
 
 use crate::tsig::{KEYS, Key};
 
-/// Where Debian's package has the tables of `PowerDNS`.
+/// The database schema in Debian's PowerDNS package.
 const POWERDNS_SCHEMA: &str = "/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql";
 
-/// A program that can be a secondary.
+/// A name server implementation that can run as a secondary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// BIND 9.
@@ -32,41 +32,41 @@ pub enum Kind {
     PowerDns,
 }
 
-/// All of them.
+/// All supported secondaries.
 pub const KINDS: [Kind; 4] = [Kind::Bind, Kind::Nsd, Kind::Knot, Kind::PowerDns];
 
-/// What a secondary is about.
+/// The configuration of a secondary.
 #[derive(Debug, Clone, Copy)]
 pub struct Duty<'a> {
-    /// Apex, without the last dot.
+    /// The zone apex, without the trailing dot.
     pub apex: &'a str,
-    /// Where the primary answers.
+    /// The primary's address.
     pub primary: SocketAddr,
-    /// Where the secondary answers.
+    /// The address on which the secondary listens.
     pub address: SocketAddr,
 }
 
-/// A secondary that runs until this is dropped.
+/// A running secondary. Dropping this value stops it.
 #[derive(Debug)]
 pub struct Secondary {
-    /// Which program.
+    /// The implementation.
     pub kind: Kind,
-    /// Where it answers.
+    /// The address on which the secondary listens.
     pub address: SocketAddr,
     process: Process,
     folder: TempDir,
 }
 
-/// The key that secondaries sign with.
+/// Returns the TSIG key that the secondaries sign with.
 pub fn key() -> &'static Key {
     &KEYS[1]
 }
 
 impl Secondary {
-    /// Starts one; it asks the primary by itself.
+    /// Starts a secondary, which then requests the zone from the primary on its own.
     ///
     /// # Errors
-    /// Files that cannot be read or written.
+    /// Fails if a file cannot be read or written.
     pub fn start(kind: Kind, duty: Duty<'_>) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         let home = folder.path();
@@ -99,12 +99,12 @@ impl Secondary {
         Ok(Self { kind, address: duty.address, process, folder })
     }
 
-    /// True if it ended by itself.
+    /// Returns true if the process has exited.
     pub fn has_ended(&mut self) -> bool {
         self.process.ended().is_some()
     }
 
-    /// What it has written so far, for messages.
+    /// Returns the end of the secondary's log, for failure messages.
     pub fn log(&self) -> String {
         let log = fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
         let start = log.len().saturating_sub(4000);

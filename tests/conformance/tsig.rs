@@ -1,6 +1,6 @@
-//! Signatures of transactions (RFC 8945), from the client's side.
+//! The client side of transaction signatures (TSIG, RFC 8945).
 //!
-//! A case may want a wrong one: an unknown key, a wrong secret, a clock that is off, a MAC cut short.
+//! A case can ask for an invalid signature: an unknown key, a wrong secret, clock skew or a truncated MAC.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -13,25 +13,25 @@ use crate::{
     name,
 };
 
-/// Type of a TSIG record.
+/// The TSIG record type.
 pub(crate) const TSIG: u16 = 250;
-/// Class ANY, which a TSIG record has (section 4.2).
+/// Class ANY, the class of a TSIG record (section 4.2).
 const ANY: u16 = 255;
-/// Seconds that clocks may be apart; the value that section 10 recommends.
+/// The permitted clock skew in seconds, as recommended in section 10.
 const FUDGE: u16 = 300;
 
-/// A key that servers know.
+/// A TSIG key that is configured on the servers.
 #[derive(Debug, Clone, Copy)]
 pub struct Key {
-    /// Its name.
+    /// The key name.
     pub name: &'static str,
-    /// Its algorithm as settings of servers call it.
+    /// The algorithm, as it is named in server configuration files.
     pub algorithm: &'static str,
-    /// Its secret in base 64.
+    /// The secret, in Base64.
     pub secret: &'static str,
 }
 
-/// Every key that every server has. They are made for these tests and are secret to nobody.
+/// The keys that every server has. They exist only for these tests and are not confidential.
 pub const KEYS: &[Key] = &[
     Key { name: "key-sha1.", algorithm: "hmac-sha1", secret: "Y29uZm9ybWFuY2UtMDEtMDEtMDE=" },
     Key { name: "key-sha256.", algorithm: "hmac-sha256", secret: "Y29uZm9ybWFuY2UtY29uZm9ybWFuY2UtMDAwMDAwMDI=" },
@@ -50,33 +50,33 @@ pub const KEYS: &[Key] = &[
 /// How a message is signed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signer {
-    /// Name of the key; one that is not in [`KEYS`] signs as if it were of HMAC-SHA-256.
+    /// The key name. A key that is not in [`KEYS`] signs with HMAC-SHA-256.
     pub key: String,
-    /// Algorithm in the record, where it is not the key's own.
+    /// The algorithm name to put in the record instead of the key's own.
     pub algorithm: Option<String>,
-    /// The secret of a key that is not in [`KEYS`], in base 64.
+    /// The Base64 secret for a key that is not in [`KEYS`].
     pub secret: String,
-    /// True to sign with another secret than the key's.
+    /// True to sign with a secret that differs from the key's.
     pub wrong_secret: bool,
-    /// Seconds that the client's clock is ahead.
+    /// The number of seconds by which the client's clock is ahead.
     pub skew: i64,
-    /// Octets of the MAC that are sent, where not all.
+    /// The length in octets to which the MAC is truncated, if any.
     pub mac_octets: Option<usize>,
 }
 
-/// What the answers to a signed message are checked with.
+/// The state for verifying the responses to a signed query.
 #[derive(Debug, Clone)]
 pub struct Signature {
     key: hmac::Key,
-    /// MAC of the message before, as sent.
+    /// The MAC of the previous message, as it was sent.
     before: Vec<u8>,
-    /// Answers since the last one that had a signature.
+    /// The unsigned responses since the last signed one.
     unsigned: Vec<u8>,
-    /// True until the first answer was seen.
+    /// True until the first response has been checked.
     first: bool,
 }
 
-/// The parts of a TSIG record that are looked at.
+/// The fields of a received TSIG record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
     /// Name of the key.
@@ -89,18 +89,18 @@ pub struct Seen {
     pub fudge: u16,
     /// The MAC.
     pub mac: Vec<u8>,
-    /// ID of the message before anybody changed it.
+    /// The Original ID field: the message ID at the time of signing.
     pub original_id: u16,
     /// TSIG error.
     pub error: u16,
-    /// Other data: the server's clock where the error is BADTIME.
+    /// The Other Data field, which holds the server's time if the error is BADTIME.
     pub other: Vec<u8>,
-    /// Where the record starts in the message.
+    /// The offset of the record in the message.
     pub start: usize,
 }
 
 impl Signer {
-    /// One that signs as it should.
+    /// Returns a signer that produces valid signatures with this key.
     pub fn new(key: &str) -> Self {
         Self {
             key: key.to_owned(),
@@ -112,7 +112,7 @@ impl Signer {
         }
     }
 
-    /// The message with its signature as last record.
+    /// Signs the message and appends the TSIG record.
     pub(crate) fn sign(&self, mut message: Vec<u8>) -> anyhow::Result<Sent> {
         let key = KEYS.iter().find(|key| key.name == self.key);
         let own = key.map_or("hmac-sha256", |key| key.algorithm);
@@ -149,11 +149,11 @@ impl Signer {
 }
 
 impl Signature {
-    /// Checks the next answer (section 5.3). One without a signature is kept for the next that has one; the first
-    /// must have one.
+    /// Verifies the next response (section 5.3). An unsigned response is kept and verified with the next signed one.
+    /// The first response must be signed.
     ///
     /// # Errors
-    /// A MAC that is not the right one, with the reason.
+    /// Fails if the MAC is wrong or the first response is unsigned. The error gives the reason.
     pub fn check(&mut self, message: &[u8], seen: Option<&Seen>) -> anyhow::Result<()> {
         let first = std::mem::replace(&mut self.first, false);
         let Some(seen) = seen else {
@@ -181,7 +181,7 @@ impl Signature {
             digest.extend(seen.fudge.to_be_bytes());
         }
         let right = hmac::sign(&self.key, &digest);
-        // RFC 8945 section 5.2.2.1: not less than half of the MAC, and never less than 10 octets.
+        // RFC 8945 section 5.2.2.1: a truncated MAC keeps at least half of its length, and at least 10 octets.
         let least = (right.as_ref().len() / 2).max(10);
         if seen.mac.len() < least || !right.as_ref().starts_with(&seen.mac) {
             bail!("the MAC of the answer is wrong");
@@ -191,10 +191,10 @@ impl Signature {
     }
 }
 
-/// Reads the TSIG record that starts at `start` and whose data lies between `data` and `end`.
+/// Parses the TSIG record at offset `start`, whose RDATA lies between the offsets `data` and `end`.
 ///
 /// # Errors
-/// What makes it none.
+/// Fails if the record is malformed.
 pub(crate) fn read(message: &[u8], start: usize, data: usize, end: usize) -> anyhow::Result<Seen> {
     let algorithm = name::read(message, data)?;
     let rest = message.get(algorithm.end..end).context("TSIG ends too early")?;
@@ -223,7 +223,7 @@ pub(crate) fn read(message: &[u8], start: usize, data: usize, end: usize) -> any
     })
 }
 
-/// TSIG variables (section 4.3.3).
+/// Encodes the TSIG variables (section 4.3.3).
 fn variables(
     name: &[u8],
     algorithm: &[u8],

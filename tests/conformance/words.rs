@@ -1,6 +1,6 @@
-//! The case files, and the words that cases use for numbers.
+//! The case files, and the mnemonics that they use for types, classes, RCODEs and EDNS options.
 
-/// File name and text of every file of cases.
+/// The name and contents of every case file.
 pub(crate) const FILES: &[(&str, &str)] = &[
     ("rfc1034.txt", include_str!("cases/rfc1034.txt")),
     ("rfc1035.txt", include_str!("cases/rfc1035.txt")),
@@ -30,10 +30,10 @@ pub(crate) const FILES: &[(&str, &str)] = &[
     ("rfc9619.txt", include_str!("cases/rfc9619.txt")),
 ];
 
-/// A word and its number.
+/// A table of mnemonics and their numbers.
 pub(crate) type Words = &'static [(&'static str, u16)];
 
-/// RR types and QTYPEs (RFC 1035 section 3.2 and the registry of IANA), as far as cases name them.
+/// The RR types and QTYPEs that the cases use (RFC 1035 section 3.2 and the IANA registry).
 #[rustfmt::skip]
 pub(crate) const TYPES: Words = &[
     ("A", 1), ("NS", 2), ("MD", 3), ("MF", 4), ("CNAME", 5), ("SOA", 6), ("MB", 7), ("MG", 8), ("MR", 9),
@@ -72,13 +72,13 @@ pub(crate) const RCODES: Words = &[
 pub(crate) const OPTIONS: Words =
     &[("NSID", 3), ("ECS", 8), ("EXPIRE", 9), ("COOKIE", 10), ("KEEPALIVE", 11), ("PADDING", 12), ("EDE", 15)];
 
-/// The number of a word; `TYPE123` and the like are numbers too (RFC 3597 section 5).
+/// Returns the number for a mnemonic. Generic forms such as `TYPE123` are accepted too (RFC 3597 section 5).
 pub(crate) fn number(words: Words, prefix: &str, word: &str) -> Option<u16> {
     let known = words.iter().find(|(known, _)| *known == word).map(|(_, number)| *number);
     known.or_else(|| word.strip_prefix(prefix)?.parse().ok())
 }
 
-/// The word for a number.
+/// Returns the mnemonic for a number, or the generic form if it has none.
 pub(crate) fn word(words: Words, prefix: &str, number: u16) -> String {
     let known = words.iter().find(|(_, known)| *known == number).map(|(word, _)| (*word).to_owned());
     known.unwrap_or_else(|| format!("{prefix}{number}"))

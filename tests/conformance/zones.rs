@@ -1,32 +1,32 @@
-//! The master files that every server loads.
+//! The zone files that every server loads.
 
 use std::{fs, path::Path};
 
 use anyhow::Context;
 
-/// Who may have a zone as a whole.
+/// The clients that may transfer a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transfer {
-    /// Whoever asks from a loopback address.
+    /// Any client with a loopback address.
     Everybody,
-    /// Whoever signs with one of the keys.
+    /// Any client that signs with one of the TSIG keys.
     Keys,
-    /// Nobody.
+    /// No client.
     Nobody,
 }
 
-/// A zone.
+/// A test zone.
 #[derive(Debug, Clone, Copy)]
 pub struct Zone {
-    /// Without the last dot.
+    /// The zone apex, without the trailing dot.
     pub apex: &'static str,
-    /// Its master file.
+    /// The contents of the zone file.
     pub text: &'static str,
-    /// Who may have it as a whole.
+    /// The clients that may transfer the zone.
     pub transfer: Transfer,
 }
 
-/// All of them.
+/// All test zones.
 pub const ZONES: &[Zone] = &[
     zone("plain.test", include_str!("zones/plain.test.zone"), Transfer::Nobody),
     zone("other.test", include_str!("zones/other.test.zone"), Transfer::Nobody),
@@ -44,16 +44,16 @@ const fn zone(apex: &'static str, text: &'static str, transfer: Transfer) -> Zon
 }
 
 impl Zone {
-    /// Name of its file.
+    /// Returns the name of the zone file.
     pub fn file(&self) -> String {
         format!("{}.zone", self.apex)
     }
 }
 
-/// Writes all master files into a folder.
+/// Writes all zone files into a directory.
 ///
 /// # Errors
-/// A file that cannot be written.
+/// Fails if a file cannot be written.
 pub fn write(folder: &Path) -> anyhow::Result<()> {
     for zone in ZONES {
         let file = folder.join(zone.file());
