@@ -1,10 +1,10 @@
 //! Measures mcdns, and compares it with other name servers on the same machine in the same run.
 //!
-//! Times on one machine say little about another, so what matters is stated as a ratio wherever there is something to
-//! compare with. Every row has what is wanted beside what was measured. Progress goes to standard error, the table to
-//! standard output. Traffic stays on the loopback interface.
+//! Absolute times do not carry over to other machines, so results are ratios wherever there is something to compare
+//! with. Every row shows the target next to the measured value. Progress goes to standard error, and the table to
+//! standard output. All traffic stays on the loopback interface.
 //!
-//! It is built and started by `cargo xtask bench`; the programs that it measures lie beside it.
+//! `cargo xtask bench` builds and starts this program. The binaries that it measures are in the same directory.
 
 mod cluster_set;
 mod compare;
@@ -36,7 +36,7 @@ use machine::Machine;
 use report::{Report, progress};
 use tikv_jemallocator::Jemalloc;
 
-/// That of mcdns, since the memory of a computation is measured in a process of this program.
+/// The allocator that mcdns uses, because the `compute` benchmark measures memory in a process of this program.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
@@ -44,10 +44,10 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 #[derive(Debug, Parser)]
 #[command(name = "bench", version, args_conflicts_with_subcommands = true)]
 struct Arguments {
-    /// What to measure; everything when nothing is named.
+    /// The benchmarks to run; the default is all of them.
     #[arg(value_enum, value_name = "NAME")]
     names: Vec<Benchmark>,
-    /// Rounds of what is compared; the median counts.
+    /// The number of rounds in a comparison; the median is reported.
     #[arg(long, value_name = "N", default_value_t = 9, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Seconds of load for each server in each round.
@@ -60,46 +60,46 @@ struct Arguments {
     /// text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
-    /// Also build from nothing, and say how long that took.
+    /// Also measure the time of a clean build.
     #[arg(long)]
     build: bool,
     /// Print the table as Markdown.
     #[arg(long)]
     markdown: bool,
-    /// The program to measure; the one beside this program when not given.
+    /// The mcdns binary to measure; the default is the one in this program's directory.
     #[arg(long, value_name = "FILE")]
     mcdns: Option<PathBuf>,
     /// Another build to measure in the same run; can be repeated. For `dns`, `traffic`, `dnssec`, `memory`,
     /// `discovery`, `writes`, `churn` and `neighbours`.
     #[arg(long, value_name = "FILE")]
     beside: Vec<PathBuf>,
-    /// Compute a federation in this process and print figures: how `compute` gets a process of its own.
+    /// Compute a federation in this process and print the results. `compute` uses this to run in a separate process.
     #[arg(long, hide = true, value_enum)]
     inside: Option<compute::Size>,
-    /// Instructions per query that were counted before, for the table.
+    /// A previously measured number of instructions per query, to include in the table.
     #[arg(long, hide = true, value_name = "N")]
     instructions: Option<f64>,
     #[command(subcommand)]
     tool: Option<Tool>,
 }
 
-/// A task other than the benchmarks. They start the hidden ones, to measure something in a process of its own.
+/// A task other than the benchmarks. The benchmarks start the hidden ones to measure something in a separate process.
 #[derive(Debug, Subcommand)]
 enum Tool {
     /// Compare the records, explanations and findings of two mcdns binaries on generated directories.
     Compare(compare::Options),
-    /// hickory-server with a zone.
+    /// Serve a zone with hickory-server.
     #[command(hide = true)]
     Hickory(dns::hickory::Setup),
-    /// The server of mcdns with a zone whose names change.
+    /// Serve a zone with the mcdns server while its records change.
     #[command(hide = true)]
     Patched {
         zone: PathBuf,
         address: SocketAddr,
-        /// Changes a second.
+        /// Changes per second.
         rate: u32,
     },
-    /// One row of `neighbours`, in namespaces with a resolver of their own.
+    /// Measure one row of `neighbours`, in Linux namespaces that have their own resolver.
     #[command(hide = true)]
     SilentLookups { program: PathBuf, divisor: usize },
 }
@@ -107,13 +107,13 @@ enum Tool {
 /// One benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Benchmark {
-    /// Processor time per query, memory, loading and transfers, against other name servers.
+    /// CPU time per query, memory, zone loading and zone transfers, against other name servers.
     Dns,
-    /// The computation of a large federation, and one change in it.
+    /// The time to compute a large federation, and to apply one change to it.
     Compute,
-    /// From a large federation directory to the first right answer.
+    /// The time from starting on a large federation directory to the first correct answer.
     Directory,
-    /// From a written file to the changed answer.
+    /// The time from writing a file to the changed answer.
     Follow,
     /// Time and size of the console's pages, and whether open consoles delay answers.
     Console,
@@ -121,7 +121,7 @@ enum Benchmark {
     Scale,
     /// Memory and start time with large directories, against gdnsd and Knot.
     Memory,
-    /// From API servers to answers, and what that costs.
+    /// The delay from API servers to DNS answers, and the control plane's CPU time and memory.
     Control,
     /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
@@ -139,7 +139,7 @@ enum Benchmark {
     MemberChecks,
     /// A small team's failover beside a large, busy or broken namespace.
     Neighbours,
-    /// What publishers need, and how soon other systems answer.
+    /// The time and requests that publishers need, and how soon other DNS servers answer.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
@@ -160,16 +160,16 @@ enum Benchmark {
     /// CPU time per `clusterset.local` answer, against CoreDNS.
     #[value(name = "clusterset")]
     ClusterSet,
-    /// Size of the program, and the time that it takes to build.
+    /// The size of the binary, and its build time.
     Build,
 }
 
-/// What the benchmarks share.
+/// The options that all benchmarks share.
 #[derive(Debug)]
 struct Setup {
-    /// The program to measure.
+    /// The mcdns binary to measure.
     mcdns: PathBuf,
-    /// Other builds of it.
+    /// Other builds of mcdns to compare with.
     beside: Vec<PathBuf>,
     rounds: u32,
     seconds: u32,
@@ -190,7 +190,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// True if everything could be measured, whatever came out, or if `compare` found no difference.
+/// Returns true if every measurement completed, even if it missed its target, or if `compare` found no difference.
 fn run(arguments: Arguments) -> anyhow::Result<bool> {
     match arguments.tool {
         Some(Tool::Compare(options)) => return compare::run(&options),

@@ -1,4 +1,4 @@
-//! CPU time per `clusterset.local` answer, beside CoreDNS with the same imports.
+//! Measures the CPU time per `clusterset.local` answer, against CoreDNS with the same ServiceImports.
 
 use std::{fs, net::Ipv4Addr, path::Path};
 

@@ -1,8 +1,9 @@
-//! The computation alone: a large federation at once, then one endpoint at a time, for it and for a tenth of it.
+//! Measures the engine alone: a full computation of a large federation, and then changes of one endpoint at a time. The
+//! same is measured for a federation of a tenth of the size.
 //!
-//! Each size has a process of its own, on one core, so that the largest memory seen is that of the computation and of
-//! nothing else. The change that is timed is the largest that one endpoint makes: the last ready endpoint of a cluster
-//! goes, with it the cluster's load balancer from three names, and comes back.
+//! Each size runs in its own process on one core, so that the peak memory belongs to the computation alone. The timed
+//! change is the largest that one endpoint can cause: a cluster loses its last ready endpoint, which removes its load
+//! balancer from three names, and then the endpoint returns.
 
 use std::{fs, process::Command, time::Instant};
 
@@ -20,25 +21,25 @@ use crate::{
     statistics::{median, quantile},
 };
 
-/// Changes that are timed; each endpoint goes and comes back.
+/// The number of timed changes. Each endpoint changes twice: it becomes unready, and then ready again.
 const CHANGES: u32 = 1000;
-/// Distance between the records that change, a prime, so that they are spread over everything.
+/// The step between changed records. It is a prime, so that the changes are spread over all records.
 const STRIDE: u32 = 7919;
-/// The core that it runs on; the first is for whatever else the machine does.
+/// The CPU core for the computation. Core 0 is left to the machine's other work.
 const CORE: &str = "1";
 
-/// A federation to compute.
+/// The size of the federation to compute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Size {
     /// 200 clusters, 15,000 records, 1,000,000 endpoints.
     Large,
-    /// A tenth of its records and endpoints.
+    /// A tenth of the records and endpoints of the large size.
     Tenth,
-    /// A hundredth, for a test of this program itself.
+    /// A hundredth of the large size, for testing the benchmark itself.
     Hundredth,
 }
 
-/// Computes both sizes in turn, and holds the medians against what is wanted.
+/// Computes both sizes in turn, and compares the medians with the targets.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let mut large = Vec::new();
     let mut tenth = Vec::new();
@@ -70,7 +71,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Computes one size here, and gives the figures as JSON: seconds, MB, and microseconds for a change.
+/// Computes one size in this process. Returns the results as JSON: seconds, MB, and microseconds per change.
 pub(crate) fn inside(size: Size) -> anyhow::Result<Value> {
     let federation = Federation::new(size.shape())?;
     let observations: Vec<_> = federation.observations().map(|observation| (&observation).into()).collect();
@@ -91,7 +92,7 @@ pub(crate) fn inside(size: Size) -> anyhow::Result<Value> {
     }))
 }
 
-/// Microseconds of each change.
+/// Returns the duration of each change, in microseconds.
 fn changes(federation: &Federation, computation: &mut Computation) -> anyhow::Result<Vec<f64>> {
     let records = u64::from(federation.shape().records);
     let mut times = Vec::new();
@@ -124,7 +125,7 @@ fn in_own_process(size: Size) -> anyhow::Result<Value> {
     serde_json::from_slice(&output.stdout).context("the computation gives no figures")
 }
 
-/// The most memory that this process has had, in MB of a million octets.
+/// Returns the peak resident memory of this process, in MB (a million bytes).
 fn peak_memory() -> anyhow::Result<f64> {
     let status = fs::read_to_string("/proc/self/status").context("no /proc/self/status")?;
     let peak = field(&status, "VmHWM").and_then(|value| kibibytes(&value)).context("no VmHWM in /proc/self/status")?;

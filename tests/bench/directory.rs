@@ -1,4 +1,4 @@
-//! From a large federation directory to the first right answer: everything that a start does, in wall-clock time.
+//! Measures the wall-clock time from starting mcdns on a large federation directory to the first correct answer.
 
 use std::{
     net::SocketAddr,
@@ -19,12 +19,12 @@ use crate::{
     report::{Report, progress},
 };
 
-/// When to give up.
+/// The timeout for the first correct answer.
 const DEADLINE: Duration = Duration::from_mins(2);
-/// Between two questions.
+/// The pause between two queries.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Writes the directory, starts mcdns on it, and asks for the record that comes last until it is there.
+/// Writes the directory, starts mcdns on it, and queries the last record until the answer is correct.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let folder = tempfile::tempdir().context("no temporary folder")?;
     let federation = Federation::new(Shape::LARGE)?;
@@ -55,7 +55,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Arguments of `mcdns run` on a directory; nothing outside the folder and no well-known port is used.
+/// Returns the arguments of `mcdns run` for a directory. They use only the given paths and no well-known port.
 pub(crate) fn run_arguments(directory: &Path, address: SocketAddr, state: &Path) -> Vec<String> {
     let text = |path: &Path| path.display().to_string();
     vec![
@@ -80,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    /// Objects by key, without where they stand.
+    /// Returns the objects by key, without their file locations.
     fn by_key(observations: impl IntoIterator<Item = Observation>) -> BTreeMap<String, Option<Object>> {
         let without_place = |object: Arc<Object>| Object { origin: None, ..(*object).clone() };
         observations

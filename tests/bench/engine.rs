@@ -1,4 +1,4 @@
-//! The one place that knows how the core computes, so that what is measured stays the same when that changes.
+//! Wraps the engine's API in one place, so that the benchmarks measure the same work when that API changes.
 
 use anyhow::Context;
 use mcdns_core::{
@@ -8,17 +8,17 @@ use mcdns_core::{
 use mcdns_engine::{Engine, Options};
 use mcdns_model::Observation;
 
-/// A computation as `mcdns run` does it, without anything around it.
+/// The engine as `mcdns run` uses it, without any I/O.
 #[derive(Debug)]
 pub(crate) struct Computation(Engine);
 
 impl Computation {
-    /// One that knows nothing.
+    /// Returns an empty computation.
     pub(crate) fn new() -> Self {
         Self(Engine::new(Options::default()))
     }
 
-    /// Takes observations in; true if answers changed. Afterwards the snapshot is the one that would be served.
+    /// Applies observations, and returns true if any answer changed. Afterwards, the snapshot is ready to be served.
     pub(crate) fn observe(&mut self, observations: &[Observation]) -> anyhow::Result<bool> {
         let update = self.0.load(observations, None);
         if let Some(error) = update.refused.into_iter().next() {
@@ -27,7 +27,7 @@ impl Computation {
         Ok(!update.patch.is_empty())
     }
 
-    /// Names in the zone that have addresses.
+    /// Returns the number of names in the zone that have addresses.
     pub(crate) fn names(&self, apex: &str) -> anyhow::Result<usize> {
         let apex: OwnerName = apex.parse().context("the apex is no name")?;
         let zone = self.0.default_view().snapshot().zone(&apex).context("the zone is not served")?;

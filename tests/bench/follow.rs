@@ -1,7 +1,8 @@
-//! From a written file to the changed answer, in the demo.
+//! Measures the time from writing a file in the demo directory to the changed answer.
 //!
-//! A copy of the demo gets a record of its own, in a zone of its own, so that this does not depend on what the demo
-//! says; then the address of its load balancer changes, in place, as an editor or `kubectl … > file` would do it.
+//! The benchmark adds its own record object and zone to a copy of the demo, so that it does not depend on the demo's
+//! contents. It then changes the load balancer's address by overwriting the file in place, as an editor or
+//! `kubectl … > file` would.
 
 use std::{
     fs,
@@ -22,11 +23,11 @@ use crate::{
     statistics::{median, quantile},
 };
 
-/// Changes that are timed.
+/// The number of timed changes.
 const CHANGES: u8 = 200;
-/// When to give up on one of them, and on the start.
+/// The timeout for one change, and for the start.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// Between two questions: well below what is measured, and long enough to leave the processor to the server.
+/// The pause between two queries. It is far below the measured latency, but leaves CPU time to the server.
 const PAUSE: Duration = Duration::from_micros(200);
 const NAME: &str = "watched.benchmark.benchmark.svc.benchmark.example";
 
@@ -78,7 +79,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Adds the record to the federation, with targets in its first member; the file that will change.
+/// Adds the record object to the federation, with targets in the first member. Returns the file that will change.
 fn add_record(directory: &Path) -> anyhow::Result<PathBuf> {
     fs::write(directory.join("host/benchmark.yaml"), HOST)?;
     let mut members: Vec<PathBuf> = fs::read_dir(directory.join("members"))?
@@ -93,7 +94,7 @@ fn add_record(directory: &Path) -> anyhow::Result<PathBuf> {
     Ok(watched)
 }
 
-/// What the member holds for the record.
+/// Returns the member's Service and EndpointSlice for the record object, as YAML.
 pub(crate) fn member(load_balancer: Ipv4Addr) -> String {
     format!(
         "\
@@ -115,7 +116,7 @@ endpoints:
     )
 }
 
-/// The address after so many changes; from a block for documentation (RFC 5737).
+/// Returns the address after this number of changes, from a range reserved for documentation (RFC 5737).
 pub(crate) fn load_balancer(number: u8) -> Ipv4Addr {
     Ipv4Addr::new(198, 51, 100, number)
 }

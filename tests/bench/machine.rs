@@ -1,13 +1,13 @@
-//! The machine that figures come from, without which they say nothing.
+//! Describes the machine that the benchmarks ran on. Results are meaningless without it.
 
 use std::{fmt, fs, thread};
 
-/// What is said about it; empty or 0 where the system does not tell.
+/// A description of a machine. A field is empty or 0 if the system does not report it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Machine {
     processor: String,
     cores: usize,
-    /// In KiB.
+    /// The total memory, in KiB.
     memory: u64,
     kernel: String,
     /// Page-table isolation makes system calls more expensive.
@@ -15,7 +15,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// The one that this runs on.
+    /// Describes the machine that this program runs on.
     pub(crate) fn this() -> Self {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         Self {
@@ -28,7 +28,7 @@ impl Machine {
     }
 }
 
-/// Value of the first line `name: value` of a file under `/proc`.
+/// Returns the value of the first `name: value` line, as in the files under `/proc`.
 pub(crate) fn field(text: &str, name: &str) -> Option<String> {
     text.lines().find_map(|line| {
         let (key, value) = line.split_once(':')?;
@@ -36,7 +36,7 @@ pub(crate) fn field(text: &str, name: &str) -> Option<String> {
     })
 }
 
-/// The number of a value such as `1234 kB`, which the kernel means as KiB.
+/// Parses a value such as `1234 kB`. The kernel's `kB` means KiB.
 pub(crate) fn kibibytes(value: &str) -> Option<u64> {
     value.strip_suffix("kB")?.trim().parse().ok()
 }

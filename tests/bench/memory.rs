@@ -19,12 +19,12 @@ use crate::{
     statistics::median_and_range, traffic::weighted_peers,
 };
 
-/// When to give up on a start.
+/// The timeout for mcdns to start.
 const DEADLINE: Duration = Duration::from_mins(5);
 /// The weights of the three clusters.
 const WEIGHTS: [u32; 3] = [50, 30, 20];
 
-/// What gives the Services their names.
+/// The source of the Services' DNS names.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Naming {
     Records,
@@ -226,7 +226,7 @@ impl Case {
             let is_right = if self.naming == Naming::WeightedRecords { is_one } else { answer == all };
             ensure!(is_right, "{name} has the addresses {all:?}, but is answered with {answer:?}");
         }
-        // It is still saving its state.
+        // Wait until mcdns has finished saving its state.
         loop {
             let before = server.processor_time()?;
             thread::sleep(Duration::from_secs(2));

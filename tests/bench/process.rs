@@ -1,4 +1,4 @@
-//! Servers as processes: pinned to a core, measured, and ended with everything that they started.
+//! Runs servers as child processes: pins them to a core, measures them, and stops them with all their children.
 
 use std::{
     fs,
@@ -16,20 +16,20 @@ use support::process::{Process, Signal, logged};
 
 use crate::machine::{field, kibibytes};
 
-/// How long a server may take to end when it is told to.
+/// How long a server may take to exit after SIGTERM.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A running server. It ends when this is dropped.
+/// A running server. Dropping this value stops it.
 #[derive(Debug)]
 pub(crate) struct Server {
     child: Process,
     name: String,
-    /// Where it answers.
+    /// The DNS address.
     pub(crate) address: SocketAddr,
 }
 
 impl Server {
-    /// Starts `program`, on one core if a core is given. What it says goes to `log`.
+    /// Starts `program`, pinned to `core` if one is given. Its output goes to `log`.
     pub(crate) fn start(
         program: &Path,
         arguments: &[String],
@@ -54,7 +54,7 @@ impl Server {
         Ok(Self { child, name, address })
     }
 
-    /// An error with the end of its log if it has ended by itself.
+    /// Fails if the server has exited. The error includes the end of its log.
     pub(crate) fn check(&mut self, log: &Path) -> anyhow::Result<()> {
         if let Some(status) = self.child.ended() {
             let text = fs::read_to_string(log).unwrap_or_default();
@@ -65,9 +65,10 @@ impl Server {
         Ok(())
     }
 
-    /// Seconds of processor time that it and its children have used.
+    /// Returns the CPU seconds that the server and its child processes have used.
     ///
-    /// To the nanosecond, with threads that have ended; a child that has ended takes its time with it.
+    /// The value has nanosecond resolution. It includes threads that have exited, but not child processes that have
+    /// exited.
     pub(crate) fn processor_time(&self) -> anyhow::Result<f64> {
         let times: Vec<Duration> = tree(self.child.id()).into_iter().filter_map(time_of_process).collect();
         if times.is_empty() {
@@ -76,10 +77,11 @@ impl Server {
         Ok(times.iter().sum::<Duration>().as_secs_f64())
     }
 
-    /// The same of its threads whose names begin so; an error if there are none.
+    /// Returns the CPU seconds of the threads whose names start with `name`. Fails if there are none.
     ///
-    /// A thread that ends takes its time with it, so this is for threads that last as long as the server. What a
-    /// thread has used is booked when it sleeps and at each tick of the scheduler: up to 10 ms late while it works.
+    /// Threads that have exited are not counted, so use this only for threads that live as long as the server. The
+    /// kernel updates a thread's time when it sleeps and at each scheduler tick, so the value of a busy thread can lag
+    /// by up to 10 ms.
     pub(crate) fn time_of_threads(&self, name: &str) -> anyhow::Result<f64> {
         let tasks = fs::read_dir(format!("/proc/{}/task", self.child.id()))?;
         let read = |task: &fs::DirEntry, file| fs::read_to_string(task.path().join(file)).ok();
@@ -91,17 +93,17 @@ impl Server {
         Ok(times.iter().sum::<Duration>().as_secs_f64())
     }
 
-    /// The most resident memory that it has had, in MiB.
+    /// Returns the peak resident memory, in MiB.
     pub(crate) fn peak_memory(&self) -> anyhow::Result<f64> {
         self.memory_field("VmHWM")
     }
 
-    /// Its resident memory in MiB, whichever processes share it.
+    /// Returns the resident memory in MiB, including pages that are shared with other processes.
     pub(crate) fn resident_memory(&self) -> anyhow::Result<f64> {
         self.memory_field("VmRSS")
     }
 
-    /// Its resident memory in MiB, without the pages of its executable and other files.
+    /// Returns the resident memory in MiB, without the pages of the executable and other files.
     pub(crate) fn anonymous_memory(&self) -> anyhow::Result<f64> {
         self.memory_field("RssAnon")
     }
@@ -111,7 +113,8 @@ impl Server {
         field(&status, name).and_then(|value| kibibytes(&value)).map(mebibytes).with_context(|| format!("no {name}"))
     }
 
-    /// Memory of it and its children in MiB; what several share is divided among them.
+    /// Returns the proportional set size (PSS) of the server and its children in MiB. PSS divides shared pages among
+    /// the processes that share them.
     pub(crate) fn memory(&self) -> f64 {
         let of = |pid: u32| {
             let text = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
@@ -120,7 +123,7 @@ impl Server {
         mebibytes(tree(self.child.id()).into_iter().filter_map(of).sum())
     }
 
-    /// Tells it to end, and waits for that.
+    /// Sends SIGTERM and waits for the server to exit.
     pub(crate) fn stop(&mut self) {
         self.child.signal(Signal::TERM);
         let told = Instant::now();
@@ -136,20 +139,20 @@ impl Drop for Server {
     }
 }
 
-/// Has this thread, and those that it starts, run on one core alone.
+/// Pins this thread, and the threads that it starts, to one core.
 pub(crate) fn pin_this_thread(core: u32) -> anyhow::Result<()> {
     let mut cores = CpuSet::new();
     cores.set(core.try_into()?);
     sched_setaffinity(None, &cores).with_context(|| format!("core {core} cannot be had"))
 }
 
-/// KiB as MiB.
+/// Converts KiB to MiB.
 #[expect(clippy::cast_precision_loss, reason = "memory in KiB is far below what a double holds exactly")]
 pub(crate) fn mebibytes(kibibytes: u64) -> f64 {
     kibibytes as f64 / 1024.0
 }
 
-/// A process and all below it.
+/// Returns the IDs of a process and all its descendants.
 fn tree(pid: u32) -> Vec<u32> {
     let mut all = vec![pid];
     let mut next = 0;
@@ -164,19 +167,20 @@ fn tree(pid: u32) -> Vec<u32> {
     all
 }
 
-/// Seconds of processor time that a process has used which somebody else started.
+/// Returns the CPU seconds of a process that was not started as a [`Server`].
 pub(crate) fn processor_time_of(pid: u32) -> anyhow::Result<f64> {
     Ok(time_of_process(pid).with_context(|| format!("process {pid} has no clock"))?.as_secs_f64())
 }
 
-/// Processor time of one process, user and system: its clock has nanoseconds, where `/proc/PID/stat` has ticks of 10 ms,
-/// too coarse for some thousand queries a second, and `/proc/PID/schedstat` knows the main thread alone.
+/// Returns the user and system CPU time of one process from its CPU clock, which has nanosecond resolution.
+/// `/proc/PID/stat` counts ticks of 10 ms, which is too coarse for a few thousand queries per second, and
+/// `/proc/PID/schedstat` covers only the main thread.
 fn time_of_process(pid: u32) -> Option<Duration> {
     let pid = nix::unistd::Pid::from_raw(pid.try_into().ok()?);
     Some(ClockId::pid_cpu_clock_id(pid).ok()?.now().ok()?.into())
 }
 
-/// Time on a processor in a file `schedstat`: the first of three fields, in nanoseconds.
+/// Parses the CPU time in a `schedstat` file. It is the first of three fields, in nanoseconds.
 fn time_in(schedstat: &str) -> Option<Duration> {
     Some(Duration::from_nanos(schedstat.split_whitespace().next()?.parse().ok()?))
 }
@@ -197,14 +201,14 @@ mod tests {
         assert!(error.to_string().contains("exit status: 3") && error.to_string().ends_with("port in use"), "{error}");
     }
 
-    /// A shell that works for as long as it takes, and then waits.
+    /// Starts a shell that runs a busy loop, followed by `script`.
     fn busy(script: &str, folder: &Path) -> Server {
         let arguments = ["-c".to_owned(), format!("i=0; while [ $i -lt 1000000 ]; do i=$((i+1)); done {script}")];
         let address = support::free_address();
         Server::start(Path::new("/bin/sh"), &arguments, address, None, &folder.join("log")).expect("it starts")
     }
 
-    /// Waits until so many seconds are measured.
+    /// Waits until `measure` returns at least `seconds`.
     fn wait_for(seconds: f64, mut measure: impl FnMut() -> f64) {
         let started = Instant::now();
         while measure() < seconds {
@@ -223,7 +227,7 @@ mod tests {
     fn threads_are_told_by_the_beginning_of_their_names() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = busy("; sleep 30", folder.path());
-        // Its name is its own a moment after it has started.
+        // The thread gets its name shortly after the process starts.
         wait_for(0.001, || server.time_of_threads("sh").unwrap_or_default());
         let error = server.time_of_threads("udp-").expect_err("there is none");
         assert_eq!(error.to_string(), "sh has no thread whose name begins with udp-");
@@ -242,7 +246,7 @@ mod tests {
     fn time_and_memory_of_children_count() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = busy("& wait; sleep 30", folder.path());
-        // What the shell itself needs is a few milliseconds; its child counts to 1,000,000.
+        // The shell itself needs only a few milliseconds. Its child counts to 1,000,000.
         wait_for(0.02, || server.processor_time().expect("it is measured"));
         assert!(server.memory() > 0.0);
     }

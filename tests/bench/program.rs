@@ -1,4 +1,4 @@
-//! The program itself: how large it is, and how long it takes to build from nothing.
+//! Measures the size of the mcdns binary, and the time of a clean build.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use crate::{
     report::{Report, progress},
 };
 
-/// Size of what was built for release, whose profile strips it; with `--build` the time of a build of its own.
+/// Reports the size of the binary, which the release profile strips. With `--build`, also times a clean build.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let metadata =
         fs::metadata(&setup.mcdns).with_context(|| format!("{} is not there; build it", setup.mcdns.display()))?;
@@ -37,7 +37,8 @@ fn child_cpu_minutes() -> anyhow::Result<f64> {
     Ok(fields.split(' ').skip(13).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / 6000.0)
 }
 
-/// Seconds of a build into an empty folder. Sources are fetched before, for the network is not what is measured.
+/// Returns the seconds of a build into an empty target directory. Dependencies are fetched first, so that network time
+/// is not included.
 fn build() -> anyhow::Result<f64> {
     let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let target = tempfile::tempdir().context("no temporary folder")?;

@@ -1,5 +1,5 @@
-//! One question over UDP and the addresses in its answer: as much DNS as a stopwatch needs, and none of it from what
-//! is measured, so that both cannot be wrong in the same way.
+//! A minimal DNS client that sends a query over UDP and reads the addresses in the response. It shares no code with
+//! mcdns, so that the two cannot have the same bug.
 
 use std::{
     io::{self, ErrorKind},
@@ -10,15 +10,15 @@ use std::{
 
 use anyhow::{Context, bail};
 
-/// Octets of a header (RFC 1035 section 4.1.1).
+/// The length of the message header, in octets (RFC 1035 section 4.1.1).
 pub(crate) const HEADER: usize = 12;
-/// Types with class IN, as they stand in questions and records.
+/// Record types followed by class IN, in wire format.
 pub(crate) const A_IN: [u8; 4] = [0, 1, 0, 1];
 pub(crate) const SOA_IN: [u8; 4] = [0, 6, 0, 1];
 pub(crate) const AAAA_IN: [u8; 4] = [0, 28, 0, 1];
 pub(crate) const AXFR_IN: [u8; 4] = [0, 252, 0, 1];
 
-/// Asks one server.
+/// A UDP client for one server.
 #[derive(Debug)]
 pub(crate) struct Asker {
     socket: UdpSocket,
@@ -26,7 +26,7 @@ pub(crate) struct Asker {
 }
 
 impl Asker {
-    /// One that asks `server` and waits `patience` for each answer.
+    /// Returns a client for `server`. `patience` is the timeout for each response.
     pub(crate) fn new(server: SocketAddr, patience: Duration) -> anyhow::Result<Self> {
         let socket = UdpSocket::bind(("127.0.0.1", 0)).context("no UDP socket on the loopback interface")?;
         socket.connect(server)?;
@@ -34,11 +34,11 @@ impl Asker {
         Ok(Self { socket, identifier: 0 })
     }
 
-    /// The addresses that `name` has, sorted; none if nobody answered.
+    /// Returns the sorted addresses of `name`, or `None` if there is no response.
     pub(crate) fn addresses(&mut self, name: &str) -> io::Result<Option<Vec<Ipv4Addr>>> {
         self.identifier = self.identifier.wrapping_add(1);
         let question = question(self.identifier, name, A_IN);
-        // A server that is not there yet is heard of by the next call on the socket.
+        // If the server is not listening yet, the next call on the socket reports the error.
         if let Err(error) = self.socket.send(&question) {
             return silent(error);
         }
@@ -48,14 +48,14 @@ impl Asker {
                 Ok(length) if buffer.get(..2) == Some(&self.identifier.to_be_bytes()[..]) => {
                     return Ok(addresses(&buffer[..length]));
                 }
-                // Too late an answer to a question before.
+                // This is a late response to an earlier query.
                 Ok(_) => {}
                 Err(error) => return silent(error),
             }
         }
     }
 
-    /// Asks again and again until `name` has these addresses; how long that took since `start`.
+    /// Polls until `name` has these addresses. Returns the time since `start`.
     pub(crate) fn until(
         &mut self,
         name: &str,
@@ -78,7 +78,7 @@ impl Asker {
     }
 }
 
-/// Nobody there, or nobody yet.
+/// Maps a timeout or a refused connection to `None`: the server is not running, or not yet.
 fn silent<T>(error: io::Error) -> io::Result<Option<T>> {
     match error.kind() {
         ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::ConnectionRefused => Ok(None),
@@ -86,7 +86,7 @@ fn silent<T>(error: io::Error) -> io::Result<Option<T>> {
     }
 }
 
-/// A query without flags; the last argument is type and class.
+/// Encodes a query without flags. `asked` is the type and class.
 pub(crate) fn question(identifier: u16, name: &str, asked: [u8; 4]) -> Vec<u8> {
     let mut message = identifier.to_be_bytes().to_vec();
     // No flags; one question.
@@ -100,7 +100,7 @@ pub(crate) fn question(identifier: u16, name: &str, asked: [u8; 4]) -> Vec<u8> {
     message
 }
 
-/// The addresses of the answer section, sorted; none if the message is no answer.
+/// Returns the sorted addresses in the answer section, or `None` if the message is not a valid response.
 fn addresses(message: &[u8]) -> Option<Vec<Ipv4Addr>> {
     let is_answer = message.get(2)? & 0x80 != 0;
     let (questions, answers) = (number(message, 4)?, number(message, 6)?);
@@ -125,12 +125,12 @@ fn addresses(message: &[u8]) -> Option<Vec<Ipv4Addr>> {
     is_answer.then_some(found)
 }
 
-/// The number in two octets.
+/// Reads a big-endian 16-bit number at offset `at`.
 pub(crate) fn number(message: &[u8], at: usize) -> Option<u16> {
     Some(u16::from_be_bytes([*message.get(at)?, *message.get(at + 1)?]))
 }
 
-/// Where a name that starts at `at` ends; a pointer is its end (RFC 1035 section 4.1.4).
+/// Returns the offset after the name that starts at `at`. A compression pointer ends a name (RFC 1035 section 4.1.4).
 pub(crate) fn after_name(message: &[u8], mut at: usize) -> Option<usize> {
     loop {
         match *message.get(at)? {
@@ -145,7 +145,7 @@ pub(crate) fn after_name(message: &[u8], mut at: usize) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// An answer to a question for `a.` with one CNAME and two addresses.
+    /// Returns a response to a query for `a.`, with one CNAME and two addresses.
     fn answer() -> Vec<u8> {
         let mut message = question(7, "a", A_IN);
         message[2] = 0x84;

@@ -1,4 +1,4 @@
-//! What was measured, beside what is wanted, as a table.
+//! Formats the measured values and their targets as a table.
 
 use std::{
     fmt::{self, Write as _},
@@ -10,7 +10,7 @@ use anyhow::anyhow;
 
 use crate::machine::Machine;
 
-/// Rows in the order measured.
+/// The result rows, in the order in which they were measured.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     rows: Vec<Row>,
@@ -28,38 +28,38 @@ struct Row {
 enum Verdict {
     Met,
     Missed,
-    /// Nothing is wanted; the row informs.
+    /// The row has no target.
     Information,
-    /// It could not be measured.
+    /// The measurement failed.
     Failed,
 }
 
 impl Report {
-    /// A row with something wanted: at most `limit`, in whatever unit the texts have.
+    /// Adds a row whose target is at most `limit`. `limit` and `value` can be in any unit; the texts state it.
     pub(crate) fn at_most(&mut self, what: impl Into<String>, wanted: &str, limit: f64, value: f64, measured: String) {
         let verdict = if value <= limit { Verdict::Met } else { Verdict::Missed };
         self.push(Row { what: what.into(), wanted: wanted.to_owned(), measured, verdict });
     }
 
-    /// A row with something wanted: at least `limit`.
+    /// Adds a row whose target is at least `limit`.
     pub(crate) fn at_least(&mut self, what: impl Into<String>, wanted: &str, limit: f64, value: f64, measured: String) {
         let verdict = if value >= limit { Verdict::Met } else { Verdict::Missed };
         self.push(Row { what: what.into(), wanted: wanted.to_owned(), measured, verdict });
     }
 
-    /// A row that informs.
+    /// Adds a row without a target.
     pub(crate) fn information(&mut self, what: impl Into<String>, measured: String) {
         self.push(Row { what: what.into(), wanted: String::new(), measured, verdict: Verdict::Information });
     }
 
-    /// A row for what could not be measured.
+    /// Adds a row for a failed measurement.
     pub(crate) fn failed(&mut self, what: &str, error: &anyhow::Error) {
         let measured = format!("{error:#}").replace('\n', " ");
         self.push(Row { what: what.to_owned(), wanted: String::new(), measured, verdict: Verdict::Failed });
     }
 
-    /// Measures something; where that cannot be done, a row says so. What starts foreign programs fails as a test does, by a
-    /// panic.
+    /// Runs a measurement, and adds a failure row if it returns an error or panics. The test helpers that start
+    /// external programs report failures by panicking.
     pub(crate) fn attempt(&mut self, what: &str, measure: impl FnOnce(&mut Self) -> anyhow::Result<()>) {
         let result = catch_unwind(AssertUnwindSafe(|| measure(self)));
         let error = match result {
@@ -73,12 +73,12 @@ impl Report {
         self.failed(what, &error);
     }
 
-    /// True if everything could be measured.
+    /// Returns true if no measurement failed.
     pub(crate) fn is_complete(&self) -> bool {
         self.rows.iter().all(|row| row.verdict != Verdict::Failed)
     }
 
-    /// Columns for a terminal.
+    /// Formats the table in aligned columns for a terminal.
     pub(crate) fn text(&self, machine: &Machine) -> String {
         let cells: Vec<[String; 4]> = std::iter::once(HEAD.map(str::to_owned))
             .chain(self.rows.iter().map(|row| {
@@ -96,7 +96,7 @@ impl Report {
         text
     }
 
-    /// A table for the README.
+    /// Formats the table as Markdown, for the README.
     pub(crate) fn markdown(&self, machine: &Machine) -> String {
         let mut text = format!("Measured on {machine}.\n\n| {} |\n|---|---|---|---|\n", HEAD.join(" | "));
         for row in &self.rows {
@@ -126,12 +126,12 @@ impl Verdict {
     }
 }
 
-/// A line for whoever waits, on standard error; one who no longer listens is no reason to stop.
+/// Prints a progress line to standard error. Write errors are ignored, so that a closed pipe does not stop the run.
 pub(crate) fn progress(line: fmt::Arguments<'_>) {
     let _ = writeln!(std::io::stderr().lock(), "{line}");
 }
 
-/// A result, on standard output.
+/// Prints a result to standard output.
 pub(crate) fn say(text: fmt::Arguments<'_>) {
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

@@ -21,7 +21,7 @@ use support::free_address;
 
 use crate::{Setup, process::Server, report::Report, statistics::median};
 
-/// The most that ten times the input may cost.
+/// The maximum factor by which the cost may grow for ten times the input.
 const TARGET: f64 = 15.0;
 const DEADLINE: Duration = Duration::from_mins(2);
 const SYSTEM: &str = "kube-federation-system";
@@ -103,7 +103,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
 /// Writes a small federation and these files below `folder`, and returns its directory.
 fn write_federation(folder: &Path, files: Files) -> anyhow::Result<PathBuf> {
     let directory = folder.join("federation");
-    // A hosts file keeps the resolver out.
+    // With a hosts file, mcdns does not use the resolver.
     let base = [
         ("hosts".to_owned(), String::new()),
         file("host/zone", [domain(u32::MAX, "example.com")]),

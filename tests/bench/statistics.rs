@@ -1,6 +1,6 @@
-//! Middle and end of a set of measurements.
+//! Medians and quantiles of measurements.
 
-/// The median; of an even number the upper of the two in the middle. None of none.
+/// Returns the median, or `None` if there are no values. For an even count, it is the upper of the two middle values.
 pub(crate) fn median(values: &[f64]) -> Option<f64> {
     quantile(values, 0.5)
 }
@@ -11,7 +11,7 @@ pub(crate) fn median_and_range(values: &[f64]) -> String {
     format!("{middle:.2} ({lowest:.2}–{highest:.2})")
 }
 
-/// The value that this share (0 to 1) of all lies below or at. None of none.
+/// Returns the quantile for `share` (0 to 1), or `None` if there are no values.
 pub(crate) fn quantile(values: &[f64], share: f64) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);

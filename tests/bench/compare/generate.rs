@@ -79,7 +79,7 @@ impl Workload {
     }
 }
 
-/// A generated directory, and what can be asked about it.
+/// A generated directory, with the names and workloads that can be queried in it.
 #[derive(Default)]
 pub(super) struct Case {
     pub(super) seed: u64,

@@ -1,6 +1,6 @@
-//! The memory of an agent, and what many agents cost a server. The API servers are part of this program.
+//! Measures the memory of an agent, and what many agents cost a server. The API servers are simulated in this process.
 //!
-//! Real agents write the reports, a few at a time. After they have ended, this program renews their Leases.
+//! Real agents write the reports, a few at a time. After they have exited, the benchmark renews their Leases.
 
 use std::{
     fs,
@@ -71,7 +71,7 @@ pub(super) fn measure_many(setup: &Setup, report: &mut Report) -> anyhow::Result
     for group in agents.chunks(AGENTS_AT_ONCE) {
         let _running = group.iter().map(|&agent| fleet.start_agent(agent)).collect::<anyhow::Result<Vec<_>>>()?;
         group.iter().try_for_each(|&agent| fleet.until_answered(&first, agent))?;
-        // An agent that ended with an unread list would leave the server without denials.
+        // If an agent stopped before it had read every list, the server would not return NXDOMAIN for missing names.
         e2e::until_equal("the reports are complete", &true, || denies_names(&first));
         progress(format_args!("agents {group:?} have reported"));
     }
@@ -115,7 +115,7 @@ impl<'a> Fleet<'a> {
         Ok(Self { setup, services, host, address, authority, acceptor, folder: tempfile::tempdir()?, runtime })
     }
 
-    /// Also returns the address of its admin port.
+    /// Starts the server, and returns it with the address of its admin port.
     fn start_server(&self) -> anyhow::Result<(Server, SocketAddr)> {
         let (address, admin) = (free_address(), free_address());
         let ports = vec![format!("--listen={address}"), format!("--admin={admin}")];
@@ -201,7 +201,7 @@ async fn renew_leases(host: ApiServer, agents: u8) {
     }
 }
 
-/// A host that is its own member.
+/// Returns a host cluster that is also its own member.
 fn cluster(name: &str) -> ApiServer {
     let more = [("v1", "Namespace", "namespaces"), ("v1", "ConfigMap", "configmaps")];
     let more = more.map(|(api_version, kind, plural)| Resource { api_version, kind, plural });

@@ -24,7 +24,7 @@ use crate::{
     statistics::median,
 };
 
-/// The changes of this many seconds are made together, which saves writes of the report.
+/// The changes for this many seconds are made in one batch, which reduces writes of the site report.
 const BATCH: u32 = 5;
 /// The seconds for which a temporary Service or Node exists.
 const LIFETIME: u32 = 30;
@@ -51,7 +51,7 @@ fn churn(setup: &Setup, program: &Path, size: u32) -> anyhow::Result<Vec<f64>> {
         }
         replace_objects(&leader, second)?;
         if second % 60 == 0 {
-            // A replica that has stopped following would have constant memory too.
+            // Check the answers, because a replica that had stopped watching would have constant memory too.
             leader.until_answered(&dns_name(second), &[address(2 * second)])?;
             second.checked_sub(LIFETIME).map_or(Ok(()), |old| leader.until_answered(&dns_name(old), &[]))?;
             let (program, minute, time) = (program.display(), second / 60, server.processor_time()?);

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
-/// How long the members are silent after the first start.
+/// How long the members do not respond after the first start.
 const DELAY: Duration = Duration::from_secs(20);
 /// The targets for resident memory and its peak, in MiB.
 const RESIDENT: Option<f64> = Some(250.0);
@@ -27,9 +27,9 @@ const PEAK: Option<f64> = Some(400.0);
 const NODES: u32 = 2;
 /// How often each of the chosen slices changes.
 const ROUNDS: u32 = 4;
-/// Between two queries for a name that is about to change.
+/// The pause between two queries for a name that is about to change.
 const PAUSE: Duration = Duration::from_micros(50);
-/// Between an answer and the next change, so that each change is measured alone.
+/// The pause between an answer and the next change, so that each change is measured alone.
 const REST: Duration = Duration::from_millis(50);
 
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
@@ -72,7 +72,8 @@ fn memory(leader: &Leader, when: &str, rows: &mut Rows<'_>) -> anyhow::Result<()
     Ok(())
 }
 
-/// From storing an EndpointSlice in a member to the changed answer. This includes the event's encoding, TLS and the query.
+/// Measures the time from storing an EndpointSlice in a member to the changed answer. This includes encoding the watch
+/// event, TLS and the query.
 fn latency(leader: &Leader, rows: &mut Rows<'_>) -> anyhow::Result<()> {
     let (mut slices, mut times) = (restless(&leader.served, leader.served.federation.shape())?, Vec::new());
     let mut asker = Asker::new(leader.started.address, Duration::from_millis(100))?;

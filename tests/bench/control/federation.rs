@@ -1,6 +1,6 @@
-//! A federation in API servers that are part of this program, and mcdns over it.
+//! Serves a federation from API servers that are simulated in this process, and runs mcdns against it.
 //!
-//! The servers speak HTTP over TLS on the loopback interface, as real ones do; behind that are maps in memory.
+//! Like real API servers, they use HTTP over TLS, on the loopback interface. They store their objects in memory.
 
 use std::{
     collections::BTreeMap,
@@ -28,15 +28,15 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use crate::{process::Server, question::Asker, report::progress};
 
-/// When to give up on a start.
+/// The timeout for mcdns to start.
 pub(super) const START: Duration = Duration::from_mins(3);
-/// When to give up on what a start makes it write: 20,000 writes at the 50 a second that it allows itself are 400 s.
+/// The timeout for the initial writes. At mcdns's rate limit of 50 per second, 20,000 writes take 400 s.
 pub(super) const WRITING: Duration = Duration::from_mins(10);
-/// Nothing was written for so long: what a start makes it write is written.
+/// The initial writes count as complete when nothing has been written for this long.
 const QUIET: Duration = Duration::from_secs(5);
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
 
-/// One federation, served.
+/// A federation with its simulated API servers.
 pub(super) struct Served {
     shape: Shape,
     pub(super) federation: Federation,
@@ -47,35 +47,36 @@ pub(super) struct Served {
     pub(super) kubeconfig: PathBuf,
     /// The settings file, if there is one.
     settings: Option<PathBuf>,
-    /// Where the host is, for those who ask it themselves.
+    /// The address of the host's API server, for tests that query it directly.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests ask the host"))]
     address: SocketAddr,
     #[cfg_attr(not(test), expect(dead_code, reason = "tests ask the host"))]
     authority: Authority,
-    /// Where the objects were written to, and where mcdns keeps its state.
+    /// The directory for the generated objects and for mcdns's state.
     pub(super) folder: tempfile::TempDir,
-    /// Serves for as long as it is there.
+    /// The API servers run until this runtime is dropped.
     runtime: Runtime,
 }
 
-/// mcdns that answers from a served federation.
+/// A running mcdns replica that watches a simulated federation.
 pub(super) struct Started {
     pub(super) server: Server,
-    /// Where it answers.
+    /// The DNS address.
     pub(super) address: SocketAddr,
     pub(super) admin: SocketAddr,
     began: Instant,
-    /// From its start until it was ready.
+    /// The time from the start of the process until it was ready.
     pub(super) ready_after: Duration,
 }
 
 impl Served {
-    /// A federation with a record object for each name.
+    /// Serves a federation with a record object for each name.
     pub(super) fn new(shape: Shape) -> anyhow::Result<Self> {
         Self::serving(shape, Some)
     }
 
-    /// The same names without record objects: Services and their slices have the label of the source `labels`.
+    /// Serves the same names without record objects. The Services and EndpointSlices have the label that the `labels`
+    /// source selects.
     pub(super) fn discovered(shape: Shape) -> anyhow::Result<Self> {
         let served = Self::serving(shape, |mut object| {
             if let Some(labels) = object.pointer_mut("/metadata/labels").and_then(Value::as_object_mut) {
@@ -153,7 +154,7 @@ impl Served {
         })
     }
 
-    /// Lets the members answer no request until `delay` has passed.
+    /// Delays all requests to members until `delay` has passed.
     pub(super) fn delay_members(&self, delay: Duration) {
         let closed = self.runtime.block_on(Arc::clone(&self.gate).write_owned());
         self.runtime.spawn(async move {
@@ -168,7 +169,7 @@ impl Served {
         self.start_with(program, settings.collect())
     }
 
-    /// The same for a host-only server, which needs no settings.
+    /// Starts a host-only server, which needs no settings, and waits until it is ready.
     pub(super) fn start_host_only(&self, program: &Path) -> anyhow::Result<Started> {
         self.start_with(program, vec!["--host-only".to_owned()])
     }
@@ -192,14 +193,14 @@ impl Served {
         Ok(Started { server, address, admin, began, ready_after: ready? })
     }
 
-    /// What was written to the host so far, without what is written because time goes by: leases, and the times of the
-    /// last probes in the status of clusters, which KubeFed writes too.
+    /// Returns the writes to the host so far, except the periodic ones: Leases, and the last probe times in the status
+    /// of clusters, which KubeFed writes too.
     pub(super) fn writes(&self) -> Vec<String> {
         let by_time = |write: &String| write.contains("/leases") || write.contains("/kubefedclusters/");
         self.host.writes().into_iter().filter(|write| !by_time(write)).collect()
     }
 
-    /// Waits until it says that it is ready and gives the right answer for records from all over.
+    /// Waits until mcdns reports that it is ready and gives correct answers for a sample of all records.
     fn until_ready(&self, address: SocketAddr, admin: SocketAddr, start: Instant) -> anyhow::Result<Duration> {
         let mut asker = Asker::new(address, Duration::from_millis(100))?;
         for number in 0..=20 {
@@ -214,12 +215,12 @@ impl Served {
         Ok(start.elapsed())
     }
 
-    /// Waits until everything that a start writes is written.
+    /// Waits until mcdns has finished its initial writes.
     pub(super) fn until_quiet(&self, started: &Started) -> anyhow::Result<()> {
         self.until_quiet_since(started.began)
     }
 
-    /// Waits until nothing more is written because of what happened at `began`.
+    /// Waits until mcdns has finished the writes that an event at `began` caused.
     pub(super) fn until_quiet_since(&self, began: Instant) -> anyhow::Result<()> {
         let (mut last, mut since) = (0, Instant::now());
         while self.host.count("dnsendpoints") < self.host.count("servicednsrecords") || since.elapsed() < QUIET {
@@ -236,7 +237,7 @@ impl Served {
     }
 }
 
-/// Every object of the lists in a folder.
+/// Returns the objects of all list files in a directory.
 fn objects(folder: &Path) -> anyhow::Result<Vec<Value>> {
     let mut objects = Vec::new();
     for file in fs::read_dir(folder)? {
@@ -251,7 +252,7 @@ pub(super) fn secret(cluster: &str, authority: &Authority) -> Value {
         "data": {"token": BASE64.encode(b"benchmark"), "ca.crt": authority.bundle()}})
 }
 
-/// The KubeFedCluster with where it really is.
+/// Sets the actual API endpoint and CA bundle in a KubeFedCluster.
 fn cluster(mut object: Value, address: SocketAddr, authority: &Authority) -> Value {
     object["spec"]["apiEndpoint"] = json!(format!("https://{address}"));
     object["spec"]["caBundle"] = json!(authority.bundle());
@@ -266,7 +267,7 @@ pub(super) fn config(address: SocketAddr, authority: &Authority) -> Value {
         "contexts": [{"name": "host", "context": {"cluster": "host", "user": "host"}}]})
 }
 
-/// Serves one API server on a port of its own.
+/// Runs one API server on its own port.
 pub(super) fn serve(runtime: &Runtime, router: Router, acceptor: TlsAcceptor) -> anyhow::Result<SocketAddr> {
     let listener = runtime.block_on(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
@@ -274,7 +275,7 @@ pub(super) fn serve(runtime: &Runtime, router: Router, acceptor: TlsAcceptor) ->
     Ok(address)
 }
 
-/// Connections whose handshake is done.
+/// A listener that returns connections after their TLS handshake.
 struct Secured {
     listener: TcpListener,
     acceptor: TlsAcceptor,
@@ -287,7 +288,7 @@ impl Listener for Secured {
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         loop {
             let (stream, address) = Listener::accept(&mut self.listener).await;
-            // As API servers do: an event is not to wait for the one before to be acknowledged.
+            // Like a real API server, send each event without waiting for the previous one to be acknowledged.
             let _ = stream.set_nodelay(true);
             if let Ok(stream) = self.acceptor.accept(stream).await {
                 return (stream, address);

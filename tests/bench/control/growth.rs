@@ -1,6 +1,6 @@
-//! What one more member costs when there are few, and when there are many.
+//! Measures the cost of one more member, in a small federation and in a large one.
 //!
-//! Each member brings as many services, and the host as many records for each, as the others do.
+//! Every member adds the same number of Services, and the same number of record objects in the host.
 
 use std::{thread, time::Duration};
 
@@ -10,24 +10,24 @@ use support::federation::Shape;
 use super::federation::Served;
 use crate::{Setup, report::Report};
 
-/// Members of the federations that are compared: the steps between them are equal.
+/// The member counts to compare. They are evenly spaced.
 const MEMBERS: [u32; 3] = [4, 102, 200];
-/// Records for each member.
+/// The number of record objects per member.
 const RECORDS: u32 = 10;
-/// Members that each record has a service in.
+/// The number of members in which each record object has a Service.
 const MEMBERS_PER_RECORD: u32 = 4;
 const ENDPOINTS_PER_SERVICE: u32 = 2;
-/// How long the processor time at rest is watched: as long as three rounds of probes.
+/// How long the idle CPU time is measured. This covers three rounds of probes.
 const SPAN: Duration = Duration::from_secs(30);
 
-/// What a federation of some size costs.
+/// The resources that mcdns uses for a federation of one size.
 #[derive(Debug)]
 struct Cost {
-    /// Running watches on each member.
+    /// The number of open watches on each member.
     watches: usize,
-    /// Of the whole program, in MiB.
+    /// The memory of the whole process, in MiB.
     memory: f64,
-    /// At rest, in percent of a core.
+    /// The idle CPU usage, in percent of a core.
     processor_time: f64,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// A federation of so many members.
+/// Returns the shape of a federation with this number of members.
 fn shape(members: u32) -> Shape {
     let records = members * RECORDS;
     Shape {

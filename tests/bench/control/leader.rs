@@ -27,7 +27,7 @@ const IDLE: f64 = 0.15;
 
 /// A real API server with the chart's CRDs and permissions.
 pub(super) struct Host {
-    /// For the chart's account, through `meter`.
+    /// A kubeconfig for the chart's ServiceAccount that connects through `meter`.
     pub(super) kubeconfig: PathBuf,
     pub(super) meter: Meter,
     pub(super) world: World,
@@ -66,7 +66,7 @@ impl Host {
     }
 }
 
-/// A replica that has written everything, with its API servers.
+/// A replica that has finished its initial writes, with its API servers.
 pub(super) struct Leader {
     pub(super) program: PathBuf,
     pub(super) started: Started,

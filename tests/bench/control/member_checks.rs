@@ -42,7 +42,7 @@ const FAULTS: [(&str, Fault); 2] = [
     }),
 ];
 
-/// Measures each part; one that fails stops no other.
+/// Measures each part. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     programs::MCDNS.get_or_init(|| setup.mcdns.clone());
     let count = if setup.small { 10 } else { 500 };

@@ -24,7 +24,7 @@ pub(super) struct Meter {
     task: JoinHandle<()>,
 }
 
-/// What has passed a [`Meter`].
+/// The traffic that has passed through a [`Meter`].
 #[derive(Default)]
 pub(super) struct Traffic {
     /// The paths of writes, each with the time of its response. Leases, cluster statuses and Events are left out.
@@ -53,7 +53,7 @@ impl Meter {
         lock(&self.traffic)
     }
 
-    /// Returns the traffic so far, and forgets it.
+    /// Returns the traffic so far, and resets the counts.
     pub(super) fn take(&self) -> Traffic {
         std::mem::take(&mut self.traffic())
     }

@@ -1,13 +1,13 @@
-//! The control plane: from what API servers say to what is answered.
+//! Benchmarks of the control plane, from objects in API servers to DNS answers.
 //!
 //! ```text
-//!   real:      etcd ── 5 API servers ── mcdns          how long a change takes, with everything that is real
-//!   served:    this program ── TLS ── mcdns            what mcdns itself needs, with API servers that cost it nothing
-//!   growth:    the same, with more and more members    what one more member costs
+//!   real:      etcd ── 5 API servers ── mcdns          the latency of a change, with real components
+//!   served:    this program ── TLS ── mcdns            the resources of mcdns alone, with simulated API servers
+//!   growth:    the same, with more and more members    the cost of one more member
 //!   leader:    a real host, simulated members          memory and writes, for `discovery`, `writes` and `churn`
 //! ```
 //!
-//! mcdns is a process of its own in each, so that its time and memory are its own.
+//! mcdns always runs as a separate process, so that its CPU time and memory can be measured alone.
 
 mod agents;
 mod cases;
@@ -28,7 +28,7 @@ pub(crate) mod writes;
 
 use crate::{Setup, report::Report};
 
-/// Measures each part; one that cannot be measured stops no other.
+/// Measures each part. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     report.attempt("API write to changed answer", |report| real::measure(setup, report));
     report.attempt("start, change and rest of the control plane", |report| served::measure(setup, report));

@@ -1,14 +1,14 @@
-//! From a write at a member's API server to the changed answer on the wire, with real API servers.
+//! Measures the time from a write to a member's API server until the DNS answer changes, with real API servers.
 //!
-//! The clock starts before the request leaves, so the API server and its etcd are in it; what is left of it after the
-//! API server has acknowledged the write is told beside it, and so is where the API server's own time went, by its own
-//! metrics. etcd keeps its data in memory where the machine has a file system for that, since a disc is not what is
-//! measured.
+//! The timer starts before the request is sent, so the result includes the API server and its etcd. The report also
+//! shows the time after the API server acknowledged the write, and a breakdown of the API server's time from its own
+//! metrics. If the machine has an in-memory file system, etcd stores its data there, because disk speed is not the
+//! subject of this benchmark.
 //!
-//! What changes is what changes most in a cluster: the endpoint of a service becomes unready, and ready again, written
-//! as the controller of EndpointSlices writes it. Changes come one at a time, each when what the one before made mcdns
-//! write to the host is written: five API servers share the machine with everything else, and a queue of writes in
-//! front of them says nothing about one change.
+//! The change is the most common one in a cluster: an endpoint of a Service becomes unready and then ready again. It is
+//! written in the same way as by the EndpointSlice controller. Each change waits until mcdns has finished its writes to
+//! the host for the previous one. Five API servers share the machine with everything else, so queued writes would
+//! distort the latency of a single change.
 
 use std::{
     fmt,
@@ -36,24 +36,24 @@ use crate::{
 
 const RECORDS: u32 = 10_000;
 const MEMBERS: usize = 4;
-/// Namespaces that the records are spread over.
+/// The number of namespaces that the records are spread over.
 const NAMESPACES: u32 = 20;
-/// Requests that are made at the same time while everything is written.
+/// The number of concurrent requests while the objects are created.
 const WRITERS: u32 = 16;
-/// Services whose endpoint goes and comes back; both are timed.
+/// The number of Services whose endpoint becomes unready and then ready again. Both changes are timed.
 const CHANGES: u32 = 300;
-/// Distance between the records that change, a prime, so that they are spread over everything.
+/// The step between changed records. It is a prime, so that the changes are spread over all records.
 const STRIDE: u32 = 7919;
-/// When to give up on one of them.
+/// The timeout for one change.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// When to give up on the start, with the first write of all statuses.
+/// The timeout for the start, including the first write of all statuses.
 const START: Duration = Duration::from_mins(10);
-/// Between two questions: well below what is measured, and long enough to leave the processor to the API servers.
+/// The pause between two queries. It is far below the measured latency, but leaves CPU time to the API servers.
 const PAUSE: Duration = Duration::from_micros(250);
-/// Between an answer and the next change: the status and the DNSEndpoint are written within it.
+/// The pause between an answer and the next change, in which mcdns writes the status and the DNSEndpoint.
 const REST: Duration = Duration::from_millis(100);
 
-/// Writes everything, starts mcdns, and takes one endpoint after the other away and back.
+/// Creates all objects, starts mcdns, and makes one endpoint at a time unready and then ready again.
 pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let world = World::joined(MEMBERS);
     let started = Instant::now();
@@ -66,7 +66,7 @@ pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     for record in [0, RECORDS - 1] {
         asker.until(&question(record), &[address(record)], started, START, PAUSE)?;
     }
-    // What is written at first is not what a change costs.
+    // Wait for the initial writes, which are not part of the cost of a change.
     loop {
         let made = world.host().list(kinds::DNS_ENDPOINT).map_or(0, |made| made.len());
         if made >= RECORDS as usize {
@@ -77,7 +77,7 @@ pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     }
     progress(format_args!("statuses and DNSEndpoints written in {:.0} s", started.elapsed().as_secs_f64()));
 
-    // A controller's connection is open long before its first change.
+    // Open the connections now, because a real controller is connected long before its first change.
     for number in 1..=MEMBERS {
         world.api(number).is_ready().map_err(|refused| anyhow::anyhow!("member {number}: {refused}"))?;
     }
@@ -118,14 +118,14 @@ pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// What API servers did to replace EndpointSlices, as they count it themselves. Nobody but this benchmark replaces one.
+/// The API servers' own metrics for EndpointSlice updates. Only this benchmark updates EndpointSlices.
 #[derive(Debug, Clone, Copy, Default)]
 struct Spent {
-    /// Requests.
+    /// The number of requests.
     requests: f64,
-    /// Seconds, from the head of a request to its answer.
+    /// The total seconds from receiving the request headers to the response.
     in_all: f64,
-    /// Seconds of it that etcd took.
+    /// The part of those seconds that was spent in etcd.
     in_etcd: f64,
 }
 
@@ -160,7 +160,7 @@ impl fmt::Display for Spent {
     }
 }
 
-/// A Domain, the records in the host, and a service for each in one member.
+/// Creates a Domain and the record objects in the host, and a Service for each record object in one member.
 fn fill(world: &World) {
     let host = world.host();
     host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
@@ -183,7 +183,7 @@ fn fill(world: &World) {
     });
 }
 
-/// Namespace and name.
+/// Returns the `namespace/name` of a record object and its Service.
 fn name(record: u32) -> String {
     format!("space-{}/service-{record:05}", record % NAMESPACES)
 }
@@ -196,12 +196,12 @@ fn member(record: u32) -> usize {
     record as usize % MEMBERS + 1
 }
 
-/// The slice of a record's service, with one endpoint.
+/// Returns the EndpointSlice of a record's Service, with one endpoint.
 fn endpoints(record: u32, ready: bool) -> Value {
     slice(&name(record), &["192.0.2.80"], ready)
 }
 
-/// The address of a record's load balancer, from a block that nobody routes (RFC 6598).
+/// Returns the address of a record's load balancer, from the shared address space, which is not routed (RFC 6598).
 fn address(record: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(Ipv4Addr::new(100, 64, 0, 0).to_bits() + record)
 }

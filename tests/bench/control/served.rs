@@ -1,4 +1,5 @@
-//! Start, steady change and rest, with API servers that are part of this program: what is measured is mcdns alone.
+//! Measures mcdns at startup, under steady changes and while idle. The API servers are simulated in this process, so
+//! the results cover mcdns alone.
 
 use std::{
     collections::BTreeMap,
@@ -20,21 +21,22 @@ use super::federation::{PAUSE, START, Served, Started};
 use crate::{Setup, directory::run_arguments, process::Server, question::Asker, report::Report, statistics::median};
 
 pub(super) const SHAPE: Shape = shape(10_000);
-/// Changes a second.
+/// Changes per second.
 pub(super) const RATE: u32 = 1_000;
-/// Times that a rest and such changes follow each other.
+/// The number of rounds. Each has an idle phase and then a phase with changes.
 const ROUNDS: u32 = 7;
-/// Between the two, until what the one before has left to do is done.
+/// The pause between two phases, in which the work of the previous phase finishes.
 const SETTLING: Duration = Duration::from_secs(1);
-/// How long it is watched while idle.
+/// How long the idle server is measured.
 const SPAN: Duration = Duration::from_secs(20);
-/// Records whose services change, so few that each changes far more often than its status may be written.
+/// The number of records whose Services change. It is small, so that each changes far more often than its status may be
+/// written.
 const RESTLESS: u32 = 40;
-/// Writes of one object in a second that are allowed.
+/// The allowed number of writes per second to one object.
 const WRITES: f64 = 10.0;
-/// Questions a second while it works and while it rests.
+/// Queries per second, in both phases.
 const QUESTIONS: u32 = 2_000;
-/// The threads of the server that answer over UDP are called so, with a number.
+/// The name prefix of the server's UDP threads. A number follows it.
 const THREADS: &str = "udp-";
 
 /// Services with two endpoints in each of 4 of 20 members.
@@ -42,7 +44,7 @@ pub(super) const fn shape(records: u32) -> Shape {
     Shape { clusters: 20, regions: 5, availability_zones: 2, records, clusters_per_record: 4, endpoints: 8 * records }
 }
 
-/// Measures one thing after the other on one start.
+/// Starts mcdns once, and runs all measurements in sequence.
 pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let served = Served::new(SHAPE)?;
     let started = served.start(&setup.mcdns)?;
@@ -61,7 +63,7 @@ pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     change(&served, &Answering { server, address }, &still, report)
 }
 
-/// Processor time and writes while nothing happens.
+/// Measures CPU time and writes while nothing changes.
 fn rest(served: &Served, server: &Server, report: &mut Report) -> anyhow::Result<()> {
     let (time, writes) = (server.processor_time()?, served.writes());
     thread::sleep(SPAN);
@@ -76,9 +78,10 @@ fn rest(served: &Served, server: &Server, report: &mut Report) -> anyhow::Result
     Ok(())
 }
 
-/// Many changes a second, spread over members: is it kept up, what does it cost, how often is a status written.
+/// Makes many changes per second across the members. Measures whether mcdns keeps up, its CPU time, and how often it
+/// writes a status.
 ///
-/// Rounds of rest and of change alternate, so that whatever else the machine does meets both.
+/// Idle and busy phases alternate, so that other load on the machine affects both equally.
 fn change(served: &Served, changing: &Answering, still: &Answering, report: &mut Report) -> anyhow::Result<()> {
     let writes = served.writes().len();
     let mut slices = restless(served, SHAPE)?;
@@ -119,7 +122,7 @@ fn change(served: &Served, changing: &Answering, still: &Answering, report: &mut
         format!("{most:.1} a second"),
     );
     let median_of = |of: fn(&Round) -> f64| median(&rounds.iter().map(of).collect::<Vec<f64>>()).unwrap_or_default();
-    // Both servers are asked within the same seconds, so each of the two ratios is of the same machine.
+    // Both servers are queried within the same few seconds, so each ratio compares them under the same machine load.
     let ratio = median_of(|round| round.working.changing / round.working.still)
         / median_of(|round| round.resting.changing / round.resting.still);
     let micros = |of: fn(&Round) -> f64| format!("{:.1} µs", median_of(of) * 1e6);
@@ -140,18 +143,18 @@ fn change(served: &Served, changing: &Answering, still: &Answering, report: &mut
     Ok(())
 }
 
-/// What one rest and the changes after it cost.
+/// The results of one idle phase and the busy phase after it.
 struct Round {
-    /// While nothing changes.
+    /// The CPU time per query in the idle phase.
     resting: Costs,
-    /// While everything changes.
+    /// The CPU time per query in the busy phase.
     working: Costs,
     changes: f64,
-    /// How long changes were made.
+    /// The duration of the busy phase.
     seconds: f64,
-    /// Of the whole program, in seconds, in that time.
+    /// The CPU seconds of the whole process in the busy phase.
     processor_time: f64,
-    /// Milliseconds until the last change of every name was answered.
+    /// The milliseconds until the answers reflected the last change of every name.
     behind: f64,
 }
 
@@ -163,7 +166,7 @@ impl Round {
         slices: &mut [Restless],
     ) -> anyhow::Result<Self> {
         let (server, address) = (&changing.server, changing.address);
-        // Statuses of the round before are written by then.
+        // Let mcdns write the statuses of the previous round.
         thread::sleep(SETTLING);
         let resting = Costs::measure(changing, still, &served.federation)?;
         let (stop, made) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -172,14 +175,14 @@ impl Round {
             let flipping = scope.spawn(|| flip(slices, &stop, &made));
             thread::sleep(SETTLING);
             let working = Costs::measure(changing, still, &served.federation);
-            // Also where it could not be measured, the changes come to an end.
+            // Stop the changes even if the measurement failed.
             stop.store(true, Ordering::Relaxed);
             let last = flipping.join().map_err(|_| anyhow::anyhow!("the changes broke off"))?;
             Ok((working?, last))
         })?;
         let seconds = started.elapsed().as_secs_f64();
         let processor_time = server.processor_time()? - before;
-        // What was changed last is answered, so nothing is behind.
+        // When the answers reflect the last changes, mcdns has no backlog.
         let mut asker = Asker::new(address, Duration::from_millis(100))?;
         let stopped = Instant::now();
         for (name, wanted) in last {
@@ -192,15 +195,16 @@ impl Round {
     }
 }
 
-/// A server and where it answers.
+/// A server and its DNS address.
 struct Answering {
     server: Server,
     address: SocketAddr,
 }
 
 impl Answering {
-    /// One with the same names in which nothing changes. What a query costs it more while the other one works is owed to
-    /// the machine, whose caches the API servers of this program use then: about a fifth on two cores.
+    /// Starts a baseline server with the same names, which never change. Any rise in its CPU time per query during the
+    /// busy phase is caused by the machine, because the simulated API servers then compete for the CPU caches. On two
+    /// cores, the rise is about 20 %.
     fn unchanged(setup: &Setup, served: &Served) -> anyhow::Result<Self> {
         let (address, folder) = (free_address(), served.folder.path());
         let arguments = run_arguments(&folder.join("federation"), address, &folder.join("state-unchanged"));
@@ -217,7 +221,7 @@ impl Answering {
         Ok(Self { server, address })
     }
 
-    /// Seconds of the answering threads for each of some questions at a steady rate.
+    /// Sends queries at a steady rate, and returns the CPU seconds of the UDP threads per query.
     fn cost_of_questions(&self, federation: &Federation, sample: u32) -> anyhow::Result<f64> {
         let mut asker = Asker::new(self.address, Duration::from_secs(1))?;
         let time = self.server.time_of_threads(THREADS)?;
@@ -234,11 +238,11 @@ impl Answering {
     }
 }
 
-/// What a question costs in seconds of the answering threads, as the median of several samples.
+/// The CPU seconds of the UDP threads per query, as the median of several samples.
 struct Costs {
-    /// Of the server that observes the API servers.
+    /// The cost in the server that watches the API servers.
     changing: f64,
-    /// Of the one in which nothing changes.
+    /// The cost in the baseline server, whose names never change.
     still: f64,
 }
 
@@ -255,7 +259,7 @@ impl Costs {
     }
 }
 
-/// A slice, whose record it is, and what that answers without and with it.
+/// An EndpointSlice that the benchmark toggles, with its DNS name and that name's addresses in both states.
 pub(super) struct Restless {
     /// The member that has the slice.
     pub(super) server: ApiServer,
@@ -267,7 +271,7 @@ pub(super) struct Restless {
 }
 
 impl Restless {
-    /// Makes all its endpoints unready, or ready again.
+    /// Makes all endpoints of the slice unready, or ready again.
     pub(super) fn toggle(&mut self) {
         self.ready = !self.ready;
         for endpoint in self.slice["endpoints"].as_array_mut().into_iter().flatten() {
@@ -276,13 +280,13 @@ impl Restless {
         self.server.put(self.slice.clone());
     }
 
-    /// The name of its record, and the addresses that it must have now.
+    /// Returns the DNS name, and the addresses that it must have now.
     pub(super) fn wanted(&self) -> (String, Vec<Ipv4Addr>) {
         (self.name.clone(), if self.ready { self.with.clone() } else { self.without.clone() })
     }
 }
 
-/// Takes the endpoints of one service after the other away and gives them back; at the end, what each name must have.
+/// Toggles the slices in turn until `stop` is set. Returns the addresses that each name must then have.
 pub(super) fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(String, Vec<Ipv4Addr>)> {
     let begin = Instant::now();
     let mut next = 0;
@@ -297,12 +301,12 @@ pub(super) fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64)
     slices.iter().map(Restless::wanted).collect()
 }
 
-/// One slice of each of some records, in different members.
+/// Picks one EndpointSlice for each of [`RESTLESS`] records, in different members.
 pub(super) fn restless(served: &Served, shape: Shape) -> anyhow::Result<Vec<Restless>> {
     restless_among(served, shape, RESTLESS)
 }
 
-/// The same for `count` records, starting with the first.
+/// Picks one EndpointSlice for each of `count` evenly spaced records, starting with the first.
 pub(super) fn restless_among(served: &Served, shape: Shape, count: u32) -> anyhow::Result<Vec<Restless>> {
     let mut found = Vec::new();
     for number in 0..count {

@@ -1,6 +1,7 @@
 //! The site report: how often the leader writes it, and how soon other servers have its contents.
 //!
-//! The API servers are part of this program. The leader, a host-only server and at last a new replica run together.
+//! The API servers are simulated in this process. The leader and a host-only server run together, and a new replica
+//! joins them at the end.
 
 use std::{
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
@@ -17,16 +18,16 @@ use super::{
 };
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
-/// One name in so many changes under load, so that every shard does.
+/// One name in this many changes under load, so that every shard changes.
 const CHANGING: u32 = 10;
 /// How many single changes are timed.
 const CHANGES: usize = 200;
-/// Between an answer and the next change, so that the leader's limit on writes delays neither.
+/// The pause between an answer and the next change, so that the leader's write rate limit delays no change.
 const REST: Duration = Duration::from_millis(200);
-/// When to give up on a change.
+/// The timeout for one change.
 const DEADLINE: Duration = Duration::from_mins(1);
 
-/// Measures one thing after the other on one start.
+/// Starts the leader once, and runs all measurements in sequence.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let shape = if setup.small { shape(200) } else { SHAPE };
     let span = Duration::from_secs(if setup.small { 5 } else { 30 });
@@ -54,7 +55,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let measured = format!("{rate:.1} a second; the host-only server is {behind:.1} s behind at the end");
     report.at_most(format!("{what}, report writes at {RATE} changes a second"), "at most 20", 20.0, rate, measured);
 
-    // The first name is among those that a start checks, and only the report has its address in this member.
+    // `start` checks the first name. While this member hangs, only the report has the name's address in that member.
     slices[0].server.fail("", Fault::Hang);
     slices[0].server.cut_watches();
     let seconds = served.start(&setup.mcdns)?.ready_after.as_secs_f64();
@@ -83,7 +84,7 @@ fn single_changes(slices: &mut [Restless], asker: &mut Asker) -> anyhow::Result<
     Ok(times)
 }
 
-/// Returns the report writes a second during steady changes, and the seconds until the last changes were answered.
+/// Returns the report writes per second during steady changes, and the seconds until the last changes were answered.
 ///
 /// All slices are ready again afterwards.
 fn under_load(

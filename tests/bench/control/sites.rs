@@ -27,11 +27,11 @@ const CHECKED: &str = "web.shop.galactic.svc.example.com";
 const CHANGING: &str = "changing.shop.galactic.svc.example.com";
 /// The last octet of the address of each site's backend.
 const BACKEND: u8 = 250;
-/// Between an answer and the next change, so that the leader's limit on writes delays neither.
+/// The pause between an answer and the next change, so that the leader's write rate limit delays no change.
 const REST: Duration = Duration::from_millis(200);
 const DEADLINE: Duration = Duration::from_mins(2);
 
-/// Measures each part; one that fails stops no other.
+/// Measures each part. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     programs::MCDNS.get_or_init(|| setup.mcdns.clone());
     report.attempt("linked servers", |report| {
@@ -44,7 +44,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     report.attempt("many agents", |report| agents::measure_many(setup, report));
 }
 
-/// From the start of an API write in Tokyo to the answer in Paris.
+/// Measures the time from the start of an API write in Tokyo to the changed answer in Paris.
 fn changes(sites: &Sites, count: u8, report: &mut Report) -> anyhow::Result<()> {
     let (site, mut asker) = (&sites["tokyo"], Asker::new(sites["paris"].mcdns.server, Duration::from_millis(100))?);
     site.deploy("shop/changing", &site.address(BACKEND));
@@ -62,7 +62,8 @@ fn changes(sites: &Sites, count: u8, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// For each destination, loses the region that has its lease, just after a renewal. Connections to the region hang.
+/// For each destination, fails the region that holds its publishing lease, just after a renewal. Connections to that
+/// region hang.
 fn region_loss(sites: &mut Sites, destinations: &Destinations, report: &mut Report) -> anyhow::Result<()> {
     let port = free_address().port();
     let mut backends: Vec<Backend> =

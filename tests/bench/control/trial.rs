@@ -13,7 +13,7 @@ use support::{free_address, process::Process};
 
 use crate::{Setup, question::Asker, report::Report, statistics::median};
 
-/// Each of the two clusters has all of them.
+/// The number of Services. Both clusters have all of them.
 const SERVICES: u16 = 1000;
 const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(192, 0, 2, 1), Ipv4Addr::new(192, 0, 2, 2)];
 const DEADLINE: Duration = Duration::from_mins(1);

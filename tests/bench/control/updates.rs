@@ -1,6 +1,6 @@
 //! The time from sending a dynamic update to one replica until the other one serves it.
 //!
-//! The host is part of this program, so the time of a real API server and its etcd is not included.
+//! The host's API server is simulated in this process, so the time of a real API server and its etcd is not included.
 
 use std::{
     net::Ipv4Addr,
@@ -15,11 +15,11 @@ use support::{federation::Shape, zone::APEX};
 use super::{federation::Served, served::SHAPE};
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
-/// Between two queries for a name that is about to change.
+/// The pause between two queries for a name that is about to change.
 const PAUSE: Duration = Duration::from_micros(200);
-/// Between an answer and the next update, so that each update is measured alone.
+/// The pause between an answer and the next update, so that each update is measured alone.
 const REST: Duration = Duration::from_millis(20);
-/// When to give up on an update.
+/// The timeout for one update.
 const DEADLINE: Duration = Duration::from_secs(10);
 
 /// Sends updates to the two replicas in turn.

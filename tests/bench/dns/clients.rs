@@ -1,7 +1,9 @@
-//! Load over QUIC (RFC 9250), which dnsperf does not speak, and over HTTPS (RFC 8484), where it loses all answers of a
-//! TLS record but the first, so that not every server here can be asked with it: some connections with some queries
-//! under way on each, one stream for each query.
-//! Where the server ends a connection, the next one is opened: what that costs is the price of ending it.
+//! A load generator for DNS over QUIC (RFC 9250) and DNS over HTTPS (RFC 8484).
+//!
+//! dnsperf does not support QUIC. Over HTTPS, it loses all responses in a TLS record except the first, so it does not
+//! work with every server here. This client opens several connections and keeps several queries in flight on each, with
+//! one stream per query. If the server closes a connection, the client opens a new one, and the cost of that counts
+//! against the server.
 
 use std::{
     cell::Cell,
@@ -42,28 +44,28 @@ use super::{
 use crate::{process::pin_this_thread, question, report::progress};
 
 const CONNECTIONS: usize = 8;
-/// Queries under way on one connection: together as many as dnsperf has over the other transports.
+/// The queries in flight on one connection. The total equals that of dnsperf on the other transports.
 const STREAMS: usize = 25;
-/// Octets of the length in front of a message over QUIC.
+/// The size of the length prefix of a message over QUIC, in octets.
 const LENGTH: usize = 2;
-/// Longest answer with its length.
+/// The maximum size of a response, including its length prefix.
 const LONGEST: usize = LENGTH + 65_535;
-/// How long a connection or an answer may take.
+/// The timeout for a connection attempt or a response.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Questions of the file that are asked, over and over.
+/// The number of queries that are read from the file and sent repeatedly.
 const QUESTIONS: usize = 20_000;
-/// QR in the third octet of a header.
+/// The QR bit in the third octet of the header.
 const QR: u8 = 0x80;
 
-/// What is spoken.
+/// The transport protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Protocol {
-    /// HTTP/2 with POST, which all servers know.
+    /// HTTP/2 with POST, which all servers support.
     Https,
     Quic,
 }
 
-/// Asks as fast as it can over connections that are kept as long as the server keeps them.
+/// Sends queries as fast as possible. Each connection stays open until the server closes it.
 pub(super) fn ask(
     protocol: Protocol,
     server: SocketAddr,
@@ -107,17 +109,17 @@ async fn run(load: Asking) -> anyhow::Result<Load> {
     Ok(Load { completed, rate: completed / seconds, ..Load::default() })
 }
 
-/// What all connections share.
+/// The state that all connections share.
 struct Asking {
     dialler: Dialler,
-    /// Messages with their length in front.
+    /// The queries, each with its length prefix.
     asked: Vec<Vec<u8>>,
     next: Cell<usize>,
     completed: Cell<u32>,
     end: Instant,
 }
 
-/// Asks on one connection after the other, and says how many there were.
+/// Sends queries, and reconnects whenever the connection ends. Returns the number of connections that it opened.
 async fn keep_connected(load: Rc<Asking>) -> anyhow::Result<u32> {
     let mut opened = 0;
     while load.is_on() {
@@ -139,7 +141,7 @@ impl Asking {
         Instant::now() < self.end
     }
 
-    /// One query and its answer.
+    /// Sends one query and waits for its response.
     async fn exchange(&self, link: &Link) -> anyhow::Result<()> {
         let next = self.next.get();
         self.next.set((next + 1) % self.asked.len());
@@ -176,7 +178,7 @@ impl Dialler {
                 stream.set_nodelay(true)?;
                 let stream = connector.connect(ServerName::try_from(SERVER_NAME)?, stream).await?;
                 let (requests, connection) = h2::client::handshake(stream).await?;
-                // What goes wrong there is an error of each request too.
+                // A connection error also fails each request, so it needs no handling here.
                 spawn_local(async move { connection.await.is_ok() });
                 Ok(Link::Https(requests))
             }
@@ -192,7 +194,7 @@ enum Link {
 }
 
 impl Link {
-    /// The answer to a message that has its length in front; the answer has none.
+    /// Sends a length-prefixed query, and returns the response without a length prefix.
     async fn exchange(&self, framed: &[u8]) -> anyhow::Result<Vec<u8>> {
         match self {
             Self::Quic(connection) => {
@@ -227,14 +229,14 @@ impl Link {
     }
 
     fn close(&self) {
-        // One over HTTPS ends with its last handle.
+        // An HTTPS connection closes when its last handle is dropped.
         if let Self::Quic(connection) = self {
             connection.close(0_u8.into(), &[]);
         }
     }
 }
 
-/// Settings of a client that trusts this certificate and no other.
+/// Returns a TLS client configuration that trusts only this certificate.
 fn trusting(certificate: &Path, protocol: Protocol) -> anyhow::Result<rustls::ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(certificate)?)?;
@@ -247,8 +249,8 @@ fn trusting(certificate: &Path, protocol: Protocol) -> anyhow::Result<rustls::Cl
     Ok(config)
 }
 
-/// The message that a line `name type` asks, with message ID 0 (RFC 9250 section 4.2.1, RFC 8484 section 4.1) and its length in front; none
-/// for what is neither A nor AAAA.
+/// Encodes a line of the form `name type` as a length-prefixed query with message ID 0 (RFC 9250 section 4.2.1,
+/// RFC 8484 section 4.1). Returns `None` for types other than A and AAAA.
 fn framed(line: &str) -> Option<Vec<u8>> {
     let (name, record_type) = line.split_once(' ')?;
     let record_type = match record_type.trim() {

@@ -1,4 +1,4 @@
-//! One of the servers that are compared: the process, and what a query cost it in each round.
+//! A server in a comparison: its process, and its CPU time per query in each round.
 
 use std::net::SocketAddr;
 
@@ -11,15 +11,15 @@ use crate::{
     statistics::{median, median_and_range},
 };
 
-/// Answers below which a figure says nothing.
+/// The minimum number of responses for a meaningful measurement.
 const FEWEST: f64 = 100.0;
 
-/// A server and what a query cost it, round by round.
+/// A server and its CPU time per query in each round.
 #[derive(Debug)]
 pub(crate) struct Contender {
     pub(crate) name: &'static str,
     pub(crate) server: Server,
-    /// Microseconds of processor time per query.
+    /// Microseconds of CPU time per query.
     pub(crate) costs: Vec<f64>,
 }
 
@@ -28,7 +28,7 @@ impl Contender {
         Self { name, server, costs: Vec::new() }
     }
 
-    /// Has it asked, and notes what its processes spent on a query meanwhile.
+    /// Runs the load generator `ask`, and records the CPU time per query of all the server's processes.
     pub(crate) fn measure(
         &mut self,
         round: u32,
@@ -37,7 +37,7 @@ impl Contender {
         self.measure_time(round, Server::processor_time, ask)
     }
 
-    /// The same with another clock than that of all its processes.
+    /// Like [`Self::measure`], but reads the CPU time from `clock`.
     pub(crate) fn measure_time(
         &mut self,
         round: u32,
@@ -60,13 +60,13 @@ impl Contender {
     }
 }
 
-/// Median of the ratios within rounds.
+/// Returns the median of the per-round ratios.
 pub(crate) fn ratio(ours: &[f64], theirs: impl Iterator<Item = f64>) -> anyhow::Result<f64> {
     let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
     median(&ratios).context("no round was measured")
 }
 
-/// Reports the ratios within rounds, against a target if there is one.
+/// Reports the per-round ratios, against a target if there is one.
 pub(crate) fn report_ratio(report: &mut Report, what: String, ours: &[f64], theirs: &[f64], limit: Option<f64>) {
     let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
     let measured = format!("{} times", median_and_range(&ratios));
@@ -76,7 +76,7 @@ pub(crate) fn report_ratio(report: &mut Report, what: String, ours: &[f64], thei
     }
 }
 
-/// The lowest of several figures in each round.
+/// Returns the lowest value of each round across several series.
 pub(crate) fn best(of: &[&[f64]]) -> Vec<f64> {
     let rounds = of.iter().map(|figures| figures.len()).min().unwrap_or_default();
     (0..rounds).map(|round| of.iter().map(|figures| figures[round]).fold(f64::INFINITY, f64::min)).collect()

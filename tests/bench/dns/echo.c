@@ -1,5 +1,6 @@
-/* The least that any server of this kernel spends on a query over UDP: receives up to 64 datagrams with one call, sets
-   QR in each and sends all of them back with one call. Started with the port of the loopback interface to serve. */
+/* A UDP echo server, which shows the minimum CPU time per query for any server on this kernel. It receives up to 64
+   datagrams with one system call, sets QR in each, and sends them all back with one system call. Its argument is the
+   loopback port to listen on. */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <stdio.h>

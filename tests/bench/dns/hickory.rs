@@ -1,5 +1,5 @@
-//! hickory-server with the zone, as one would set it up: a catalogue with one zone from a master file, on every
-//! transport that it has, and one thread.
+//! Runs hickory-server in a typical configuration: a catalogue with one zone from a zone file, every transport that it
+//! supports, and one thread.
 
 use std::{
     net::SocketAddr,
@@ -25,12 +25,12 @@ use rustls::{
 use support::zone;
 use tokio::net::{TcpListener, UdpSocket};
 
-/// How long a connection may be silent.
+/// The idle timeout of a connection.
 const IDLE: Duration = Duration::from_secs(10);
-/// Answers that wait for a client over TCP: as in hickory's own program.
+/// The number of responses that can be queued for a TCP client. hickory's own binary uses the same value.
 const WAITING: usize = 32;
 
-/// Files and addresses.
+/// The input files and listen addresses.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Setup {
     zone: PathBuf,
@@ -42,7 +42,7 @@ pub(crate) struct Setup {
     quic: SocketAddr,
 }
 
-/// Serves until somebody ends the process.
+/// Serves the zone until the process is terminated.
 pub(crate) fn serve(setup: &Setup) -> anyhow::Result<()> {
     let origin = Name::from_ascii(format!("{}.", zone::APEX))?;
     let config = FileConfig { zone_path: setup.zone.clone() };

@@ -1,23 +1,23 @@
-//! dnsperf, and what it reports.
+//! Runs dnsperf and parses its statistics.
 
 use std::{net::SocketAddr, path::Path, process::Command};
 
 use anyhow::{Context, bail};
 
-/// The core that asks; the other one has the server.
+/// The CPU core for the load generator. The server runs on the other core.
 pub(crate) const CORE_OF_LOAD: u32 = 1;
 
-/// What is asked, how, and how fast.
+/// The query file, duration, rate and transport of a dnsperf run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Questions<'a> {
     pub(crate) file: &'a Path,
     pub(crate) seconds: u32,
-    /// Questions per second; none: as many as it can.
+    /// Queries per second. `None` means unlimited.
     pub(crate) rate: Option<u32>,
     pub(crate) over: Over,
 }
 
-/// What dnsperf speaks. All but UDP on connections that are kept.
+/// The transport that dnsperf uses. TCP and TLS use persistent connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Over {
     Udp,
@@ -25,7 +25,7 @@ pub(crate) enum Over {
     Tls,
 }
 
-/// What dnsperf reports of a run.
+/// The statistics of one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Load {
     pub(crate) completed: f64,
@@ -36,12 +36,12 @@ pub(crate) struct Load {
     pub(crate) response_size: f64,
 }
 
-/// Asks. A lost packet makes dnsperf wait; few questions under way keep that rare.
+/// Runs dnsperf. A lost packet makes dnsperf wait, so few queries are kept in flight, which makes losses rare.
 pub(crate) fn dnsperf(server: SocketAddr, questions: Questions<'_>) -> anyhow::Result<Load> {
     dnsperf_with(server, questions, &[])
 }
 
-/// The same with further options of dnsperf.
+/// Runs dnsperf with additional options.
 pub(crate) fn dnsperf_with(server: SocketAddr, questions: Questions<'_>, options: &[&str]) -> anyhow::Result<Load> {
     let mut command = Command::new("taskset");
     let seconds = questions.seconds.to_string();

@@ -1,13 +1,13 @@
-//! The server against NSD, Knot, BIND, hickory-server, CoreDNS and an echo: processor time per query over each
-//! transport, memory, and the time that a large zone takes to load and to transfer.
+//! Compares the mcdns server with NSD, Knot, BIND, hickory-server, CoreDNS and a UDP echo server. Measures the CPU time
+//! per query over each transport, memory, and the time to load and to transfer a large zone.
 //!
 //! ```text
 //!   core 0: the server         core 1: the load
 //! ```
 //!
-//! One sender cannot saturate a server that is good, so the figure is processor time per query and not queries per
-//! second. Servers take turns, round by round, and a ratio is taken within a round, so that what else the machine does
-//! strikes all alike.
+//! One load generator cannot saturate a fast server, so the result is CPU time per query instead of queries per second.
+//! The servers take turns in each round, and ratios are computed within a round, so that other load on the machine
+//! affects all servers equally.
 
 mod clients;
 pub(crate) mod contender;
@@ -31,14 +31,14 @@ use crate::{
     report::{Report, progress},
 };
 
-/// A zone on file, with questions for it.
+/// A zone file, with a query file for it.
 #[derive(Debug)]
 struct Zone {
     folder: tempfile::TempDir,
     names: u32,
 }
 
-/// Measures everything that has to do with serving; what fails does not keep the rest from being measured.
+/// Runs all DNS server benchmarks. One that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     if std::thread::available_parallelism()?.get() < 2 {
         bail!("two cores are needed, one for the server and one for the load");
@@ -53,7 +53,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     attempt(report, "patches", |report| patched::measure(setup, &small, report));
     attempt(report, "connections that are kept", |report| streams::measure(setup, &small, report));
     attempt(report, "memory for 70,000 names", |report| size::measure(setup, &small, "70,000", report));
-    // 11.7 records for each service.
+    // Each Service has 11.7 records on average, so this zone has a million records.
     let records = Zone::new(85_470)?;
     attempt(report, "AXFR", |report| transfer::measure(setup, &records, report));
     drop(records);
@@ -70,7 +70,7 @@ fn attempt(report: &mut Report, what: &str, measure: impl FnOnce(&mut Report) ->
 }
 
 impl Zone {
-    /// The zone of so many services, each with seven names.
+    /// Writes a zone for this number of Services, each with seven names.
     fn new(services: u32) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         let made = zone::services(services);

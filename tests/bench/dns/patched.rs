@@ -1,9 +1,9 @@
-//! Processor time per query while the snapshot changes a thousand times a second.
+//! Measures the CPU time per query while the snapshot changes a thousand times per second.
 //!
-//! The server is this program itself, started once more: the same [`Server`] as in mcdns, with a thread beside it that
-//! patches one name after the other. What counts is the thread that answers, alone: patching has its own price, and
-//! would be paid without a single query. What that thread pays is that its snapshot is another one in each batch, and
-//! that nodes which have just been written are not in its cache.
+//! The server is a second process of this program. It runs the same [`Server`] as mcdns, and an additional thread that
+//! patches one name at a time. Only the thread that answers queries is measured, because patching costs the same
+//! without any queries. That thread is affected in two ways: it gets a different snapshot for each batch, and newly
+//! written nodes are not in its CPU cache.
 
 use std::{
     collections::BTreeMap,
@@ -35,16 +35,16 @@ use crate::{
     statistics::median,
 };
 
-/// Patches a second.
+/// Patches per second.
 const RATE: u32 = 1_000;
-/// The threads of the server that answer over UDP are called so, with a number.
+/// The name prefix of the server's UDP threads. A number follows it.
 const THREADS: &str = "udp-";
-/// Distance between the names that change, a prime, so that they are spread over everything.
+/// The step between changed names. It is a prime, so that the changes are spread over all names.
 const STRIDE: usize = 7919;
-/// Patches after which their number is told.
+/// The server prints its patch count at this interval, in patches.
 const TELL: usize = 100;
 
-/// Measures with patches and without, in turn, each in a process of its own: an idle one shares the core with nobody.
+/// Measures with and without patches in turn. Each run has its own process, so the idle server has the core to itself.
 pub(super) fn measure(setup: &Setup, of: &Zone, report: &mut Report) -> anyhow::Result<()> {
     let file = of.folder().join("questions");
     let questions = Questions { file: &file, seconds: setup.seconds, rate: None, over: Over::Udp };
@@ -80,7 +80,7 @@ pub(super) fn measure(setup: &Setup, of: &Zone, report: &mut Report) -> anyhow::
     Ok(())
 }
 
-/// Serves the zone and patches it so many times a second, until somebody ends the process.
+/// Serves the zone and patches it `rate` times per second, until the process is terminated.
 pub(crate) fn serve(file: &Path, address: SocketAddr, rate: u32) -> anyhow::Result<()> {
     let text = fs::read_to_string(file).with_context(|| format!("{} cannot be read", file.display()))?;
     let apex = OwnerName::parse(support::zone::APEX)?;
@@ -117,14 +117,14 @@ pub(crate) fn serve(file: &Path, address: SocketAddr, rate: u32) -> anyhow::Resu
         if number % TELL == 0 {
             say(format_args!("{number}"));
         }
-        // From the start and not from the one before: who was late catches up.
+        // The schedule is relative to the start, not to the previous patch, so the loop catches up after a delay.
         let due = Duration::from_secs(1) / rate * u32::try_from(number + 1)?;
         thread::sleep(due.saturating_sub(start.elapsed()));
     }
     Ok(())
 }
 
-/// The number of patches that were told last.
+/// Returns the last patch count in the server's log.
 fn told(log: &Path) -> u32 {
     let text = fs::read_to_string(log).unwrap_or_default();
     text.lines().rev().find_map(|line| line.parse().ok()).unwrap_or_default()
@@ -134,7 +134,7 @@ fn has_addresses(entry: &Entry) -> bool {
     entry.rrsets.iter().any(|rrset| rrset.record_type == RecordType::A)
 }
 
-/// As many addresses as before, other ones.
+/// Returns the entry with the same number of addresses, but different ones.
 fn with_other_addresses(entry: &Entry, number: usize) -> Entry {
     let mut changed = entry.clone();
     for rrset in changed.rrsets.iter_mut().filter(|rrset| rrset.record_type == RecordType::A) {

@@ -1,4 +1,4 @@
-//! The servers once more, with every transport that they offer, and the certificate that they share.
+//! Starts the servers with every transport that they support, and creates the certificate that they share.
 
 use std::{
     fs,
@@ -12,18 +12,18 @@ use support::{free_address, zone};
 use super::servers::{find, knot as plain_knot, start};
 use crate::process::Server;
 
-/// What the certificate is for.
+/// The host name in the certificate.
 pub(super) const SERVER_NAME: &str = "localhost";
 
-/// Files of a certificate that nobody has signed but itself.
+/// The files of a self-signed certificate.
 #[derive(Debug)]
 pub(super) struct Certificate {
     pub(super) chain: PathBuf,
     key: PathBuf,
 }
 
-/// Where a server speaks what is encrypted; UDP and TCP are at its address. Nobody listens where it does not offer a
-/// transport.
+/// The addresses of a server's encrypted transports. UDP and TCP use its main address. If the server does not support a
+/// transport, nothing listens on that address.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Ports {
     pub(super) tls: SocketAddr,
@@ -31,7 +31,7 @@ pub(super) struct Ports {
     pub(super) quic: SocketAddr,
 }
 
-/// `mcdns serve`.
+/// Starts `mcdns serve`.
 pub(super) fn mcdns(program: &Path, folder: &Path, certificate: &Certificate) -> anyhow::Result<(Server, Ports)> {
     let ports = Ports::free();
     let server = start("mcdns", program, folder, |address| {
@@ -53,12 +53,12 @@ pub(super) fn mcdns(program: &Path, folder: &Path, certificate: &Certificate) ->
     Ok((server, ports))
 }
 
-/// Knot, which offers TCP.
+/// Starts Knot, which offers TCP but no encrypted transport.
 pub(super) fn knot(folder: &Path) -> anyhow::Result<(Server, Ports)> {
     Ok((plain_knot(folder)?, Ports::free()))
 }
 
-/// BIND with one thread, and answers as short as those of the others.
+/// Starts BIND with one thread, and with minimal responses like those of the other servers.
 pub(super) fn bind(folder: &Path, certificate: &Certificate) -> anyhow::Result<(Server, Ports)> {
     let ports = Ports::free();
     let home = folder.join("bind");
@@ -91,7 +91,7 @@ pub(super) fn bind(folder: &Path, certificate: &Certificate) -> anyhow::Result<(
     Ok((server, ports))
 }
 
-/// hickory-server, in this program started once more.
+/// Starts hickory-server in a second process of this program.
 pub(super) fn hickory(folder: &Path, certificate: &Certificate) -> anyhow::Result<(Server, Ports)> {
     let ports = Ports::free();
     let program = std::env::current_exe().context("where this program is cannot be told")?;
@@ -109,7 +109,7 @@ pub(super) fn hickory(folder: &Path, certificate: &Certificate) -> anyhow::Resul
 }
 
 impl Certificate {
-    /// Makes one and writes it into the folder.
+    /// Generates a certificate and writes it into the directory.
     pub(super) fn new(folder: &Path) -> anyhow::Result<Self> {
         let made = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()])?;
         let files = Self { chain: folder.join("chain.pem"), key: folder.join("key.pem") };

@@ -1,5 +1,5 @@
-//! The servers that are compared, each with the same zone, one process or thread that answers, and no limit on the
-//! rate. Nothing is written outside the folder, and no user is changed.
+//! Starts the servers to compare. Each has the same zone, one process or thread that answers queries, and no rate
+//! limit. They write only inside the given directory and do not switch to another user.
 
 use std::{
     fmt::Write as _,
@@ -19,21 +19,21 @@ use support::{
 
 use crate::{process::Server, question::Asker, report::progress};
 
-/// The core that answers; the other one has the load.
+/// The CPU core for the servers. The load generator runs on the other core.
 pub(crate) const CORE_OF_SERVERS: u32 = 0;
 /// How long a server may take to load the zone.
 const LOADING: Duration = Duration::from_mins(2);
-/// Where Debian keeps servers, which is not on everybody's path.
+/// The directories in which Debian installs servers. They are not in every user's `PATH`.
 const SERVERS: [&str; 4] = ["/usr/sbin", "/usr/local/sbin", "/usr/bin", "/usr/local/bin"];
 
-/// A server that not every machine has.
+/// A server that may not be installed.
 #[derive(Debug)]
 pub(super) enum Peer {
     Found(Server),
     Missing,
 }
 
-/// `mcdns serve`.
+/// Starts `mcdns serve`.
 pub(super) fn mcdns(program: &Path, folder: &Path) -> anyhow::Result<Server> {
     let zone_file = folder.join("example.com.zone");
     start("mcdns", program, folder, |address| {
@@ -41,7 +41,7 @@ pub(super) fn mcdns(program: &Path, folder: &Path) -> anyhow::Result<Server> {
     })
 }
 
-/// One process that answers.
+/// Starts NSD with one server process.
 pub(super) fn nsd(folder: &Path) -> anyhow::Result<Server> {
     let home = folder.join("nsd");
     start("NSD", &find("nsd")?, folder, |address| {
@@ -76,7 +76,7 @@ pub(super) fn nsd(folder: &Path) -> anyhow::Result<Server> {
     })
 }
 
-/// One thread for UDP, and no journal.
+/// Starts Knot with one UDP thread and no journal.
 pub(super) fn knot(folder: &Path) -> anyhow::Result<Server> {
     let home = folder.join("knot");
     start("Knot", &find("knotd")?, folder, |address| {
@@ -101,7 +101,7 @@ pub(super) fn knot(folder: &Path) -> anyhow::Result<Server> {
     })
 }
 
-/// CoreDNS with its plug-in `file`, where there is a `coredns`.
+/// Starts CoreDNS with its `file` plugin, if `coredns` is installed.
 pub(super) fn coredns(folder: &Path) -> anyhow::Result<Peer> {
     let Some(program) = on_path("coredns") else { return Ok(Peer::Missing) };
     let server = start("CoreDNS", &program, folder, |address| {
@@ -115,7 +115,7 @@ pub(super) fn coredns(folder: &Path) -> anyhow::Result<Peer> {
     Ok(Peer::Found(server))
 }
 
-/// The server of mcdns in this program, started once more, patched so many times a second.
+/// Starts the mcdns server in a second process of this program, which patches the zone `rate` times per second.
 pub(super) fn patched(folder: &Path, rate: u32) -> anyhow::Result<Server> {
     let program = std::env::current_exe().context("where this program is cannot be told")?;
     start("patched", &program, folder, |address| {
@@ -124,7 +124,7 @@ pub(super) fn patched(folder: &Path, rate: u32) -> anyhow::Result<Server> {
     })
 }
 
-/// The echo, which knows no zone, compiled here.
+/// Compiles and starts the UDP echo server, which has no zone.
 pub(crate) fn echo(folder: &Path) -> anyhow::Result<Server> {
     let (source, program) = (folder.join("echo.c"), folder.join("echo"));
     fs::write(&source, include_str!("echo.c"))?;
@@ -148,7 +148,7 @@ pub(crate) fn echo(folder: &Path) -> anyhow::Result<Server> {
     Ok(server)
 }
 
-/// Starts a server and waits until it knows the zone.
+/// Starts a server and waits until it has loaded the zone.
 pub(super) fn start(
     name: &'static str,
     program: &Path,

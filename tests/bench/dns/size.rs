@@ -1,4 +1,4 @@
-//! What a zone takes: time to load it, and memory.
+//! Measures the load time and the memory of a zone.
 
 use anyhow::Context;
 
@@ -10,17 +10,17 @@ use crate::{
     statistics::median,
 };
 
-/// Rounds: loading is long, and its processor time hardly differs from one to the next.
+/// A few rounds are enough: loading is slow, and its CPU time hardly varies.
 const ROUNDS: u32 = 3;
 
-/// Processor seconds to load, and MiB, of one server, round by round.
+/// One server's CPU seconds to load the zone, and its memory in MiB, for each round.
 #[derive(Default)]
 struct Measured {
     seconds: Vec<f64>,
     memory: Vec<f64>,
 }
 
-/// Starts all three in turn, and holds mcdns against the best of the others.
+/// Starts mcdns, NSD and Knot in turn, and compares mcdns with the better of the other two.
 pub(super) fn measure(setup: &Setup, zone: &Zone, names: &str, report: &mut Report) -> anyhow::Result<()> {
     let folder = zone.folder();
     let mut all = [Measured::default(), Measured::default(), Measured::default()];
@@ -48,7 +48,7 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, names: &str, report: &mut Repo
 }
 
 impl Measured {
-    /// Takes the figures of a server that has just loaded the zone.
+    /// Records the CPU time and memory of a server that has just loaded the zone.
     fn add(&mut self, server: &Server) -> anyhow::Result<()> {
         self.seconds.push(server.processor_time()?);
         self.memory.push(server.memory());

@@ -1,9 +1,9 @@
-//! Queries over connections that are kept: TCP, TLS, HTTPS and QUIC.
+//! Measures queries over persistent connections: TCP, TLS, HTTPS and QUIC.
 //!
-//! Each server has all transports that it offers on one process and one core, and is loaded over one of them at a
-//! time. hickory-server ends a connection over QUIC after 100 queries; what that costs is in its figure. Only names that
-//! have addresses are asked for: hickory walks its whole zone for one that does not exist, some milliseconds each, and
-//! would be no measure for anybody.
+//! Each server offers all its transports in one process on one core, and gets load over one transport at a time.
+//! hickory-server closes a QUIC connection after 100 queries, and its result includes the cost of that. Only names that
+//! have addresses are queried. For a non-existent name, hickory scans its whole zone, which takes several milliseconds
+//! and would make the comparison meaningless.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{Setup, process::Server, report::Report, statistics::median};
 
-/// A transport, and how it is asked over.
+/// A connection-oriented transport.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Transport {
     Tcp,
@@ -27,7 +27,7 @@ enum Transport {
 
 const TRANSPORTS: [Transport; 4] = [Transport::Tcp, Transport::Tls, Transport::Https, Transport::Quic];
 
-/// Measures mcdns against all that offer a transport.
+/// For each transport, compares mcdns with all servers that support it.
 pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow::Result<()> {
     let folder = zone.folder();
     let certificate = Certificate::new(folder)?;
@@ -66,7 +66,7 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow
     Ok(())
 }
 
-/// The questions for addresses that there are.
+/// Returns only the A queries for existing names.
 fn answered(questions: &str) -> String {
     let lines = questions.lines().filter(|line| line.ends_with(" A") && !line.starts_with("nothing-"));
     lines.fold(String::new(), |text, line| text + line + "\n")
@@ -82,7 +82,7 @@ impl Transport {
         }
     }
 
-    /// Knot speaks QUIC from version 3.3 on, and neither TLS nor HTTPS; BIND does not speak QUIC.
+    /// Knot supports QUIC only from version 3.3, and neither TLS nor HTTPS. BIND does not support QUIC.
     fn is_offered_by(self, server: &str) -> bool {
         match server {
             "Knot" => self == Self::Tcp,

@@ -1,7 +1,7 @@
-//! A whole zone over TCP (AXFR, RFC 5936): how long it takes, and what it costs the server.
+//! Measures the duration of a full zone transfer (AXFR, RFC 5936), and the server's CPU time for it.
 //!
-//! The client does as little as it can, so that it is the server that is timed: it reads messages, steps over their
-//! records, and ends with the second SOA.
+//! The client does as little as possible, so that the time is the server's. It reads the messages, skips over their
+//! records, and stops at the second SOA record.
 
 use std::{
     io::{BufReader, Read, Write},
@@ -26,31 +26,31 @@ use crate::{
     statistics::median,
 };
 
-/// Octets that are read at a time.
+/// The size of the read buffer, in bytes.
 const READ: usize = 256 * 1024;
-/// How long a server may be silent.
+/// The read timeout.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// What came.
+/// The size of a received transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Transferred {
-    /// The SOA counts twice.
+    /// The number of records. The SOA record counts twice.
     records: usize,
     messages: usize,
     octets: usize,
 }
 
-/// Servers in the order of the figures below.
+/// The server names, in the order of the result arrays below.
 const NAMES: [&str; 3] = ["mcdns", "NSD", "Knot"];
 
-/// Transfers the zone from each in turn.
+/// Transfers the zone from each server in turn.
 pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow::Result<()> {
     let folder = zone.folder();
     let all = [servers::mcdns(&setup.mcdns, folder)?, servers::nsd(folder)?, servers::knot(folder)?];
     let mut seconds: [Vec<f64>; 3] = Default::default();
     let mut costs: [Vec<f64>; 3] = Default::default();
     let mut records = 0;
-    // The first round warms up what each keeps for the next one, and says whether all send the same.
+    // The first round warms up each server's caches, and checks that all servers send the same number of records.
     for round in 0..=setup.rounds {
         for (at, server) in all.iter().enumerate() {
             let (came, took, cost) = timed(server).with_context(|| format!("{} in round {round}", NAMES[at]))?;
@@ -82,7 +82,7 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow
     Ok(())
 }
 
-/// One transfer: what came, seconds, and seconds of the server's processor.
+/// Runs one transfer. Returns its size, its duration in seconds, and the server's CPU seconds.
 fn timed(server: &Server) -> anyhow::Result<(Transferred, f64, f64)> {
     let before = server.processor_time()?;
     let address = server.address;
@@ -120,7 +120,7 @@ fn transfer(server: SocketAddr, apex: &str) -> anyhow::Result<Transferred> {
     Ok(came)
 }
 
-/// Records of the answer section, and how many of them are SOA.
+/// Returns the number of records in the answer section, and how many of them are SOA records.
 fn count(message: &[u8]) -> Option<(usize, usize)> {
     let (questions, answers) = (number(message, 4)?, number(message, 6)?);
     if message[3] & 0xf != 0 || answers == 0 {
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     const A_RECORD: &[u8] = &[0xC0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 1];
-    /// Its data is cut short, which a client that steps over it does not see.
+    /// The RDATA is truncated, which the client does not notice because it skips RDATA.
     const SOA_RECORD: &[u8] = &[0xC0, 12, 0, 6, 0, 1, 0, 0, 0, 60, 0, 1, 0];
 
     fn message(records: &[&[u8]]) -> Vec<u8> {

@@ -1,4 +1,4 @@
-//! Processor time per query over UDP: as fast as one sender can ask, and at rates that a server really sees.
+//! Measures the CPU time per query over UDP, at the maximum rate of one load generator and at realistic rates.
 
 use super::{
     Zone,
@@ -8,11 +8,11 @@ use super::{
 };
 use crate::{Setup, report::Report, statistics::median};
 
-/// Questions per second of the paced rounds.
+/// The query rates per second, with their labels. `None` means unlimited.
 const RATES: [(Option<u32>, &str); 3] =
     [(None, "as fast as can be"), (Some(50_000), "at 50,000 a second"), (Some(2_000), "at 2,000 a second")];
 
-/// Measures all, and holds mcdns against the others.
+/// Measures all servers, and compares mcdns with the others.
 pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow::Result<()> {
     let mut contenders = vec![
         Contender::new("mcdns", servers::mcdns(&setup.mcdns, zone.folder())?),
@@ -58,7 +58,7 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow
     Ok(())
 }
 
-/// Against CoreDNS, which is slow enough for the load to be its limit.
+/// Compares mcdns with CoreDNS, which is slow enough for the load generator to saturate it.
 pub(super) fn measure_coredns(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow::Result<()> {
     let Peer::Found(coredns) = servers::coredns(zone.folder())? else {
         report.information("processor time per query, against CoreDNS", "not measured: no `coredns`".to_owned());

@@ -16,11 +16,12 @@ use crate::{Setup, report::Report};
 pub(crate) struct Times {
     /// The median without the neighbour.
     alone: f64,
-    /// The slowest beside the neighbour.
+    /// The slowest time while the neighbour is active.
     beside: f64,
 }
 
-/// What the neighbour does, the seconds that this may add, and the measurement. Its second argument divides all sizes.
+/// A description of the neighbour's activity, the seconds that it may add to a failover, and the function that measures
+/// it. The function's second argument divides all sizes.
 type Row = (&'static str, f64, fn(&Path, usize) -> anyhow::Result<Times>);
 
 const ROWS: [Row; 7] = [
@@ -33,7 +34,7 @@ const ROWS: [Row; 7] = [
     ("has 1,000 targets whose lookups get no reply", 1.0, lookups::measure_in_namespace),
 ];
 
-/// Measures each row with each build; one that fails stops no other.
+/// Measures each row with each build. A row that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     let is_chosen = |what: &str| setup.shapes.is_empty() || setup.shapes.iter().any(|shape| what.contains(shape));
     let divisor = if setup.small { 20 } else { 1 };

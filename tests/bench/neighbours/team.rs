@@ -21,7 +21,7 @@ use crate::{question::Asker, statistics::quantile};
 pub(super) const NAME: &str = "web.shop.galactic.svc.example.com";
 /// A failover that takes this long counts as missing.
 pub(super) const DEADLINE: Duration = Duration::from_secs(45);
-/// The time between two failovers, so that no limit on writes delays the second.
+/// The time between two failovers, so that no write rate limit delays the second.
 const REST: Duration = Duration::from_millis(300);
 const POLL: Duration = Duration::from_millis(5);
 /// The last octet of the team's address at each site.

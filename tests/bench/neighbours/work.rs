@@ -53,7 +53,7 @@ fn create_ingress(sites: &Sites, hosts: &[String], addresses: &[String]) {
     balance(sites, addresses);
 }
 
-/// Fails the team over again and again while the neighbour works.
+/// Fails the team over repeatedly while the neighbour works.
 fn during(sites: &Sites, work: impl FnOnce() + Send) -> anyhow::Result<Times> {
     let alone = team::median(|| team::fail_and_recover(sites))?;
     thread::scope(|scope| {
@@ -168,7 +168,7 @@ pub(super) fn refused_names(program: &Path, divisor: usize) -> anyhow::Result<Ti
     Ok(Times { alone, beside: published.fail() })
 }
 
-/// Two sites that publish to the model of Route 53, with AWS's rates.
+/// Two sites that publish to a fake Route 53 with AWS's rate limits.
 struct Published {
     sites: Sites,
     route53: Route53,

@@ -1,4 +1,4 @@
-//! Keys in a real etcd, and a real CoreDNS that answers from them.
+//! Measures publishing to a real etcd, with a real CoreDNS that answers from its keys.
 
 use std::{
     net::{Ipv4Addr, UdpSocket},
@@ -30,18 +30,18 @@ use crate::{
     statistics::{median, quantile},
 };
 
-/// 13 names for each record: 2,002.
+/// Each record object has 13 names, which makes 2,002 names in total.
 const SHAPE: Shape =
     Shape { clusters: 8, regions: 4, availability_zones: 2, records: 154, clusters_per_record: 3, endpoints: 500 };
-/// Changes that are timed, of the first cluster of one record each.
+/// The number of timed changes. Each affects the first cluster of one record object.
 const CHANGES: u32 = 300;
-/// When to give up on one of them.
+/// The timeout for one change.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// Between two questions: well below what is measured.
+/// The pause between two queries. It is far below the measured latency.
 const PAUSE: Duration = Duration::from_micros(200);
 /// Type A of class IN.
 const A: [u8; 4] = [0, 1, 0, 1];
-/// Names of the large zone.
+/// The number of names in the large zone.
 const NAMES: usize = 100_000;
 
 pub(super) fn publisher(etcd: &Etcd) -> anyhow::Result<Arc<dyn Publisher>> {
@@ -50,7 +50,7 @@ pub(super) fn publisher(etcd: &Etcd) -> anyhow::Result<Arc<dyn Publisher>> {
     made.map_err(|faults| anyhow!(faults.join("; ")))
 }
 
-/// From an endpoint that the engine is told of to the answer of CoreDNS.
+/// Measures the time from passing an endpoint change to the engine until CoreDNS gives the new answer.
 #[allow(deprecated, reason = "the generated federation consists of the released types")]
 pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let etcd = Etcd::start().await;
@@ -88,7 +88,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let all = usize::try_from(SHAPE.clusters_per_record)?;
     let mut took = Vec::new();
     for change in 0..CHANGES {
-        // Down, and in the next round up again.
+        // The endpoint becomes unready, and ready again in the next pass over the records.
         let (record, ready) = (change % SHAPE.records, usize::from(change / SHAPE.records % 2 == 1));
         let query = question::question(7, &federation.global_name(record), A);
         let wanted = all - 1 + ready;
@@ -116,7 +116,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// How many records an answer has.
+/// Sends a query, and returns the number of records in the answer section.
 fn answers(socket: &UdpSocket, query: &[u8]) -> anyhow::Result<usize> {
     let mut answer = [0; 4096];
     socket.send(query)?;
@@ -125,7 +125,7 @@ fn answers(socket: &UdpSocket, query: &[u8]) -> anyhow::Result<usize> {
     Ok(usize::from(u16::from_be_bytes([answer[6], answer[7]])))
 }
 
-/// A large zone from nothing, and a program that starts when all of it is there.
+/// Measures the first publication of a large zone, and a restart when the zone is already published.
 pub(super) async fn many(report: &mut Report) -> anyhow::Result<()> {
     let etcd = Etcd::start().await;
     let wishes = wishes(NAMES)?;
@@ -140,7 +140,7 @@ pub(super) async fn many(report: &mut Report) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Seconds, names that were written, and calls for that.
+/// Publishes the names. Returns the seconds, the number of names written, and the number of calls that this took.
 pub(super) async fn publish(etcd: &Etcd, wishes: &Wishes) -> anyhow::Result<(f64, usize, usize)> {
     let (_leading, leads) = watch::channel(true);
     let (options, guard) = (PlanOptions::default(), GuardOptions::default());

@@ -1,4 +1,4 @@
-//! Publishing: from what is wanted to what other systems hold and answer.
+//! Benchmarks of publishing, from the desired records to the records that DNS providers store and serve.
 
 mod etcd;
 pub(crate) mod external_dns;
@@ -16,7 +16,7 @@ use support::federation::APEX;
 
 use crate::{Setup, report::Report};
 
-/// Measures each part; one that cannot be measured stops no other.
+/// Measures each part. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     report.attempt("endpoint change to CoreDNS' answer", |report| runtime.block_on(etcd::change(report)));
@@ -30,7 +30,8 @@ fn manager() -> anyhow::Result<ManagerId> {
     Ok("bench".parse()?)
 }
 
-/// So many names: a third each with two addresses, with one, and with an alias.
+/// Returns the desired records for this number of names. A third have two addresses, a third have one, and a third are
+/// CNAMEs.
 fn wishes(names: usize) -> anyhow::Result<Wishes> {
     let apex: OwnerName = APEX.parse()?;
     let mut wishes = Wishes::default();
@@ -47,7 +48,7 @@ fn wishes(names: usize) -> anyhow::Result<Wishes> {
     Ok(wishes)
 }
 
-/// One of these names, below the apex.
+/// Returns the name with this index, relative to the apex.
 fn name(index: usize) -> String {
     format!("service-{index}.namespace-{}.galactic.svc", index % 200)
 }

@@ -1,4 +1,4 @@
-//! How soon `mcdns run` has a change at BIND, and what it writes after a restart.
+//! Measures how soon a change in `mcdns run` reaches BIND, and what mcdns writes after a restart.
 
 use std::{
     fs,

@@ -1,4 +1,4 @@
-//! The requests that a large zone needs in the strict fake of Route 53, with a raised quota of changes.
+//! Counts the requests that a large zone needs in the strict fake of Route 53, with a raised quota of changes.
 
 use std::{
     fs,
@@ -35,17 +35,17 @@ const NAMES: usize = 10_000;
 const BURST: u32 = 1_000_000;
 pub(super) const CREDENTIALS: &str =
     "[default]\naws_access_key_id = AKIAIOSFODNN7EXAMPLE\naws_secret_access_key = secret\n";
-/// Records and characters of a request (Route 53 Developer Guide, "Quotas").
+/// The maximum numbers of records and characters in a request (Route 53 Developer Guide, "Quotas").
 const RECORDS: usize = 1_000;
 const CHARACTERS: usize = 32_000;
-/// How long a change is PENDING: of the order that Amazon tells of, and short enough to wait for.
+/// How long a change stays PENDING. This is of the order of magnitude that AWS documents, and short enough to wait for.
 pub(super) const PENDING: Duration = Duration::from_secs(2);
-/// Changes that are timed.
+/// The number of timed changes.
 const CHANGES: usize = 20;
-/// Every third name has one address.
+/// The step between changed names. Every third name has one address, so a multiple of 3 selects only those.
 const STRIDE: usize = 300;
 
-/// Publishes a large zone, and then changes one name after the other.
+/// Publishes a large zone, and then changes one name at a time.
 pub(super) async fn measure(report: &mut Report) -> anyhow::Result<()> {
     let service = Route53::start();
     service.set_quota(10 * NAMES);
@@ -75,7 +75,7 @@ pub(super) fn section(service: &Route53, credentials: &Path, quotas: &Value) -> 
         "credentialsFile": credentials, "quotas": quotas})
 }
 
-/// Everything from nothing: how many requests, and how many it takes at least.
+/// Publishes all names to an empty zone, and compares the number of requests with the minimum.
 async fn first(
     report: &mut Report,
     service: &Route53,
@@ -97,7 +97,7 @@ async fn first(
     Ok(())
 }
 
-/// One name after the other, each when the service has nothing else to do.
+/// Changes one name at a time, each while Route 53 is otherwise idle.
 async fn changes(
     report: &mut Report,
     service: &Route53,
@@ -149,7 +149,7 @@ async fn changes(
     Ok(())
 }
 
-/// What was done, if that is all of it.
+/// Returns the step if it wrote all `names` without an error, and fails otherwise.
 fn whole(step: Step, names: usize) -> anyhow::Result<Step> {
     if let Some(error) = step.error {
         return Err(error.into());
@@ -158,7 +158,7 @@ fn whole(step: Step, names: usize) -> anyhow::Result<Step> {
     Ok(step)
 }
 
-/// The least number of requests that these changes fit into.
+/// Returns the minimum number of requests that these changes fit into.
 fn least<'a>(changes: impl Iterator<Item = &'a Change>) -> usize {
     let (mut records, mut characters) = (0, 0);
     for change in changes {

@@ -1,5 +1,5 @@
-//! Answers from the keys of one etcd: those of mcdns, which has read them before, and those of CoreDNS, whose plug-in
-//! `etcd` asks etcd for every query.
+//! Compares mcdns and CoreDNS when both answer from the SkyDNS keys in one etcd. mcdns reads the keys in advance, while
+//! the `etcd` plugin of CoreDNS reads from etcd for every query.
 
 use std::{
     fmt::Write as _,
@@ -29,15 +29,15 @@ use crate::{
 };
 
 const NAMES: usize = 10_000;
-/// Questions before they begin again.
+/// The number of queries in the file, which dnsperf repeats.
 const QUESTIONS: usize = 50_000;
-/// Distance between two names that are asked for, a prime, so that they are spread over all.
+/// The step between queried names. It is a prime, so that the queries are spread over all names.
 const STRIDE: usize = 7_919;
-/// When to give up on a start.
+/// The timeout for a server to start.
 const START: Duration = Duration::from_mins(2);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Both over the same keys, in turns.
+/// Measures both servers in turn, with the same keys.
 pub(super) fn measure(setup: &Setup, runtime: &Runtime, report: &mut Report) -> anyhow::Result<()> {
     ensure!(std::thread::available_parallelism()?.get() >= 2, "two cores are needed, for a server and for the load");
     let folder = tempfile::tempdir().context("no temporary folder")?;
@@ -76,7 +76,7 @@ pub(super) fn measure(setup: &Setup, runtime: &Runtime, report: &mut Report) -> 
     Ok(())
 }
 
-/// One after the other, in a form that dnsperf reads.
+/// Returns the queries in dnsperf's input format, one per line.
 fn questions() -> anyhow::Result<String> {
     let mut text = String::new();
     for question in 0..QUESTIONS {
@@ -108,18 +108,18 @@ fn coredns(etcd: &Etcd, folder: &Path) -> anyhow::Result<Server> {
     answering(Server::start(&CoreDns::program(), &arguments, address, Some(CORE_OF_SERVERS), &log)?, &log)
 }
 
-/// Once it knows all that is there: names of each kind are answered as they should be.
+/// Waits until the server has loaded all keys, which is when it answers each kind of name correctly.
 fn answering(mut server: Server, log: &Path) -> anyhow::Result<Server> {
     let mut asker = Asker::new(server.address, Duration::from_secs(1))?;
     let began = Instant::now();
-    // Multiples of three have two addresses; the last of all is among them.
+    // Names whose index is a multiple of three have two addresses. The last name is one of them.
     for index in [0, 1, 2, NAMES - 1] {
         let address =
             |block: u8| Ipv4Addr::from(u32::from_be_bytes([block, 0, 0, 0]) + u32::try_from(index).unwrap_or(0));
         let wanted = match index % 3 {
             0 => vec![address(10), address(11)],
             1 => vec![address(10)],
-            // An alias of the name before.
+            // This name is a CNAME for the previous name.
             _ => vec![Ipv4Addr::from(u32::from(address(10)) - 1)],
         };
         let passed = asker.until(&format!("{}.{APEX}", name(index)), &wanted, began, START, PAUSE);

@@ -18,7 +18,7 @@ use crate::{Setup, process::Server, question::Asker, report::Report, statistics:
 /// Longer than the delay of the review that follows a change.
 const REST: Duration = Duration::from_millis(2500);
 
-/// A name, the smaller size, and what returns the CPU seconds for a size.
+/// A name, the smaller size, and a function that returns the CPU seconds for a size.
 type Request = (&'static str, u32, fn(&Setup, u32) -> anyhow::Result<f64>);
 
 pub(super) const REQUESTS: &[Request] = &[

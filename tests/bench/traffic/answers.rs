@@ -1,4 +1,5 @@
-//! CPU time per weighted and per proximity answer beside gdnsd and Knot, and the shares of weighted answers.
+//! Measures the CPU time per weighted and per proximity answer against gdnsd and Knot, and the distribution of weighted
+//! answers.
 
 use std::{
     fs,
@@ -117,7 +118,7 @@ fn share_error(contender: &Contender, queries: u32) -> anyhow::Result<f64> {
     Ok((f64::from(first) * 100.0 / f64::from(queries) - f64::from(WEIGHTS[0])).abs())
 }
 
-/// Loads the servers and the echo in turn. `options` are those of dnsperf.
+/// Runs dnsperf against each server and the UDP echo server in turn. `options` are passed to dnsperf.
 fn compare(
     setup: &Setup,
     federation: &Federation,

@@ -1,4 +1,4 @@
-//! Client rules: answers by country beside gdnsd with the same database, and what rules add to a failover.
+//! Measures client rules: answers by country against gdnsd with the same database, and what rules add to a failover.
 
 use std::{
     fmt::Write as _,

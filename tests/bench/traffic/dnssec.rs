@@ -35,14 +35,14 @@ use crate::{
 const DO: &str = "-D";
 /// Queries per second for non-existent names: about half of the rate at which a thread of mcdns starts to truncate.
 const DENIAL_RATE: u32 = 2_000;
-/// Queries per second of the lesser flood: more than one core can sign, but fewer than it can receive.
+/// Queries per second of the paced flood: more than one core can sign, but fewer than it can receive.
 const FLOOD_RATE: u32 = 40_000;
-/// Between two pairs of queries for existing names during a flood.
+/// The pause between two pairs of queries for existing names during a flood.
 const PROBE_PERIOD: Duration = Duration::from_millis(2);
 /// The types of such a pair, and how many records each answer has.
 const PROBES: [(&str, usize); 2] = [("A", 1), ("AAAA", 0)];
 
-/// What a flood did to a server.
+/// The measurements of one server during a flood.
 #[derive(Debug)]
 struct Flood {
     /// Queries for random names, and their responses, which may be truncated.
@@ -113,7 +113,7 @@ fn measure_denials(setup: &Setup, federation: &Federation, records: u16, report:
     Ok(())
 }
 
-/// Floods this build, the builds beside it and Knot, one after the other.
+/// Floods this build, the `--beside` builds and Knot, one at a time.
 pub(crate) fn measure_floods(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let records = if setup.small { 200 } else { 5_000 };
     let federation = weighted(records)?;
@@ -157,7 +157,7 @@ fn measure_flood(
 }
 
 impl Flood {
-    /// Floods a server, and meanwhile asks for one existing name after the other, without retries.
+    /// Floods a server, and meanwhile queries the existing names in turn, without retries.
     fn measure(server: &Server, records: u16, seconds: u32, rate: Option<u32>) -> anyhow::Result<Self> {
         let (sockets, mut signed) = ([connect(server.address)?, connect(server.address)?], [0; 2]);
         let mut receive = || {
@@ -201,7 +201,7 @@ impl Flood {
     }
 }
 
-/// Sends queries for random names at `rate`, or as fast as one core can, and returns the numbers of queries and responses.
+/// Sends queries for random names at `rate`, or as fast as one core can. Returns the numbers of queries and responses.
 ///
 /// Unlike dnsperf, it does not slow down when the server drops queries.
 fn flood(server: SocketAddr, end: Instant, rate: Option<u32>) -> anyhow::Result<(u32, u32)> {
@@ -242,7 +242,7 @@ fn start_signing(setup: &Setup, federation: &Federation, records: u16) -> anyhow
 
 fn start_mcdns(program: &Path, federation: &Federation) -> anyhow::Result<Server> {
     let arguments = |listen: SocketAddr| {
-        // Only a rollover asks the parent.
+        // mcdns queries the parent servers only during a key rollover.
         let dnssec = json!({"enabled": true, "parentServers": [listen.to_string()]});
         let serve = json!({"zones": [{"apex": APEX, "dnssec": dnssec}], "rateLimit": {"responsesPerSecond": 0}});
         federation.arguments(listen, &json!({"serve": serve}))

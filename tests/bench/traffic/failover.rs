@@ -1,6 +1,6 @@
-//! From the death of a backend to the changed answer, with the default interval, timeout and threshold.
+//! Measures the time from a backend's failure to the changed answer, with the default interval, timeout and threshold.
 //!
-//! Each backend dies just after it has answered a probe, which is the worst moment.
+//! Each backend fails just after it has answered a probe, which is the worst moment.
 
 use std::{
     thread,
@@ -41,7 +41,7 @@ pub(super) fn measure(
     let run = |probes| federation.run(setup, &if has_peers { json!({"probes": probes}) } else { json!({}) });
     let servers = e2e::peers::settings(federation.folder(), vantage_points).into_iter().map(run);
     let servers = servers.collect::<anyhow::Result<Vec<_>>>()?;
-    // One interval, for every server to probe and to hear its peers.
+    // Wait one interval, so that every server has probed and has received its peers' results.
     thread::sleep(Duration::from_secs(2));
 
     let servers = &servers;
@@ -67,7 +67,7 @@ pub(super) fn measure(
     Ok(())
 }
 
-/// Returns the seconds from the death of a backend until no server answers with it.
+/// Returns the seconds from the failure of a backend until no server returns its address.
 fn fail(record: u16, mut backend: Backend, servers: &[Server]) -> anyhow::Result<f64> {
     let (name, both) = (name(record), [address(record, 0), address(record, 1)]);
     for server in servers {

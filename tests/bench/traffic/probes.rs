@@ -15,7 +15,7 @@ use super::{DEADLINE, Federation, address, asker, name, peers};
 use crate::{Setup, process::Server, report::Report, statistics::quantile};
 
 const INTERVAL: Duration = Duration::from_secs(10);
-/// One target in so many hangs in the second period.
+/// One target in this many hangs in the second period.
 const ONE_IN_HANGS: usize = 10;
 const MEGABYTES_PER_MEBIBYTE: f64 = 1.048_576;
 
@@ -29,7 +29,7 @@ struct Period {
 
 pub(super) fn measure(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
     let unchecked = Federation::new(records, &json!({}))?;
-    // It runs alone, because two processes would share the pages of the binary.
+    // The baseline runs alone, because two processes would share the pages of the binary.
     let baseline = unchecked.run(setup, &json!({}))?;
     thread::sleep(INTERVAL);
     let without_checks = baseline.memory() * MEGABYTES_PER_MEBIBYTE;
