@@ -229,7 +229,9 @@ fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
         for (side, sets) in [("before", before), ("after", after)] {
             add(side);
             for set in sets {
-                add(&describe(set));
+                // The checksums of stored holds have a dash for a missing TTL.
+                let no_ttl = if set.ttl.is_none() { "- " } else { "" };
+                add(&format!("{no_ttl}{}", describe(set)));
                 for (name, value) in &set.properties {
                     add(name);
                     add(value);

@@ -47,11 +47,11 @@ pub fn type_family(record_type: RecordType) -> RecordType {
     if ADDRESS_TYPES.contains(&record_type) { RecordType::A } else { record_type }
 }
 
-/// Formats a set as `60 A 192.0.2.1 192.0.2.2`, with its identifier if it has any.
+/// Formats a set as `60 A 192.0.2.1 192.0.2.2`, with its TTL and its identifier if it has any.
 pub(super) fn describe(set: &RecordSet) -> String {
-    let ttl = set.ttl.map_or("-".to_owned(), |ttl| ttl.to_string());
+    let ttl = set.ttl.map_or(String::new(), |ttl| format!("{ttl} "));
     let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| format!(" [{identifier}]"));
-    format!("{ttl} {}{identifier} {}", set.record_type, set.values().join(" "))
+    format!("{ttl}{}{identifier} {}", set.record_type, set.values().join(" "))
 }
 
 impl Content {

@@ -91,7 +91,7 @@ fn aliases_and_caa_are_planned_for_route_53() {
         routed(entry("www.example.com", "A", LOAD_BALANCER), "", "alias", "true"),
     ]));
     let plan = finish(&mut fixture.command(&["plan"])).expect_code(0).stdout;
-    assert_eq!(plan.matches(&format!("+ - A ALIAS {LOAD_BALANCER}.")).count(), 2, "{plan}");
+    assert_eq!(plan.matches(&format!("+ A ALIAS {LOAD_BALANCER}.")).count(), 2, "{plan}");
     assert!(plan.contains("CAA 0 issue") && !plan.contains("skipped"), "{plan}");
 }
 
