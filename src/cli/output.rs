@@ -4,13 +4,15 @@
 //! terminals; in a pipe, a table has one row per line with tabs between the cells. Coloured text and table cells may
 //! come from Kubernetes objects, so their control characters are escaped.
 
+#[path = "output/table.rs"]
+mod table;
+
 use std::{
     io::{self, IsTerminal, Write},
-    thread,
+    iter, thread,
     time::Duration,
 };
 
-use comfy_table::{ColumnConstraint, ContentArrangement, Width, presets};
 use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
 use mcdns_kube_client::may_be_prompting;
 use mcdns_model::check::{Finding, OneLine, Severity, escape_invisible};
@@ -195,17 +197,10 @@ impl Output {
             let body: String = rows.map(|row| row.join("\t") + "\n").collect();
             return headers.join("\t") + "\n" + &body;
         }
-        let mut table = comfy_table::Table::new();
-        table.load_style(presets::NOTHING);
+        let headers = headers.iter().map(|head| self.paint(Paint::Strong, head)).collect();
         // A terminal reports a width of 0 if its width is unknown.
-        if table.width().is_some_and(|width| width > 0) {
-            table.set_content_arrangement(ContentArrangement::Dynamic);
-        }
-        table.set_header(headers.iter().map(|head| self.paint(Paint::Strong, head)));
-        table.add_rows(rows);
-        keep_words_whole(&mut table);
-        let text = table.to_string();
-        text.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+        let width = comfy_table::Table::new().width().filter(|width| *width > 0);
+        table::draw(&iter::once(headers).chain(rows).collect::<Vec<_>>(), width)
     }
 
     /// A spinner on standard error, for work that may take more than a second.
@@ -240,23 +235,6 @@ fn animate(spinner: &WeakProgressBar) {
         let Some(bar) = spinner.upgrade().filter(|bar| !bar.is_finished()) else { return };
         if !may_be_prompting() {
             bar.tick();
-        }
-    }
-}
-
-/// Makes each column as wide as its longest word, so that a narrow terminal never splits a name or an address.
-fn keep_words_whole(table: &mut comfy_table::Table) {
-    /// The spaces that a column has around its text.
-    const PADDING: usize = 2;
-    let longest_word = |cell: &comfy_table::Cell| {
-        let text = cell.content();
-        painted_text(&text).unwrap_or(&text).split(' ').map(|word| word.chars().count()).max()
-    };
-    for index in 0..table.column_count() {
-        let longest = table.column_cells_with_header_iter(index).flatten().filter_map(longest_word).max();
-        let width = u16::try_from(longest.unwrap_or_default() + PADDING).unwrap_or(u16::MAX);
-        if let Some(column) = table.column_mut(index) {
-            column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(width)));
         }
     }
 }
@@ -329,17 +307,6 @@ mod tests {
         assert_eq!(painted, "\u{1b}[32ma\\u{1b}[2J\u{1b}[0m");
         let table = colours.table(&["A", "B"], &[vec![painted.clone(), "x\ty\n\u{1b}[31mz".to_owned()]]);
         assert_eq!(table, format!("A\tB\n{painted}\tx\\ty\\n\\u{{1b}}[31mz\n"));
-    }
-
-    #[test]
-    fn a_narrow_terminal_breaks_a_cell_only_between_words() {
-        let name = "checkout.shop.galactic.svc.ap-northeast-1.example.com";
-        let mut table = comfy_table::Table::new();
-        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(80).set_header(["NAME", "WHY", "SOURCE"]);
-        table.add_row([name, "the cluster is unready and the grace period is over", "ServiceDNSRecord shop/checkout"]);
-        keep_words_whole(&mut table);
-        let text = table.to_string();
-        assert!(text.contains(name) && text.contains("ServiceDNSRecord") && text.lines().count() > 5, "{text}");
     }
 
     #[test]

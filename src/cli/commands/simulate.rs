@@ -74,11 +74,14 @@ pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, setti
 
 /// Prints the affected names, and a summary that begins with `cause` and the pools.
 pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, output: Output) -> Result<()> {
+    // A terminal can break a long list only at a space.
+    let separator = if output.is_terminal() { ", " } else { "," };
+    let list = |names: &BTreeSet<ClusterName>| list(names, separator);
     let row = |one: &SimulatedName| {
         let result = match one.outcome {
             SimulatedOutcome::Moved if !one.remaining_addresses.is_empty() => {
                 let addresses: Vec<_> = one.remaining_addresses.iter().cloned().collect();
-                output.paint(Paint::Odd, &format!("moves, but keeps {}", OneLine(&addresses.join(","))))
+                output.paint(Paint::Odd, &format!("moves, but keeps {}", OneLine(&addresses.join(separator))))
             }
             SimulatedOutcome::Moved => output.paint(Paint::Good, "moves"),
             SimulatedOutcome::Kept => {
@@ -161,6 +164,6 @@ fn summary(names: &[SimulatedName]) -> String {
     parts.join(", ") + &view.map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default()
 }
 
-fn list(names: &BTreeSet<ClusterName>) -> String {
-    if names.is_empty() { "-".to_owned() } else { names.iter().cloned().collect::<Vec<_>>().join(",") }
+fn list(names: &BTreeSet<ClusterName>, separator: &str) -> String {
+    if names.is_empty() { "-".to_owned() } else { names.iter().cloned().collect::<Vec<_>>().join(separator) }
 }
