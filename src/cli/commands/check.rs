@@ -8,7 +8,7 @@ use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
-    check::{Diagnostic, FindingCode, OneLine, Reason, delegation::ZoneSays},
+    check::{Diagnostic, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays},
 };
 use mcdns_sources::{
     internal::read_objects,
@@ -78,6 +78,7 @@ pub(super) fn check(
         }
         findings.extend(delegated.into_iter().map(Diagnostic::from));
     }
+    accept(&mut findings, settings);
     // Several directories share the settings, and with them their findings.
     let mut seen = HashSet::new();
     findings.retain(|finding| seen.insert(finding.clone()));
@@ -87,6 +88,15 @@ pub(super) fn check(
         args::Output::Text => print(output, &findings, apex, all_published)?,
     }
     Ok(outcome)
+}
+
+/// Lowers the warnings that `findings.accept` lists, as a server does.
+fn accept(findings: &mut [Diagnostic], settings: &Settings) {
+    for diagnostic in findings {
+        if settings.accepted_warnings().iter().any(|entry| entry.matches(diagnostic)) {
+            diagnostic.finding.severity = Severity::Info;
+        }
+    }
 }
 
 /// The result for one path.
@@ -223,22 +233,34 @@ fn check_settings(
     if settings.state_dir.value.is_none() {
         settings.state_dir.clone_from(&command_settings.state_dir);
     }
-    let Preflight { mut findings, geoip } = preflight::check(&settings);
+    let mut checked = check_valid_settings(path, apex, view, &settings, output);
+    accept(&mut checked.findings, &settings);
+    Ok(checked)
+}
+
+fn check_valid_settings(
+    path: &Path,
+    apex: Option<&OwnerName>,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> PathResult {
+    let Preflight { mut findings, geoip } = preflight::check(settings);
     let Some(directory) = &settings.directory.value else {
-        findings.extend(engine_options(&settings).1);
+        findings.extend(engine_options(settings).1);
         let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
         let zone = apex.and_then(file).and_then(|(apex, file)| delegation::zone_from_file(&apex, &file));
-        return Ok(PathResult::partial(findings, zone));
+        return PathResult::partial(findings, zone);
     };
     // A zone may have names from the directory's Domains in addition to those of its master file, so the whole
     // directory is checked.
-    match check_directory(directory, apex, view, &settings, geoip.as_ref(), output) {
-        Ok(checked) => Ok(PathResult { findings: [findings, checked.findings].concat(), ..checked }),
+    match check_directory(directory, apex, view, settings, geoip.as_ref(), output) {
+        Ok(checked) => PathResult { findings: [findings, checked.findings].concat(), ..checked },
         Err(error) => {
-            findings.extend(engine_options(&settings).1);
+            findings.extend(engine_options(settings).1);
             let finding = Diagnostic::new(FindingCode::RefusedSetting, format!("{error:#}"));
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
-            Ok(PathResult::partial(findings, None))
+            PathResult::partial(findings, None)
         }
     }
 }
