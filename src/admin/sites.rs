@@ -234,15 +234,20 @@ fn report_of<'s>(sites: &'s Sites, name: &str) -> Option<&'s SiteReport> {
 impl Topology {
     /// Copies what a simulation needs.
     pub fn of(sites: &Sites) -> Self {
+        let all = SiteSummary::all(sites);
+        let heard = all.iter().filter(|site| site.contact == SiteContact::Heard);
+        let headers = heard.filter_map(|site| report_of(sites, &site.name)?.site.as_ref());
+        let unreached: Vec<_> = headers.flat_map(|header| &header.unreached_name_servers).collect();
         let locate = |summary: SiteSummary| {
             let mut clusters = report_of(sites, &summary.name).into_iter().flat_map(SiteReport::clusters);
             let host = clusters.find(|(_, object)| matches!(&object.resource, Resource::Cluster(fact) if fact.is_host));
             let publications = sites.operations.publications(&summary.name).to_vec();
             let header = report_of(sites, &summary.name).and_then(|report| report.site.as_ref());
-            let is_name_server_broken = header.is_some_and(|header| header.is_name_server_broken);
+            let is_name_server_broken = header.is_some_and(|header| header.is_name_server_broken)
+                || unreached.iter().any(|site| ***site == *summary.name);
             SiteLocation { host: host.map(|(name, _)| name.clone()), publications, is_name_server_broken, summary }
         };
-        Self(SiteSummary::all(sites).into_iter().map(locate).collect())
+        Self(all.into_iter().map(locate).collect())
     }
 
     /// Runs a simulation. The result also says which sites survive a failure, and how long publishing would take.

@@ -7,7 +7,7 @@
 //! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. Each repetition is a *round*. The
 //! leader then writes the statements that [`Sites::take_changed`] names to this site's report.
 
-use std::{mem::take, sync::Arc};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
@@ -54,8 +54,13 @@ pub enum SiteEvent {
     Running(bool),
     /// Whether the API server of another site rejects this site's token.
     TokenRejected(SiteName, bool),
-    /// The value for [`SiteHeader::is_name_server_broken`], from the leader's periodic check of its own site.
-    NameServerBroken(bool),
+    /// The results of the leader's periodic check of the name servers.
+    NameServers {
+        /// See [`SiteHeader::is_name_server_broken`].
+        is_broken: bool,
+        /// See [`SiteHeader::unreached_name_servers`].
+        unreached: BTreeSet<SiteName>,
+    },
     /// The value for [`SiteHeader::tiers`], from the leader's periodic check of its own site.
     Tiers(Option<ServedTiers>),
     /// An input about cordons, drains or publishers.
@@ -104,6 +109,7 @@ pub struct Sites {
 #[derive(Debug, Default)]
 struct SelfCheck {
     is_name_server_broken: bool,
+    unreached_name_servers: BTreeSet<SiteName>,
     tiers: Option<ServedTiers>,
 }
 
@@ -159,7 +165,10 @@ impl Sites {
         match event {
             SiteEvent::Operations(event) => return self.operations.handle(event),
             SiteEvent::Records(event) => return self.records.handle(event),
-            SiteEvent::NameServerBroken(is_broken) => self.self_check.is_name_server_broken = is_broken,
+            SiteEvent::NameServers { is_broken, unreached } => {
+                self.self_check.is_name_server_broken = is_broken;
+                self.self_check.unreached_name_servers = unreached;
+            }
             SiteEvent::Tiers(tiers) => self.self_check.tiers = tiers,
             SiteEvent::Name(name) => self.roster.options.name = name,
             SiteEvent::Links(links) => {
@@ -328,6 +337,7 @@ impl Sites {
             former_holders: self.roster.is_server().then(|| names.former_holders.clone()),
             mixed_hosts: names.mixed_hosts.clone(),
             is_name_server_broken: self.self_check.is_name_server_broken,
+            unreached_name_servers: self.self_check.unreached_name_servers.clone(),
             tiers: self.self_check.tiers.clone(),
             policy_schema: Some(Policy::SCHEMA),
             report_format: Some(COMPACT_FORMAT),

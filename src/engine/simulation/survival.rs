@@ -16,7 +16,7 @@ pub struct Survival {
     pub name_servers: Vec<String>,
     /// The server sites whose region is unknown. They do not count either.
     pub unlocated: Vec<String>,
-    /// The server sites whose self-check has found that resolvers cannot use their name server.
+    /// The server sites whose name server resolvers cannot use, according to the self-check of any site.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken_name_servers: Vec<String>,
     /// Each zone of each publisher.
@@ -56,7 +56,10 @@ impl Survival {
             all.push((format!("not counted, because their region is unknown: {}", self.unlocated.join(", ")), true));
         }
         for site in &self.broken_name_servers {
-            all.push((format!("resolvers cannot use the name server of {site}; run `mcdns status` there"), true));
+            all.push((
+                format!("resolvers cannot use the name server of {site}; run `mcdns status` at each site"),
+                true,
+            ));
         }
         if self.coordinator_lost {
             all.push(("the coordinator is lost, so its tasks wait until it returns or is moved".to_owned(), true));

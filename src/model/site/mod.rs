@@ -154,6 +154,9 @@ pub struct SiteHeader {
     /// Its self-check has found that resolvers cannot use its name server.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_name_server_broken: bool,
+    /// The other sites whose name servers have not answered its self-check.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unreached_name_servers: BTreeSet<SiteName>,
     /// The tiers that its leader serves; `None` if it does not report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiers: Option<ServedTiers>,

@@ -89,8 +89,9 @@ fn a_site_without_advertise_reports_its_lost_service() {
         until_tokyo_survives(&sites, true);
         own_serials(&sites);
 
-        tokyo.api().delete(kinds::SERVICE, SERVICE);
         drop(of_tokyo);
+        until_tokyo_survives(&sites, false);
+        tokyo.api().delete(kinds::SERVICE, SERVICE);
         until_found(tokyo, &["error dns-service-missing"]);
         until_found(ohio, &["warning delegation-lame"]);
         until_tokyo_survives(&sites, false);
@@ -189,7 +190,8 @@ fn service(sites: &mut Sites) {
     listen_at(&mut sites["tokyo"], 5300);
     let tokyo = &sites["tokyo"];
     until_found(tokyo, &["warning delegation-lame"]);
-    until_tokyo_survives(sites, true);
+    // Tokyo may just be unable to reach its own load balancer, but Ohio cannot reach it either.
+    until_tokyo_survives(sites, false);
     tokyo.api().delete(kinds::SERVICE, SERVICE);
     until_found(tokyo, &["error dns-service-missing"]);
     until_tokyo_survives(sites, false);

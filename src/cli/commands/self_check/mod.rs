@@ -1,7 +1,7 @@
 //! Periodic checks that the leader runs on its own installation: the delegations, the DNS Service, and whether linked
 //! sites serve the same failover tiers.
 //!
-//! The results are findings. Linked sites are also told whether this site's name server is broken, and which tiers it
+//! The results are findings. Linked sites are also told which name servers are broken, and which tiers this site
 //! serves. The results affect neither answers nor readiness.
 
 mod advertise;
@@ -23,6 +23,7 @@ use mcdns_engine::UnaddressedServer;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     collections::SortedMap,
+    site::SiteName,
 };
 use mcdns_publish::Leadership;
 use mcdns_runtime::{
@@ -73,7 +74,7 @@ pub(super) fn start(host: kube::Client, settings: &Settings, runtime: RuntimeHan
                 _ = check.watch_tiers() => return,
                 () = leadership.until(false) => {}
             }
-            check.report(NAME_SERVERS, Vec::new(), SiteEvent::NameServerBroken(false));
+            check.report(NAME_SERVERS, Vec::new(), Results::default().event());
             check.report(TIERS, Vec::new(), SiteEvent::Tiers(None));
             check.advise(Vec::new());
         }
@@ -97,11 +98,12 @@ impl SelfCheck {
             {
                 let latest = self.check_name_servers(&zones).await;
                 let confirmed = reported.updated(&previous, &latest);
-                let has_error = latest.findings.values().any(|finding| finding.severity == Severity::Error);
+                let has_error = !latest.unreached.is_empty()
+                    || latest.findings.values().any(|finding| finding.severity == Severity::Error);
                 let pause = if has_error || confirmed != latest { self.interval.min(RECHECK) } else { self.interval };
                 if confirmed != reported {
                     let findings = confirmed.findings.values().cloned().collect();
-                    self.report(NAME_SERVERS, findings, SiteEvent::NameServerBroken(confirmed.is_broken));
+                    self.report(NAME_SERVERS, findings, confirmed.event());
                 }
                 checked = zones;
                 due = Instant::now() + pause;
@@ -117,10 +119,10 @@ impl SelfCheck {
         let resolver = self.resolver();
         let service = if zones.is_empty() { None } else { self.read_service().await };
         for zones in zones.chunks(CONCURRENCY) {
-            for (findings, is_broken) in join_all(zones.iter().map(|zone| zone.check(resolver, service.as_ref()))).await
-            {
-                results.add(findings);
-                results.is_broken |= is_broken;
+            for checked in join_all(zones.iter().map(|zone| zone.check(resolver, service.as_ref()))).await {
+                results.add(checked.findings);
+                results.is_broken |= checked.is_broken;
+                results.unreached.extend(checked.unreached);
             }
         }
         results
@@ -215,9 +217,15 @@ struct Results {
     findings: SortedMap<(Severity, Reason, Option<String>), Diagnostic>,
     /// Resolvers cannot use this site's name server for some zone.
     is_broken: bool,
+    /// The other sites whose name servers do not answer for some zone.
+    unreached: BTreeSet<SiteName>,
 }
 
 impl Results {
+    fn event(&self) -> SiteEvent {
+        SiteEvent::NameServers { is_broken: self.is_broken, unreached: self.unreached.clone() }
+    }
+
     fn add(&mut self, findings: Vec<Diagnostic>) {
         for finding in findings {
             let key = (finding.severity, finding.reason, finding.object.as_deref().map(str::to_owned));
@@ -234,7 +242,9 @@ impl Results {
             Severity::Info => latest.findings.contains_key(key),
             _ => runs.iter().filter(|run| run.findings.contains_key(key)).count() > 1,
         });
-        Self { findings, is_broken: runs.iter().filter(|run| run.is_broken).count() > 1 }
+        let mut unreached = &previous.unreached | &latest.unreached;
+        unreached.retain(|site| runs.iter().filter(|run| run.unreached.contains(site)).count() > 1);
+        Self { findings, is_broken: runs.iter().filter(|run| run.is_broken).count() > 1, unreached }
     }
 }
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, net::IpAddr};
 use mcdns_model::{
     check::delegation::NameServers,
     collections::{CollectBTree as _, SortedMap},
-    site::Contact,
+    site::{Contact, SiteName},
 };
 use mcdns_runtime::State;
 
@@ -22,6 +22,8 @@ pub(super) type Answers = SortedMap<IpAddr, bool>;
 pub(super) struct SiteAddresses {
     advertised: BTreeSet<IpAddr>,
     other_sites: BTreeSet<IpAddr>,
+    /// Each linked server with the addresses that it advertises.
+    servers: Vec<(SiteName, BTreeSet<IpAddr>)>,
     /// The number of linked servers that are out of contact (*silent*) and advertise no address. Each may account for
     /// one name server that does not answer.
     silent_sites: usize,
@@ -31,7 +33,13 @@ impl SiteAddresses {
     pub(super) fn of(state: &State) -> Self {
         let silent = state.sites().roster.servers().filter(|(_, peer)| matches!(peer.contact, Contact::Silent(_)));
         let headers = silent.filter_map(|(_, peer)| peer.header());
+        let servers = state.sites().roster.servers();
         Self {
+            servers: servers
+                .filter_map(|(name, peer)| {
+                    Some((name.clone(), peer.header()?.name_servers.addresses.iter().copied().collect_btree()))
+                })
+                .collect(),
             advertised: state.engine().facts().options().advertise.iter().copied().collect_btree(),
             other_sites: delegation::addresses_of_other_sites(state.sites()),
             silent_sites: headers.filter(|header| header.name_servers.addresses.is_empty()).count(),
@@ -40,6 +48,17 @@ impl SiteAddresses {
 
     pub(super) fn is_advertised(&self, address: &IpAddr) -> bool {
         self.advertised.contains(address)
+    }
+
+    /// Returns the other sites of which no address has `responded`. A site that advertises none of the queried addresses
+    /// may have any that no site is known to have.
+    pub(super) fn unreached(&self, responded: &Answers, own: &BTreeSet<IpAddr>) -> Vec<SiteName> {
+        let queried: BTreeSet<_> = responded.keys().copied().collect_btree();
+        let unclaimed = &(&queried - own) - &self.other_sites;
+        let is_unreached = |advertised: &BTreeSet<IpAddr>| {
+            is_unanswered(if advertised.is_disjoint(&queried) { &unclaimed } else { advertised }, responded)
+        };
+        self.servers.iter().filter(|(_, advertised)| is_unreached(advertised)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns the `listed` addresses that this site advertises, or else those that its DNS `service` has.
@@ -84,7 +103,25 @@ mod tests {
     }
 
     fn sites(advertised: &[u8], other_sites: &[u8], silent_sites: usize) -> SiteAddresses {
-        SiteAddresses { advertised: addresses(advertised), other_sites: addresses(other_sites), silent_sites }
+        let servers = vec![("tokyo".into(), addresses(other_sites))];
+        SiteAddresses { advertised: addresses(advertised), other_sites: addresses(other_sites), servers, silent_sites }
+    }
+
+    /// This site has the address 1, and the addresses 1 to 3 are queried.
+    #[rstest]
+    #[case::advertised_and_silent(&[2], &[1, 3], true)]
+    #[case::advertised_and_responding(&[2], &[2], false)]
+    #[case::all_others_silent(&[], &[1], true)]
+    #[case::one_that_may_be_its_responds(&[], &[1, 3], false)]
+    fn another_site_is_unreached_if_no_address_that_it_may_have_responds(
+        #[case] advertised: &[u8],
+        #[case] responding: &[u8],
+        #[case] is_unreached: bool,
+    ) {
+        let responding = addresses(responding);
+        let responded = addresses(&[1, 2, 3]).into_iter().map(|one| (one, responding.contains(&one))).collect();
+        let unreached = sites(&[], advertised, 0).unreached(&responded, &addresses(&[1]));
+        assert_eq!(unreached.len(), usize::from(is_unreached));
     }
 
     /// `ns1` has the address 1, and `ns2` has 2 and 3. The Pod has no route to the address 4 of `ns3`.

@@ -21,6 +21,7 @@ use mcdns_model::{
         delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare, delegation_help},
     },
     collections::CollectBTree as _,
+    site::SiteName,
 };
 use mcdns_runtime::State;
 
@@ -52,6 +53,16 @@ pub(super) struct Zone {
     is_published: bool,
     parent_servers: Vec<SocketAddr>,
     sites: SiteAddresses,
+}
+
+/// The outcome of checking one zone.
+#[derive(Default)]
+pub(super) struct Checked {
+    pub(super) findings: Vec<Diagnostic>,
+    /// Whether they keep resolvers from using this site's name server.
+    pub(super) is_broken: bool,
+    /// The other sites whose name servers do not answer.
+    pub(super) unreached: Vec<SiteName>,
 }
 
 /// What the servers of the parent zone say.
@@ -93,15 +104,10 @@ impl Zone {
         engine.inspect().delegable_apexes().filter_map(zone).collect()
     }
 
-    /// Returns the findings, and whether they keep resolvers from using this site's name server.
-    pub(super) async fn check(
-        &self,
-        resolver: Option<SocketAddr>,
-        service: Option<&DnsService>,
-    ) -> (Vec<Diagnostic>, bool) {
+    pub(super) async fn check(&self, resolver: Option<SocketAddr>, service: Option<&DnsService>) -> Checked {
         let listed = match self.resolve(resolver, merge(&self.views)).await {
             Ok(listed) => listed,
-            Err(error) => return (vec![self.not_checked(&error)], false),
+            Err(error) => return Checked { findings: vec![self.not_checked(&error)], ..Checked::default() },
         };
         let (parent, is_delegated, mut findings) = match self.query_parent(resolver).await {
             Ok(parent) if self.is_delegated(&parent, &listed, service).await => (Some(parent), Some(true), Vec::new()),
@@ -109,7 +115,7 @@ impl Zone {
             Err(error) => (None, None, vec![self.not_checked(&error)]),
         };
         if parent.is_none() && (self.is_published || service.is_none()) {
-            return (findings, false);
+            return Checked { findings, ..Checked::default() };
         }
         let (servers, mut responses) = self.query_servers(&listed).await;
         let answering = filter_servers(servers.clone(), &responses, is_authoritative);
@@ -126,7 +132,13 @@ impl Zone {
         }
         let has_error = |findings: &[Diagnostic]| findings.iter().any(|one| one.severity == Severity::Error);
         let is_service_broken = has_error(&findings);
-        let Some(parent) = parent else { return (findings, is_service_broken) };
+        let Some(parent) = parent else {
+            return Checked { findings, is_broken: is_service_broken, ..Checked::default() };
+        };
+        // A server that refuses this Pod may still answer resolvers, so only silence counts.
+        let responding = filter_servers(servers.clone(), &responses, |response| response.udp.is_ok());
+        let responded: Answers = servers.iter().map(|server| (server.1.ip(), responding.contains(server))).collect();
+        let unreached = self.sites.unreached(&responded, &own.addresses);
         if is_service_broken {
             // The finding about the Service already explains why this site's addresses do not answer.
             let own = servers.iter().filter(|(_, server)| own.addresses.contains(&server.ip()));
@@ -138,7 +150,7 @@ impl Zone {
         findings.extend(chain.into_iter().map(|one| self.about_zone(chain_diagnostic(one))));
         let is_in_parent = addresses_of(&parent.name_servers).iter().any(|address| own.addresses.contains(address));
         let is_broken = has_error(&findings) || !is_in_parent;
-        (findings, is_broken)
+        Checked { findings, is_broken, unreached }
     }
 
     /// Adds the addresses of the name servers outside the zone.
