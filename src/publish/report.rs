@@ -195,14 +195,21 @@ impl ZoneReport {
     /// The last error as a finding, with its remedy.
     #[doc(hidden)]
     pub fn failure(&self) -> Option<Diagnostic> {
-        let message = format!("{} cannot be published to {}: {}", self.zone, self.publisher, self.last_error.as_ref()?);
-        let remedy = match self.last_error_kind {
-            Some("denied") => "check the publisher's credentials, and allow them to read and change the zone",
-            Some("no-zone") => "create the zone at the provider, or correct the publisher's settings",
-            Some("throttled") => "if this persists, have the provider raise its rate limit",
-            Some("conflict") => "if this persists, stop the other writer",
-            _ => "check that the provider works and is reachable",
+        let error = self.last_error.as_deref()?;
+        let (cause, remedy) = match self.last_error_kind {
+            Some("denied") => {
+                (", because access is", "check the publisher's credentials, and allow them to read and change the zone")
+            }
+            Some("no-zone") => {
+                (", because the provider has", "create the zone there, or correct the publisher's settings")
+            }
+            Some("throttled") => (", because requests are", "if this persists, have the provider raise its rate limit"),
+            Some("conflict") => (", because records were", "if this persists, stop the other writer"),
+            Some("unavailable") => (", because the provider is", "check that the provider works and is reachable"),
+            _ => (":", "check that the provider works and is reachable"),
         };
+        // The error begins with its kind, such as `denied: `, which completes the cause.
+        let message = format!("{} cannot be published to {}{cause} {error}", self.zone, self.publisher);
         let help = format!("{remedy}; existing records stay, and mcdns retries");
         Some(Diagnostic::new(FindingCode::PublisherFailing, message).help(help))
     }

@@ -170,7 +170,7 @@ fn status_advises_permissions_only_if_they_are_missing() {
     let (site, host) = (Site::new(), host(&[]));
     site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));
     let error = site.run("status --context down").expect_code(2).stderr;
-    assert!(error.contains("Connection refused") && error.contains("can reach the server"), "{error}");
+    assert!(error.contains("connection refused") && error.contains("can reach the server"), "{error}");
     assert!(!error.contains("portforward") && !error.contains("client error"), "{error}");
     for (code, help) in [(401, "log in again"), (403, "pods/portforward")] {
         host.clear_faults();

@@ -1,7 +1,7 @@
 //! Prepares untrusted text for messages: field values of objects, responses of servers and errors of libraries. Also
 //! suggests corrections for misspelt names.
 
-use std::{borrow::Cow, error::Error, fmt};
+use std::{borrow::Cow, error::Error, fmt, io, iter};
 
 /// The maximum length of a value that a message quotes, in characters.
 const LONGEST_VALUE: usize = 120;
@@ -9,8 +9,17 @@ const LONGEST_VALUE: usize = 120;
 /// The maximum length of a server's response or a library's error that a message quotes, in characters.
 const LONGEST_ERROR: usize = 600;
 
-/// The prefixes that kube and hyper put before the cause of a failed request. They only name layers of the client.
-const CLIENT_LAYERS: [&str; 3] = ["ServiceError: ", "client error (Connect): ", "client error (SendRequest): "];
+/// The prefixes that kube, hyper and the AWS SDK put before the cause of a failed request. They only name layers of the
+/// client.
+const CLIENT_LAYERS: [&str; 7] = [
+    "ServiceError: ",
+    "client error (Connect): ",
+    "client error (SendRequest): ",
+    "tcp connect error: ",
+    "dispatch failure: io error: ",
+    "dispatch failure: other: ",
+    "dispatch failure: ",
+];
 
 /// A rustls error that has no readable message, and the message that replaces it. Go clients such as kubectl accept
 /// these certificates.
@@ -87,8 +96,24 @@ pub fn causes(error: &dyn Error) -> String {
         }
         next = cause.source();
     }
+    if let Some(failure) = network_failure(error) {
+        text = text.replace(&failure.to_string(), &failure.kind().to_string());
+    }
     let text = text.replace(CA_AS_SERVER.0, CA_AS_SERVER.1);
     said(&CLIENT_LAYERS.iter().fold(text, |text, layer| text.replace(layer, "")))
+}
+
+/// Finds the cause of a failed connection. Its kind, such as `connection refused`, says as much as its error number.
+fn network_failure(error: &dyn Error) -> Option<&io::Error> {
+    use io::ErrorKind::{ConnectionRefused, ConnectionReset, HostUnreachable, NetworkUnreachable, TimedOut};
+    let chain = iter::successors(error.source(), |&cause| cause.source());
+    chain.filter_map(|cause| cause.downcast_ref::<io::Error>()).find(|cause| {
+        cause.raw_os_error().is_some()
+            && matches!(
+                cause.kind(),
+                ConnectionRefused | ConnectionReset | HostUnreachable | NetworkUnreachable | TimedOut
+            )
+    })
 }
 
 fn cut(text: &str, longest: usize) -> String {
