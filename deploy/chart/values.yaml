@@ -49,15 +49,17 @@ domain:
   reserveServiceNames: true
 
 hostMember:
-  # -- Make the host a member under this name. The pods read it with their own ServiceAccount; no token is stored.
+  # -- Make the host cluster a member under this name. The pods read it with their own ServiceAccount, so no
+  # token is stored.
   name: ""
-  # -- Write a Warning Event on each of the host's Services, Ingresses and routes that has a finding.
+  # -- Write a Warning Event on each of the host cluster's Services, Ingresses and routes that has a finding.
   events: false
-  # -- An HTTP or HTTPS URL that a Pod in the host answers. While this member is not Ready, the check decides whether it
-  # stays in the answers. See docs/guides/members.md.
+  # -- An HTTP or HTTPS URL that a Pod in the host cluster answers. While this member is not Ready, the check decides
+  # whether it stays in the answers. See docs/guides/members.md.
   check: ""
 
-# -- ServiceAccount tokens for members that trust the host's issuer, each `{name, server, audience, expirationSeconds}`.
+# -- ServiceAccount tokens for members that trust the host cluster's issuer, each
+# `{name, server, audience, expirationSeconds}`.
 # `server` is the HOST or HOST:PORT of the member's API server. `audience` defaults to `https://SERVER`, and
 # `expirationSeconds` to 3600. See docs/guides/member-tokens.md.
 memberTokens: []
@@ -92,7 +94,7 @@ hostOnly:
   # -- Answer from the record status and the site report that another mcdns installation writes. Writes nothing, and
   # reads no Secrets except the keys of signed zones.
   enabled: false
-  # -- Secret whose `kubeconfig` key points to the host cluster. Leave empty if this cluster is the host.
+  # -- Secret whose `kubeconfig` key points to the host cluster. Leave empty if this cluster is the host cluster.
   kubeconfigSecret: ""
 
 hostReader:

@@ -334,8 +334,8 @@ sections! {
     DeletionGuard {
         min_objects: SmallCount, "Deletions that affect fewer objects are not held; 0 turns the guard off.";
         percent: Percent, "Share of a kind in one cluster that must be deleted.";
-        settle: SettleTime, "How long a deletion in the host waits for more to follow, up to 1m.";
-        window: WindowTime, "Deletions in the host that are at most this far apart count together, up to 10m.";
+        settle: SettleTime, "How long a deletion in the host cluster waits for more to follow, up to 1m.";
+        window: WindowTime, "Deletions in the host cluster that are at most this far apart count together, up to 10m.";
     }
     DnsEndpoints {
         groups: Values<Group>, "Groups to write in, if any.";
@@ -351,7 +351,7 @@ sections! {
         zones: Values<Apex>, "Zones to publish.";
         view: ViewName, "The view to publish; required with serve.views.";
         delegate: Values<Apex>, "Served zones whose NS records and glue to keep in their parent zone.";
-        policy: PublishPolicy, "Which changes are allowed: `sync` (the default), `upsert-only`, `create-only` or `dry-run`.";
+        policy: PublishPolicy, "Which changes are allowed: `sync`, `upsert-only`, `create-only` or `dry-run`.";
         adopt: Switch, "Whether to take over records without an owner.";
         levels: Values<NameLevel>, "Levels of service names to publish; all by default.";
         empty_levels: Fallback, "Overrides the top-level setting.";

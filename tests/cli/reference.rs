@@ -69,13 +69,15 @@ fn value_name(argument: &Arg) -> String {
 fn settings_are_those_of_the_schema() {
     let described = Settings::resolve(None, std::iter::empty(), &Flags::default()).expect("defaults").describe();
     // Each line has a key, a value or `-`, and the origin.
-    let defaults: BTreeMap<&str, &str> = described
+    let mut defaults: BTreeMap<&str, &str> = described
         .lines()
         .filter_map(|line| line.strip_suffix("default")?.split_once(' '))
         .map(|(key, value)| (key, value.trim()))
         .collect();
     let schema = mcdns_config::schema();
     let fields = fields("", &schema);
+    // The default settings have no publisher.
+    defaults.insert("publish.to[].policy", "sync");
     for key in defaults.keys() {
         assert!(fields.iter().any(|(path, _)| path.starts_with(key)), "the schema has no {key}");
     }

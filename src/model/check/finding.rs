@@ -151,13 +151,13 @@ finding_codes! {
     NameServer = "name-server", Error;
 
     // Records.
-    /// The Domain that a record refers to does not exist, or has no valid `domain`.
+    /// The Domain that a record object refers to does not exist, or has no valid `domain`.
     DomainMissing = "domain-missing", Error;
     /// A TTL below 0 or above 2147483647.
     TtlOutOfRange = "ttl-out-of-range", Error;
     /// A Domain does not let this namespace claim names in it.
     NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Something with precedence owns this type at the DNS name, or one is a CNAME; or an older policy has the record.
+    /// Something with precedence owns this type at the DNS name, or one is a CNAME; or an older policy applies.
     NameTaken = "name-taken", Error;
     /// A name is not a host name, is too long, is not allowed at that position in the zone, or has too many addresses.
     NameLeftOut = "name-left-out", Error;
@@ -169,7 +169,7 @@ finding_codes! {
     AllDown = "all-down", Warning;
     /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
     OutsideZones = "outside-zones", Warning;
-    /// A record without any reachable target, or a drain that has nowhere to move a name to.
+    /// A workload without any reachable target, or a drain that has nowhere to move a name to.
     NoTargets = "no-targets", Warning;
     /// An entry of a third-party DNSEndpoint, or one of its targets, cannot be served. As a warning or info: a likely
     /// mistake, or routing properties that the built-in server ignores or that keep the entry out of its answer.

@@ -77,7 +77,7 @@ reasons! {
         SiteNotLinked = "site-not-linked" [topic: Links],
         /// Linked servers differ in settings that affect answers.
         SiteSettingsDiffer = "site-settings-differ" [topic: Links],
-        /// The Sites in a host lack a link or an unlink that another server has.
+        /// The Sites in a host cluster lack a link or an unlink that another server has.
         SitesOutdated = "sites-outdated" [topic: Links],
         /// A Site was deleted without `mcdns unlink`, so its link stays in force.
         SiteDeleted = "site-deleted" [topic: Links],
@@ -155,19 +155,19 @@ reasons! {
         NacosServiceUnreadable = "nacos-service-unreadable",
         /// The server fails its readiness check.
         ServerNotReady = "server-not-ready",
-        /// Some data of the server is out of date, or cannot be written to the host.
+        /// Some data of the server is out of date, or cannot be written to the host cluster.
         SourceStale = "source-stale" [rank: Impaired(5)],
         /// The state directory cannot be written.
         StateUnwritable = "state-unwritable",
         /// A bug in mcdns may have left data out of date.
         InternalError = "internal-error",
-        /// The host denies permission to write a kind of object.
+        /// The host cluster denies permission to write a kind of object.
         WriteForbidden = "write-forbidden" [event: Unlisted("PermissionMissing")],
-        /// The host lacks the CRD or the status subresource of a kind that mcdns writes.
+        /// The host cluster lacks the CRD or the status subresource of a kind that mcdns writes.
         KindMissing = "kind-missing" [event: Unlisted("KindMissing")],
         /// An installed CRD does not declare a field that mcdns writes.
         FieldUndeclared = "field-undeclared" [event: Unlisted("FieldUndeclared")],
-        /// The host rejects an object that mcdns writes as invalid.
+        /// The host cluster rejects an object that mcdns writes as invalid.
         WriteRefused = "write-refused" [event: Unlisted("WriteRefused")],
         /// Another client keeps changing an object, so mcdns has stopped writing it.
         ForeignWriter = "foreign-writer" [event: Unlisted("ForeignWriter")],
@@ -221,7 +221,7 @@ reasons! {
         FamilyOnlyInStandby = "family-only-in-standby",
         /// The objects of a name have both public and private addresses, and no view separates them.
         MixedAddresses = "mixed-addresses",
-        /// An entry of a Drain's `records` matches no record.
+        /// An entry of a Drain's `records` matches no workload or record object.
         DrainRecordMissing = "drain-record-missing",
         /// A field has the wrong type or an invalid value.
         InvalidField = "invalid-field",
@@ -276,7 +276,7 @@ reasons! {
         OutsideSite = "outside-site",
         /// A KubeFedCluster or a Drain is outside the system namespace.
         OutsideSystemNamespace = "outside-system-namespace",
-        /// An object of the host is in a member's folder, or the reverse.
+        /// An object of the host cluster is in a member's folder, or the reverse.
         WrongFolder = "wrong-folder",
         /// A file or folder is not read because of its name or location.
         StrayFile = "stray-file",
@@ -291,11 +291,11 @@ reasons! {
         StillInEffect = "still-in-effect" [topic: Names, event: Never],
         /// Many entries vanished from the report of a site, and stay in effect until they return or are released.
         ReportLossHeld = "report-loss-held",
-        /// The host is being restored from a backup.
+        /// The host cluster is being restored from a backup.
         RestoreInProgress = "restore-in-progress",
         /// All SkyDNS keys of a zone were deleted at once, and stay in effect until they return or are released.
         KeysHeld = "keys-held",
-        /// A DNSEndpoint stays, because its record was part of a mass deletion that may not have been released.
+        /// A DNSEndpoint stays, because its record object was in a mass deletion that may not have been released.
         OrphanKept = "orphan-kept" [event: Unlisted("OrphanKept")],
     }
     ClusterUnobserved [topic: Members] {
@@ -332,19 +332,19 @@ reasons! {
         EditDeniesNames = "edit-denies-names",
     }
     NameTaken {
-        /// Another record, workload or DNSEndpoint has the name.
+        /// Another record object, workload or DNSEndpoint has the name.
         NameClaimed = "name-claimed",
         /// Static records or the zone itself have the name.
         NameReserved = "name-reserved",
         /// A Domain has the zone of the cluster set.
         ZoneTaken = "zone-taken",
-        /// A namespace has so many contested names or mixed hosts that not all of them are saved and shared.
+        /// A namespace has so many contested names or mixed host names that not all of them are saved and shared.
         HoldersOmitted = "holders-omitted" [event: Never],
-        /// An older TrafficPolicy governs the record.
+        /// An older TrafficPolicy governs the workload.
         PolicyConflict = "policy-conflict",
         /// A TrafficPolicy has no effect, because another object has the name of its target.
         PolicyShadowed = "policy-shadowed",
-        /// Another DNSEndpoint has the name that mcdns needs for another site's record.
+        /// Another DNSEndpoint has the name that mcdns needs for another site's record object.
         EndpointNameTaken = "endpoint-name-taken" [event: Unlisted("NameTaken")],
     }
     NameLeftOut {
@@ -354,15 +354,15 @@ reasons! {
         NameNotAllowed = "name-not-allowed",
         /// An RRset does not fit into a DNS message.
         RrsetTooLarge = "rrset-too-large",
-        /// A headless Service has too many hosts and Pods to give each Pod a name below each host.
+        /// A headless Service has too many host names and Pods to give each Pod a name below each host name.
         PodNamesOmitted = "pod-names-omitted",
         /// An object does not fit into its site's report, so other sites lack it or use its last version that did.
         NotReported = "not-reported" [topic: Links, event: Never],
-        /// A host of a route matches no listener of its parents.
+        /// A host name of a route matches no listener of its parents.
         HostWithoutListener = "host-without-listener",
-        /// A rule of an IngressRoute matches hosts by a regular expression.
+        /// A rule of an IngressRoute matches host names by a regular expression.
         HostPattern = "host-pattern",
-        /// Another host keeps a wildcard from answering for a name.
+        /// Another host name keeps a wildcard from answering for a name.
         WildcardHidden = "wildcard-hidden",
     }
     TargetLeftOut {
@@ -382,7 +382,7 @@ reasons! {
         PinDisputed = "pin-disputed" [event: AtEverySite("PinDisputed")],
         /// The tiers of a pinned workload were reordered, so its pin removes nothing.
         PinVoid = "pin-void" [event: Never],
-        /// The pinned clusters no longer have a workload, so its global names and hosts have no address.
+        /// The pinned clusters no longer have a workload, so its global names and host names have no address.
         PinWithoutPool = "pin-without-pool" [event: AtEverySite("PinWithoutPool")],
         /// A pinned workload has lost its TrafficPolicy. The pin holds for an hour.
         PinWithoutPolicy = "pin-without-policy" [event: AtEverySite("PinWithoutPolicy")],
@@ -418,7 +418,7 @@ reasons! {
     OutsideZones {
         /// A name is in no zone of this server.
         NameOutsideZones = "name-outside-zones",
-        /// A discovered host is in no Domain.
+        /// A discovered host name is in no Domain.
         HostOutsideDomains = "host-outside-domains",
         /// An entry of a Domain's `namespaceRules` is outside its zone.
         RuleOutsideZone = "rule-outside-zone",
@@ -433,9 +433,9 @@ reasons! {
         // Every new load balancer goes through this state, so it gets no Event.
         /// A load balancer has no address yet.
         AddressPending = "address-pending" [event: Never],
-        /// No view has an address of a record or a DNSEndpoint.
+        /// No view has an address of a workload or a DNSEndpoint.
         NotInAnyView = "not-in-any-view",
-        /// A record object, an Ingress or a route has no host.
+        /// A record object, an Ingress or a route has no host name.
         NoHosts = "no-hosts",
         /// A Service, or the nodes behind it, have no external address.
         NoExternalAddress = "no-external-address",
@@ -461,13 +461,13 @@ reasons! {
         RouteWithoutTarget = "route-without-target",
         /// Services in several namespaces have the selector of a Gateway of Istio.
         GatewayServiceIgnored = "gateway-service-ignored",
-        /// Several routers of OpenShift have admitted a host, and one is used.
+        /// Several routers of OpenShift have admitted a host name, and one is used.
         RouterIgnored = "router-ignored",
         /// The status of a Service, an Ingress or a Route was cleared, and the last one stays in use.
         StatusCleared = "status-cleared",
         /// A new load balancer has no address yet, and the previous one stays in use.
         LoadBalancerReplaced = "load-balancer-replaced",
-        /// A hop before the application is down in the last clusters of a host.
+        /// A hop before the application is down in the last clusters of a host name.
         HopDown = "hop-down",
         /// A target that mcdns defines leads back to itself.
         TargetLoop = "target-loop",
@@ -518,13 +518,13 @@ reasons! {
         AlreadySigned = "already-signed",
     }
     ZoneStore [topic: Signing] {
-        /// The host refuses access to the object that stores the dynamic records or the keys of a zone.
+        /// The host cluster refuses access to the object that stores the dynamic records or the keys of a zone.
         ZoneStoreRefused = "zone-store-refused",
         /// The stored dynamic records or keys of a zone are invalid.
         ZoneStoreDamaged = "zone-store-damaged",
         /// Dynamic records without versions may come from an old backup, and wait for a decision.
         RecordsSetAside = "records-set-aside",
-        /// The host or the volume that stores the dynamic records or the keys of a zone is unavailable.
+        /// The host cluster or the volume that stores the dynamic records or the keys of a zone is unavailable.
         ZoneStoreUnavailable = "zone-store-unavailable",
         /// A site has no DNSSEC keys for a zone, and waits for those of another site.
         KeysAwaited = "keys-awaited",
@@ -552,7 +552,7 @@ reasons! {
     PublisherFailing [topic: Publishing] {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
         LeaseExcluded = "lease-excluded",
-        /// A destination has the records of a site that was linked after all sites that this host knows.
+        /// A destination has the records of a site that was linked after all sites that this host cluster knows.
         LeaseLinkMissing = "lease-link-missing",
         /// A webhook provider does not store the lease of linked sites.
         LeaseNotStored = "lease-not-stored",
