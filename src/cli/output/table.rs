@@ -6,49 +6,54 @@ use super::painted_text;
 
 /// The spaces that a column has around its text.
 const PADDING: usize = 2;
-/// A cell that marks the first line of each row, until the row's title is put there.
-const MARK: &str = ">";
 
-/// Draws rows, of which the first has the headers.
-///
-/// If their words do not fit side by side, the cell of the widest column gets a line of its own above each row.
+/// Draws rows, of which the first has the headers. If their words do not fit side by side, each row becomes a paragraph.
 pub(super) fn draw(rows: &[Vec<String>], width: Option<u16>) -> String {
     let needed = longest_words(rows);
-    let fits = width.is_none_or(|width| needed.iter().sum::<usize>() <= width.into());
-    let widest = (0..needed.len()).rev().max_by_key(|index| needed[*index]);
-    let Some(widest) = widest.filter(|_| !fits && needed.len() > 1) else { return lines(rows, width).concat() };
-    let mut titles = Vec::new();
-    let mut rest = rows.to_vec();
-    for row in &mut rest {
-        titles.push(if widest < row.len() { row.remove(widest) } else { String::new() });
-        row.insert(0, MARK.to_owned());
-    }
-    let mut titles = titles.into_iter();
-    let mut text = String::new();
-    for line in lines(&rest, width) {
-        match line.strip_prefix(&format!(" {MARK}")) {
-            Some(cells) => text.extend([" ", &titles.next().unwrap_or_default(), "\n  ", cells]),
-            None => text.push_str(&line),
+    match (rows, width.map(usize::from)) {
+        ([headers, rows @ ..], Some(width)) if needed.iter().sum::<usize>() > width => {
+            rows.iter().map(|row| paragraph(headers, row, width)).collect()
         }
+        _ => columns(rows, &needed, width),
     }
-    text
+}
+
+fn plain(cell: &str) -> &str {
+    painted_text(cell).unwrap_or(cell)
 }
 
 /// Returns the width that each column needs for its longest word.
 fn longest_words(rows: &[Vec<String>]) -> Vec<usize> {
-    let longest = |cell: &String| painted_text(cell).unwrap_or(cell).split(' ').map(|word| word.chars().count()).max();
+    let longest = |cell: &String| plain(cell).split(' ').map(|word| word.chars().count()).max();
     let columns = 0..rows.first().map_or(0, Vec::len);
     columns.map(|index| rows.iter().filter_map(|row| longest(row.get(index)?)).max().unwrap_or(0) + PADDING).collect()
 }
 
-fn lines(rows: &[Vec<String>], width: Option<u16>) -> Vec<String> {
+/// Puts the first cell on a line of its own, and fills further lines with the other cells and their headers.
+fn paragraph(headers: &[String], row: &[String], width: usize) -> String {
+    let mut text = row.first().cloned().unwrap_or_default();
+    let mut used = width;
+    for (header, cell) in headers.iter().zip(row).skip(1).filter(|(_, cell)| !matches!(plain(cell), "" | "-")) {
+        let label = format!("  {}: ", plain(header).to_lowercase());
+        let length = label.len() + plain(cell).chars().count();
+        if used + length > width {
+            text.push('\n');
+            used = 0;
+        }
+        text.extend([&*label, cell]);
+        used += length;
+    }
+    text + "\n"
+}
+
+fn columns(rows: &[Vec<String>], needed: &[usize], width: Option<u16>) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     if let Some(width) = width {
         table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
     }
     table.add_rows(rows.to_vec());
-    for (column, needed) in table.column_iter_mut().zip(longest_words(rows)) {
+    for (column, needed) in table.column_iter_mut().zip(needed.iter().copied()) {
         column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(needed.try_into().unwrap_or(u16::MAX))));
     }
     table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
@@ -75,9 +80,8 @@ mod tests {
     }
 
     #[test]
-    fn a_column_that_leaves_no_room_gets_lines_of_its_own() {
-        let text = drawn(&[&["NAME", "BEFORE", "AFTER"], &[NAME, "ohio-1,ohio-2,tokyo-1", "ohio-2,tokyo-1"]]);
-        let lines: Vec<_> = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
-        assert_eq!(lines, ["NAME", "BEFORE AFTER", NAME, "ohio-1,ohio-2,tokyo-1 ohio-2,tokyo-1"]);
+    fn a_row_that_cannot_fit_becomes_a_paragraph() {
+        let text = drawn(&[&["NAME", "BEFORE", "TTL", "AFTER"], &[NAME, "frankfurt-production-1", "-", "tokyo-1"]]);
+        assert_eq!(text, format!("{NAME}\n  before: frankfurt-production-1  after: tokyo-1\n"));
     }
 }
