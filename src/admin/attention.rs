@@ -12,7 +12,7 @@ use mcdns_runtime::internal::{Audience, Extent, MAX_CONSEQUENCES, Problem, Probl
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{console::link, drain::DrainSummary};
+use crate::{console::link, drain::DrainSummary, pools::ClusterSummary};
 
 /// Most items of one kind; the rest are counted.
 const MAX_OF_A_KIND: usize = 5;
@@ -78,7 +78,7 @@ impl Attention {
             links.push("/ui/findings".to_owned());
         }
         Self {
-            help: problem.help.clone(),
+            help: problem.help.is_some().then(|| root.help()),
             namespace: problem.namespace().map(str::to_owned),
             consequences,
             since: problem.since,
@@ -107,18 +107,17 @@ pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Exten
     all
 }
 
-/// Returns the cordons and drains, given whether each cluster is cordoned.
-pub(crate) fn of_operations(
-    clusters: &SortedMap<&str, bool>,
-    drains: &[DrainSummary],
-    extent: Extent,
-) -> Vec<Attention> {
+/// Returns the cordons and drains.
+pub(crate) fn of_operations(clusters: &[ClusterSummary], drains: &[DrainSummary], extent: Extent) -> Vec<Attention> {
     let note = |pool: &str, message| {
-        let (path, key) = if clusters.contains_key(pool) { ("/ui/cluster", "name") } else { ("/ui/names", "cluster") };
+        let is_cluster = clusters.iter().any(|cluster| cluster.name == pool);
+        let (path, key) = if is_cluster { ("/ui/cluster", "name") } else { ("/ui/names", "cluster") };
         Attention::new(Severity::Info, &Topic::Members, message, link(path, &[(key, pool)]))
     };
-    let cordoned = clusters.iter().filter(|(_, is_cordoned)| **is_cordoned);
-    let cordons = cordoned.map(|(name, _)| note(name, format!("cluster {name} is cordoned")));
+    let cordons = clusters.iter().filter(|cluster| cluster.cordoned).map(|cluster| {
+        let reason = cluster.cordon_reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        note(&cluster.name, format!("cluster {} is cordoned{reason}", cluster.name))
+    });
     let drains = drains.iter().map(|drain| {
         let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };
         note(&drain.cluster, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent))

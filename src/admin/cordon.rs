@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Update};
-use mcdns_model::check::OneLine;
+use mcdns_engine::{ClusterState, Engine, Update};
+use mcdns_model::check::{OneLine, shorten};
 use mcdns_runtime::{internal::Input, now, plural};
 use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
@@ -66,6 +66,15 @@ pub fn warning(cluster: &str, names: &[OwnerName], views: &[String]) -> Option<S
     } else {
         format!("{warning}\n  affected views: {}", OneLine(&views.join(", ")))
     })
+}
+
+/// Returns the reason that was given for the cordon of a cluster, here or at a linked site.
+pub(crate) fn reason(name: &str, cluster: &ClusterState, sites: &Sites) -> Option<String> {
+    if !cluster.cordoned {
+        return None;
+    }
+    let ordered = sites.operations.cordon_reason(name).filter(|reason| !reason.is_empty());
+    cluster.fact().cordon_reason.as_deref().or(ordered).map(shorten)
 }
 
 pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {

@@ -27,6 +27,7 @@ use crate::{
     Admin,
     error::{self, ApiError},
     scope::{Scope, at_host},
+    selector::Selector,
 };
 
 /// The phase of a drain without a status.
@@ -239,12 +240,13 @@ impl DrainRequest {
     /// [`DrainRequest::plan`] with an error that names the parameter.
     pub(crate) fn check(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
         let all = DrainSummary::all(engine, None);
-        let existing = all.iter().find(|drain| *drain.cluster == *cluster && self.has_scope_of(drain));
+        let request = self.resolved(cluster, engine);
+        let existing = all.iter().find(|drain| *drain.cluster == *cluster && request.has_scope_of(drain));
         let before =
             existing.and_then(|drain| engine.inspect().report_drain(&drain.name, None)).map(|report| report.spec);
         let mut spec = before.as_deref().cloned().unwrap_or_else(|| Drain {
             namespaces: entries(&self.namespaces).into_iter().collect(),
-            records: entries(&self.records).into_iter().collect(),
+            records: entries(&request.records).into_iter().collect(),
             ..Drain::new(cluster.into())
         });
         spec.to = self.to.clone().or(spec.to);
@@ -267,6 +269,25 @@ impl DrainRequest {
             return Err(error.help(&existing.source.advice()));
         }
         Ok(DrainPlan { name: existing.name.clone(), spec, change })
+    }
+
+    /// Returns the request with its `records` as a Drain has them. If a drain of the cluster has an entry for the same
+    /// workloads, its spelling is used, so that the request finds that drain.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn resolved(&self, cluster: &str, engine: &Engine) -> Self {
+        let drains = DrainSummary::all(engine, None).into_iter().filter(|drain| *drain.cluster == *cluster);
+        let known: Vec<_> = drains.flat_map(|drain| drain.records).collect();
+        let resolve = |entry: &str| {
+            if known.iter().any(|other| **other == *entry) {
+                return entry.to_owned();
+            }
+            let selector = Selector::parse_in(entry, engine).resolve(engine);
+            let is_same = |other: &&Arc<str>| selector.selects_same_as(&Selector::parse_in(other, engine), engine);
+            known.iter().find(is_same).map_or_else(|| selector.to_string(), ToString::to_string)
+        };
+        let records: Vec<_> = self.records.split(',').map(resolve).collect();
+        Self { records: records.join(","), ..self.clone() }
     }
 
     /// Divides the drains of a cluster into those that `undrain` removes, refuses and leaves. A request without
@@ -397,6 +418,8 @@ pub(crate) async fn remove(
     request: DrainRequest,
     scope: Option<Scope>,
 ) -> error::Result<UndrainResponse> {
+    let name = cluster.clone();
+    let request = admin.view(move |state| request.resolved(&name, state.engine())).await?;
     let mut all = list(&admin).await?;
     let mut in_host = UndrainResponse::default();
     if let Some(host) = admin.host_for(scope)? {

@@ -7,11 +7,11 @@ use mcdns_answer::clients::ClientMap;
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
-    Timestamp,
+    ObjectRef, Timestamp, WorkloadRef,
     check::{Diagnostic, OneLine, hints},
     collections::StableSort as _,
 };
-use mcdns_runtime::State;
+use mcdns_runtime::{SourceId, State};
 use mcdns_serve::Condition;
 use mcdns_state::Change;
 use serde::{Deserialize, Serialize};
@@ -50,11 +50,28 @@ pub struct ExplainedName {
     /// The state at each publisher of the zone, if a running server has a record for the name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publishers: Vec<Publication>,
+    /// Up to 100 findings about the workload that has the name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<String>,
     // Without a view or a client in the request, the other fields explain the last view, and this one has the rest.
     /// The same for the views before the last, unless a view or a client was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(no_recursion)]
     pub other_views: Vec<ExplainedName>,
+}
+
+impl ExplainedName {
+    /// Adds those of the `findings` that are about the name's workload, except those about its other host names.
+    pub fn add_findings<'d>(&mut self, engine: &Engine, findings: impl Iterator<Item = &'d Diagnostic>) {
+        let owners: Vec<_> = engine.served().filter_map(|view| view.owner_of(&self.explanation.name)).collect();
+        let Some(owner) = owners.last() else { return };
+        let workload = WorkloadRef { kind: owner.workload_kind(), name: owner.name.clone() };
+        let concerns_name = |finding: &&Diagnostic| {
+            let record = finding.subject.as_ref().and_then(ObjectRef::record);
+            record.is_none_or(|record| record.host().is_none() || owners.contains(&record))
+        };
+        self.findings = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
+    }
 }
 
 /// What is to be explained.
@@ -175,6 +192,7 @@ pub fn add_answers<'d>(
         explanation,
         traffic,
         publishers: Vec::new(),
+        findings: Vec::new(),
         other_views: Vec::new(),
     }
 }
@@ -229,9 +247,13 @@ pub(crate) async fn explain(
         }
         explained
     };
-    let mut explained = admin
-        .view(move |state| in_views(state.engine(), view.as_deref(), client, |engine| explain(state, engine)))
-        .await??;
+    let explained = admin.view(move |state| {
+        let mut explained = in_views(state.engine(), view.as_deref(), client, |engine| explain(state, engine))?;
+        explained
+            .add_findings(state.engine(), state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE)));
+        Ok::<_, ApiError>(explained)
+    });
+    let mut explained = explained.await??;
     add_publishers(admin, &mut explained);
     if let Some(service) = objects::suggested_service(&explained.explanation.name) {
         objects::explain(admin, service).await?.add_hints(&mut explained.explanation);

@@ -50,11 +50,14 @@ pub struct ReportedFinding {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<i64>)]
     pub since: Option<Timestamp>,
+    /// Whether another finding says the same about another name of the workload. Text output leaves it out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeated: bool,
 }
 
 impl From<&Problem> for ReportedFinding {
     fn from(problem: &Problem) -> Self {
-        Self { since: problem.since, ..Self::from(&problem.diagnostic) }
+        Self { since: problem.since, repeated: problem.is_repeat(), ..Self::from(&problem.diagnostic) }
     }
 }
 
@@ -71,6 +74,7 @@ impl From<&Diagnostic> for ReportedFinding {
             help,
             reason: Some(diagnostic.reason.as_str().to_owned()),
             since: None,
+            repeated: false,
         }
     }
 }
@@ -79,7 +83,7 @@ impl From<&Diagnostic> for ReportedFinding {
 /// the subject (the typed reference to the object), so it is not restored.
 impl From<ReportedFinding> for Diagnostic {
     fn from(reported: ReportedFinding) -> Self {
-        let ReportedFinding { place, object, field, code, severity, message, help, reason, since: _ } = reported;
+        let ReportedFinding { place, object, field, code, severity, message, help, reason, .. } = reported;
         let reason = reason.as_deref().and_then(Reason::parse).filter(|reason| reason.code() == code);
         let finding = Finding { place, object, field, code, severity, message, help };
         Self { reason: reason.unwrap_or(Reason::Code(code)), ..finding.into() }

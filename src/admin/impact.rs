@@ -12,6 +12,7 @@ use mcdns_model::{
     check::Severity,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     health::Participation,
+    units::clock_time,
 };
 use mcdns_runtime::internal::{Audience, ProblemList, TOGETHER_MILLIS};
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use utoipa::ToSchema;
 
 use crate::{
     monitor::health::{self, ClusterHealth, Health, TrackedPool, TrackedRecord},
-    text::{clock_time, place, verb},
+    text::{place, verb},
     unpublished::Unpublished,
 };
 
@@ -64,6 +65,9 @@ pub struct Impact {
     /// `namespace/name`, if only one workload is affected.
     #[serde(skip)]
     pub(crate) only_workload: Option<String>,
+    /// Whether `still_served` includes workloads whose published records are not known.
+    #[serde(skip)]
+    is_uncertain: bool,
 }
 
 /// What an outage does to one workload. The worst effect sorts first.
@@ -80,9 +84,11 @@ struct Outage {
     severity: Severity,
     clusters: BTreeSet<ClusterName>,
     workloads: HashMap<RecordId, Effect>,
+    /// See [`Impact::is_uncertain`].
+    is_uncertain: bool,
 }
 
-/// Each state with its label, in the order in which they are shown.
+/// Each state with its words in a count, in the order in which they are shown.
 pub(crate) const STATES: [(WorkloadState, &str); 4] = [
     (WorkloadState::Down, "down"),
     (WorkloadState::Reduced, "failed over or reduced"),
@@ -90,9 +96,14 @@ pub(crate) const STATES: [(WorkloadState, &str); 4] = [
     (WorkloadState::Unknown, "unknown"),
 ];
 
-/// The label of a state for people.
+/// The label of a state in a table or a badge.
 pub fn state_label(state: WorkloadState) -> &'static str {
-    STATES.iter().find(|(other, _)| *other == state).map_or("unknown", |(_, label)| label)
+    match state {
+        WorkloadState::Down => "Down",
+        WorkloadState::Reduced => "Reduced",
+        WorkloadState::Healthy => "Healthy",
+        _ => "Unknown",
+    }
 }
 
 impl WorkloadCounts {
@@ -123,10 +134,15 @@ impl Impact {
     /// Returns the clauses after the colon of `message`, such as `3 workloads are down`, each with the state of the
     /// workloads that it counts.
     pub(crate) fn effects(&self) -> Vec<(WorkloadState, String)> {
+        let still_served = if self.is_uncertain {
+            ["may still get traffic there"; 2]
+        } else {
+            ["still gets traffic there", "still get traffic there"]
+        };
         let all = [
             (WorkloadState::Down, self.down, ["is down", "are down"]),
             (WorkloadState::Reduced, self.served_elsewhere, ["is served elsewhere", "are served elsewhere"]),
-            (WorkloadState::Reduced, self.still_served, ["still gets traffic there", "still get traffic there"]),
+            (WorkloadState::Reduced, self.still_served, still_served),
         ];
         let mut clauses = Vec::new();
         for (state, count, forms) in all.into_iter().filter(|(_, count, _)| *count > 0) {
@@ -180,7 +196,7 @@ pub(crate) fn of_clusters(
     for (since, clusters) in by_place.into_values().flat_map(group_by_start) {
         outage_of.extend(clusters.iter().map(|name| (*name, outages.len())));
         let clusters = clusters.into_iter().cloned().collect_btree();
-        outages.push(Outage { since, severity: Severity::Warning, clusters, workloads: HashMap::new() });
+        outages.push(Outage::new(since, clusters));
     }
     if outages.is_empty() {
         return Vec::new();
@@ -216,6 +232,8 @@ fn of_workloads(
             PoolFault::ClusterLost => false,
             // Moving traffic is the purpose of a cordon.
             PoolFault::Cordoned => record.state == WorkloadState::Down,
+            // A pin keeps this pool out on purpose, so the pinned pool is the one to repair.
+            PoolFault::AwaitsFailback => record.state != WorkloadState::Down || record.failing_pools().count() == 1,
             _ => true,
         };
         for (pool, fault) in record.failing_pools().filter(|(_, fault)| is_outage(*fault)) {
@@ -231,8 +249,7 @@ fn of_workloads(
     let mut impacts = Vec::new();
     for (fault, failures) in by_fault {
         for (since, failures) in group_by_start(failures) {
-            let mut outage =
-                Outage { since, severity: Severity::Warning, clusters: BTreeSet::new(), workloads: HashMap::new() };
+            let mut outage = Outage::new(since, BTreeSet::new());
             for (key, record, severity, pool) in failures {
                 outage.add(key, record, pool, unpublished);
                 outage.clusters.extend(pool.map(|pool| pool.health.name.clone()));
@@ -292,11 +309,18 @@ fn sorted(mut impacts: Vec<Impact>) -> Vec<Impact> {
 }
 
 impl Outage {
+    fn new(since: Timestamp, clusters: BTreeSet<ClusterName>) -> Self {
+        Self { since, severity: Severity::Warning, clusters, workloads: HashMap::new(), is_uncertain: false }
+    }
+
     fn add(&mut self, key: &RecordId, record: &TrackedRecord, pool: Option<&TrackedPool>, unpublished: &Unpublished) {
         let effect = match record.state {
             WorkloadState::Down => Effect::Down,
             _ if pool.is_some_and(|pool| pool.health.is_served) => Effect::StillServed,
-            _ if unpublished.records.contains(key) => Effect::StillServed,
+            _ if unpublished.records.contains(key) => {
+                self.is_uncertain |= unpublished.is_uncertain;
+                Effect::StillServed
+            }
             _ => Effect::ServedElsewhere,
         };
         let worst = self.workloads.entry(key.without_host()).or_insert(effect);
@@ -342,6 +366,7 @@ impl Outage {
             served_elsewhere: count(Effect::ServedElsewhere),
             still_served: count(Effect::StillServed),
             cause,
+            is_uncertain: self.is_uncertain,
             only_workload: only.map(|workload| workload.name.to_string()),
         };
         let effects: Vec<String> = impact.effects().into_iter().map(|(_, clause)| clause).collect();

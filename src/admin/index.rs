@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use mcdns_engine::{Engine, NameState, RecordSummary, ServedView};
+use mcdns_engine::{Engine, NameState, RecordSummary, ServedView, WorkloadState};
 use mcdns_model::{
     ClusterName, RecordId,
     check::Severity,
@@ -25,6 +25,7 @@ use tokio::sync::MutexGuard;
 use crate::{
     Admin,
     error::{ApiError, Result},
+    pools::ClusterWorkloads,
     views,
 };
 
@@ -266,9 +267,28 @@ impl ViewIndex {
         self.view.as_ref().map(|view| &*view.name)
     }
 
-    pub(crate) fn count_names_in(&self, namespace: &str) -> usize {
-        let records = self.records.iter().filter(|(key, _)| *key.name.namespace == *namespace);
-        records.map(|(_, record)| record.summary.names.len()).sum()
+    /// Counts the workloads of each pool. `unhealthy` has the state of each workload that is not healthy.
+    pub(crate) fn workloads_by_pool(
+        &self,
+        unhealthy: &HashMap<RecordId, WorkloadState>,
+    ) -> HashMap<&str, ClusterWorkloads> {
+        // Whether each pool fails for any record of each workload.
+        let mut failing = HashMap::<_, bool>::new();
+        for (key, record) in &self.records {
+            for pool in &record.summary.usage.pools {
+                *failing.entry((&*pool.name, key.without_host())).or_default() |= pool.is_down;
+            }
+        }
+        let mut counts = HashMap::<_, ClusterWorkloads>::new();
+        for ((pool, workload), is_failing) in failing {
+            let count = counts.entry(pool).or_default();
+            count.total += 1;
+            if is_failing {
+                count.down += usize::from(unhealthy.get(&workload) == Some(&WorkloadState::Down));
+                count.reduced += usize::from(unhealthy.get(&workload) == Some(&WorkloadState::Reduced));
+            }
+        }
+        counts
     }
 
     fn set(&mut self, key: RecordId, summary: Option<RecordSummary>) {

@@ -51,6 +51,7 @@ mod readiness;
 pub mod release;
 mod routes;
 mod scope;
+mod selector;
 mod server_metrics;
 mod simulate;
 mod site_metrics;
@@ -101,10 +102,9 @@ pub mod internal {
         estimate::describe_estimates,
         findings::ReportedFinding,
         impact::state_label,
-        names::name_state_label,
+        selector::Selector,
         site_metrics::collect_sites,
         sites::{SiteContact, SitePublisher, SiteSummary, Topology},
-        text::{clock_time, full_time},
         timeline::{EntryKind, TimelineItem, TimelinePage},
         views::{ViewSummary, select_view},
     };

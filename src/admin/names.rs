@@ -4,7 +4,10 @@ use std::{collections::HashSet, net::IpAddr, slice, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation, WorkloadState};
-use mcdns_model::collections::{CollectBTree as _, StableSort as _};
+use mcdns_model::{
+    RecordId,
+    collections::{CollectBTree as _, StableSort as _},
+};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -16,6 +19,7 @@ use crate::{
     index::IndexedRecord,
     paging::{Limit, Page},
     publishers::{self, Publication},
+    selector::Selector,
     views::{self, select_view},
 };
 
@@ -37,6 +41,9 @@ pub struct NameSummary {
     /// The state of its workload, which is that of the worst of its names and views. Older servers omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<WorkloadState>,
+    /// The state of this name alone, as one of the states of workloads. Older servers omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<WorkloadState>,
     /// `namespace/name` of its TrafficPolicy.
     pub policy: Option<String>,
     /// The pools of its record.
@@ -56,6 +63,18 @@ pub struct PoolSummary {
     pub share: f64,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub down: bool,
+}
+
+impl PoolSummary {
+    /// What follows its name in a list of pools: its `share` as text, and whether it fails.
+    #[doc(hidden)]
+    pub fn describe(&self, share: &str) -> String {
+        match (self.down, self.share > 0.0) {
+            (false, _) => share.to_owned(),
+            (true, true) => format!("{share} (failing)"),
+            (true, false) => "(failing)".to_owned(),
+        }
+    }
 }
 
 /// Everything about one name.
@@ -96,7 +115,7 @@ pub struct ViewAnswers {
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct NamesQuery {
-    /// Words that must all be in the name or in the name of its record, in any case.
+    /// Words that must all be in the name or in the name of its record, in any case, or workloads as `KIND/[NAMESPACE/]NAME`.
     pub(crate) q: String,
     /// Only names in this state.
     #[param(inline)]
@@ -123,32 +142,14 @@ pub(crate) struct NamesQuery {
 /// A page of the names that match a query.
 pub(crate) struct Found {
     pub(crate) page: Page<NameSummary>,
-    /// The number of matching names that workloads have. The others are static, or come from DNSEndpoints.
-    pub(crate) names_of_workloads: usize,
-    /// The number of those workloads.
+    /// The number of workloads that have the matching names. Other names are static, or come from DNSEndpoints.
     pub(crate) workloads: usize,
-}
-
-/// Each state of a name with its label, the worst first.
-pub(crate) const NAME_STATES: [(NameState, &str); 7] = [
-    (NameState::NoAddresses, "No addresses"),
-    (NameState::NoReadyEndpoints, "No ready endpoints"),
-    (NameState::FailedOpen, "Failed open"),
-    (NameState::AllUnready, "All unready"),
-    (NameState::FailedOver, "Failed over"),
-    (NameState::Degraded, "Degraded"),
-    (NameState::Healthy, "Healthy"),
-];
-
-/// The label of a state for people.
-#[doc(hidden)]
-pub fn name_state_label(state: NameState) -> &'static str {
-    NAME_STATES.iter().find(|(other, _)| *other == state).map_or("Unknown", |(_, label)| label)
 }
 
 pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     let text = query.q.to_lowercase();
-    let terms: Vec<&str> = text.split_whitespace().map(|term| term.trim_end_matches('.')).collect();
+    let terms: Vec<_> =
+        text.split_whitespace().map(|term| (term.trim_end_matches('.'), Selector::parse(term))).collect();
     let index = admin.index().await?;
     let views =
         if query.spans_views() { &index.views[..] } else { slice::from_ref(index.in_view(query.view.as_deref())?) };
@@ -173,7 +174,10 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         let others = view.other_names.iter().filter(|name| !view.names.contains_key(*name)).map(|name| (name, None));
         let matches = |(name, record): &(&String, Option<&IndexedRecord>)| {
             record.map_or(!query.selects_workloads(), is_selected)
-                && terms.iter().all(|term| name.contains(term) || record.is_some_and(|one| one.searched.contains(term)))
+                && terms.iter().all(|(term, selector)| {
+                    name.contains(term)
+                        || record.is_some_and(|one| one.searched.contains(term) || selector.matches(&one.key))
+                })
         };
         found.extend(of_records.chain(others).filter(matches).map(|(name, record)| (name, record, view.name())));
     }
@@ -181,7 +185,6 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     found.stable_sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state)));
     found.dedup_by_key(|(name, ..)| *name);
     let records = found.iter().filter_map(|(_, record, _)| *record);
-    let names_of_workloads = records.clone().count();
     let workloads = records.map(|record| record.key.without_host()).collect::<HashSet<_>>().len();
     let page = Page::of(found, query.offset, query.limit, |(name, record, view)| {
         let pools = record.iter().flat_map(|record| &record.summary.usage.pools).map(|pool| PoolSummary {
@@ -194,12 +197,23 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             record: record.map(|record| record.title.clone()),
             state: record.map(|record| record.summary.usage.state),
             workload: record.map(workload_state),
+            health: record.map(|record| health_in_view(admin, &record.key, view.map(|_| record.summary.usage.state))),
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
             pools: pools.collect(),
             view: view.map(str::to_owned),
         }
     });
-    Ok(Found { page, names_of_workloads, workloads })
+    Ok(Found { page, workloads })
+}
+
+/// Returns the state of a record. With views, `in_view` is its state in one of them, which may be better than the worst.
+pub(crate) fn health_in_view(admin: &Admin, record: &RecordId, in_view: Option<NameState>) -> WorkloadState {
+    let worst = admin.monitor().health.records.get(record).map_or(WorkloadState::Unknown, |tracked| tracked.state);
+    match in_view {
+        Some(NameState::Healthy) => WorkloadState::Healthy,
+        Some(NameState::FailedOver | NameState::Degraded) => WorkloadState::Reduced,
+        _ => worst,
+    }
 }
 
 impl NamesQuery {

@@ -17,7 +17,10 @@ use mcdns_model::{
     collections::CollectBTree as _,
     health::Health,
 };
-use mcdns_runtime::SourceId;
+use mcdns_runtime::{
+    SourceId,
+    internal::{Problem, mark_repeats},
+};
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::Semaphore,
@@ -88,12 +91,12 @@ pub struct ObjectName {
     pub publishers: Vec<Publication>,
 }
 
-/// Parses a kind as `kubectl` accepts it.
+/// Parses a kind as `kubectl` accepts it. A record object stands for its Service or Ingress.
 pub fn parse_kind(text: &str) -> Option<WorkloadKind> {
     let text = text.to_ascii_lowercase();
     let text = match text.as_str() {
-        "svc" => "service",
-        "ing" | "ingresses" => "ingress",
+        "svc" | "servicednsrecord" => "service",
+        "ing" | "ingresses" | "ingressdnsrecord" => "ingress",
         "vs" => "virtualservice",
         other => other,
     };
@@ -128,6 +131,23 @@ pub fn suggested_service(name: &OwnerName) -> Option<WorkloadRef> {
         return None;
     }
     parse_workload("service", label(1)?, label(0)?).ok()
+}
+
+/// Describes those of the `findings` that are about a workload.
+pub(crate) fn describe_findings<'d>(
+    engine: &Engine,
+    workload: &WorkloadRef,
+    findings: impl Iterator<Item = &'d Diagnostic>,
+) -> Vec<String> {
+    let is_about_workload = |finding: &&Diagnostic| {
+        let subject = finding.subject.as_ref().and_then(|subject| engine.inspect().workload_of(subject));
+        subject.is_some_and(|(other, _)| other == *workload)
+    };
+    let findings = findings.filter(is_about_workload).take(MAX_LISTED);
+    let mut problems: Vec<_> = findings.map(|one| Problem::new(SourceId::ENGINE, one.clone())).collect();
+    mark_repeats(&mut problems);
+    problems.retain(|problem| !problem.is_repeat());
+    problems.iter().map(|one| format!("{}: {}", one.shown_object().unwrap_or_default(), one.summary())).collect()
 }
 
 impl ExplainedObject {
@@ -177,19 +197,11 @@ impl ExplainedObject {
                 ObjectName { name, zone, view: views::name_of(&view), answer, publishers: Vec::new() }
             }));
         }
-        let findings = findings.filter(|finding| {
-            finding
-                .subject
-                .as_ref()
-                .and_then(|one| inspector.workload_of(one))
-                .is_some_and(|(other, _)| other == *workload)
-        });
-        let show = |one: &Diagnostic| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
         Self {
             object: workload.to_string(),
             clusters: clusters.collect(),
             names,
-            findings: findings.take(MAX_LISTED).map(show).collect(),
+            findings: describe_findings(engine, workload, findings),
             has_record_object: records.iter().any(|key| key.object_key().is_some()),
         }
     }

@@ -9,14 +9,12 @@ use std::collections::BTreeMap;
 use mcdns_engine::NameState;
 use mcdns_model::check::checklist::{Check, ScopeVerdicts, Verdict};
 use mcdns_runtime::{
-    internal::{Audience, Extent, Topic},
-    now, plural,
+    internal::{Audience, Extent},
+    now,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-#[doc(hidden)]
-pub use crate::unpublished::UnpublishedFailovers;
 use crate::{
     Admin, attention, error::Result, impact, pools::Pools, readiness, sites::SiteSummary, unpublished::Unpublished,
     views::ViewSummary,
@@ -26,6 +24,8 @@ pub use crate::{
     impact::{Impact, WorkloadCounts},
     pools::{ClusterStatus, ClusterSummary, MemberCheck},
 };
+#[doc(hidden)]
+pub use crate::{pools::ClusterWorkloads, unpublished::UnpublishedFailovers};
 
 /// The most outages that are listed, unless all are asked for.
 const MAX_IMPACTS: usize = 4;
@@ -114,18 +114,8 @@ pub(crate) async fn overview(
     let more_impact = impact.len().saturating_sub(extent.limit(MAX_IMPACTS));
     impact.truncate(extent.limit(MAX_IMPACTS));
     let mut attention = attention::of_problems(&problems, audience, extent);
-    attention.extend(attention::of_operations(
-        &clusters.iter().map(|one| (&*one.name, one.cordoned)).collect(),
-        &drains,
-        extent,
-    ));
-    let mut checks = problems.checklist(audience, extent);
-    // The count shows that a namespace is misspelt, or is not that of any workload.
-    if let Audience::Namespaces(Some(namespace)) = audience
-        && let Some(names) = checks.iter_mut().find(|check| check.name == Topic::Names.name())
-    {
-        names.summary = format!("{} in namespace {namespace}", plural(shown.count_names_in(namespace), "name"));
-    }
+    attention.extend(attention::of_operations(&clusters, &drains, extent));
+    let checks = problems.checklist(audience, extent);
     Ok(Overview {
         verdict: Verdict::of(&checks),
         verdicts: Some(problems.verdicts()),

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Admin,
+    Admin, cordon,
     drain::DrainSummary,
     error::Result,
     index::{Index, PoolTotal},
@@ -44,6 +44,9 @@ pub struct ClusterSummary {
     pub check: Option<MemberCheck>,
     /// Whether it is cordoned, in the host or at this replica.
     pub cordoned: bool,
+    /// The reason that was given for its cordon.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cordon_reason: Option<String>,
     /// Its region.
     pub region: Option<String>,
     /// Its availability zones.
@@ -54,11 +57,26 @@ pub struct ClusterSummary {
     pub records: usize,
     /// Those for which it, its endpoints or one of its addresses is down.
     pub records_down: usize,
+    /// The workloads that have it as a pool. Older servers omit them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workloads: Option<ClusterWorkloads>,
     /// Its drains.
     pub drains: Vec<DrainSummary>,
     /// The view of its share and its records. Absent without views.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
+}
+
+/// The workloads of one cluster.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ClusterWorkloads {
+    /// All of them.
+    pub total: usize,
+    /// Those that fail there, and that no healthy pool serves.
+    pub down: usize,
+    /// Those that fail there, and that are still served.
+    pub reduced: usize,
 }
 
 /// The check that decides whether an unready member stays in the answers, as this server sees it.
@@ -167,11 +185,14 @@ impl Pools {
             let all = totals.values().map(|total| total.parts).sum::<u64>().max(1);
             move |total: &PoolTotal| total.parts as f64 * 100.0 / all as f64
         };
+        let unhealthy = admin.monitor().health.unhealthy_workloads();
+        let workloads = shown.workloads_by_pool(&unhealthy);
         for cluster in &mut clusters {
             let total = totals.remove(&*cluster.name).unwrap_or_default();
             cluster.share = percent(&total);
             cluster.records = total.records;
             cluster.records_down = total.down;
+            cluster.workloads = Some(workloads.get(&*cluster.name).copied().unwrap_or_default());
             cluster.view.clone_from(&view);
             cluster.drains = drains.iter().filter(|drain| *drain.cluster == cluster.name).cloned().collect();
             cluster.unready_since =
@@ -221,11 +242,13 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
             unready_since: None,
             check: MemberCheck::of(cluster),
             cordoned: cluster.cordoned,
+            cordon_reason: cordon::reason(name, cluster, state.sites()),
             region: cluster.locality.region.as_deref().map(str::to_owned),
             availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),
             share: 0.0,
             records: 0,
             records_down: 0,
+            workloads: None,
             drains: Vec::new(),
             view: None,
         }

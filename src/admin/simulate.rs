@@ -81,7 +81,11 @@ impl SimulateQuery {
                 Scenario::Drain(plan.name, plan.spec)
             }
             Action::Undrain => {
-                let selected = drain.select(&cluster, DrainSummary::all(engine, None), &DrainSource::Admin);
+                let selected = drain.resolved(&cluster, engine).select(
+                    &cluster,
+                    DrainSummary::all(engine, None),
+                    &DrainSource::Admin,
+                );
                 let names: Vec<_> = selected.removed.into_iter().chain(selected.refused).map(|one| one.name).collect();
                 if names.is_empty() {
                     return Err(ApiError::invalid("cluster", "has no such drain"));

@@ -4,17 +4,13 @@ use std::collections::HashSet;
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ServedView;
-use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
+use mcdns_model::{RecordId, Timestamp, collections::SortedMap, units::clock_time};
 use mcdns_publish::Lag;
 use mcdns_runtime::{now, plural};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{
-    Admin,
-    error::Result,
-    text::{clock_time, verb},
-};
+use crate::{Admin, error::Result, text::verb};
 
 /// The failovers that have not reached the provider of one publisher.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -35,8 +31,10 @@ pub struct UnpublishedFailovers {
 #[derive(Default)]
 pub(crate) struct Unpublished {
     pub(crate) by_publisher: Vec<UnpublishedFailovers>,
-    /// The records whose failed pool is known to be still published.
+    /// The records whose failed pool is still published, or may be.
     pub(crate) records: HashSet<RecordId>,
+    /// Whether the records of some provider are not known.
+    pub(crate) is_uncertain: bool,
 }
 
 /// A record, and when it failed over.
@@ -71,14 +69,13 @@ impl Unpublished {
         let mut waiting = Vec::new();
         let mut is_known = true;
         for (record, since) in failovers {
-            match lag_of(record, view, zones) {
-                None => continue,
-                Some(Lag::Unknown) => is_known = false,
-                Some(Lag::Names(_)) => _ = self.records.insert(record.clone()),
-            }
+            let Some(lag) = lag_of(record, view, zones) else { continue };
+            is_known &= *lag != Lag::Unknown;
+            self.records.insert(record.clone());
             waiting.push((record.without_host(), *since));
         }
         let Some(since) = waiting.iter().map(|(_, since)| *since).min() else { return };
+        self.is_uncertain |= !is_known;
         let workloads = waiting.into_iter().map(|(workload, _)| workload).collect::<HashSet<_>>().len();
         let count = plural(workloads, "failover");
         let time = clock_time(since, now());

@@ -56,7 +56,7 @@ pub use inspect::{
     RecordSummary, StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
 #[doc(hidden)]
-pub use inspect::{PoolHealth, RecordHealth, UnaddressedServer};
+pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
 #[doc(hidden)]
 pub use layer::PoolFault;
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};

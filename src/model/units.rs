@@ -1,9 +1,11 @@
-//! Durations and sizes as they are written in settings.
+//! Durations and sizes as they are written in settings, and times as people read them.
 
 use std::{fmt, str::FromStr, time::Duration};
 
 use serde::Deserialize;
 use thiserror::Error;
+
+use crate::Timestamp;
 
 const MILLISECONDS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
 const BYTES: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("", 1)];
@@ -35,6 +37,22 @@ pub struct ByteSize(pub u64);
 pub struct UnitError {
     text: String,
     quantity: &'static str,
+}
+
+fn utc(at: Timestamp) -> jiff::Timestamp {
+    jiff::Timestamp::from_millisecond(at.0).unwrap_or_default()
+}
+
+/// Formats a time as `10:02:11 UTC`, with the date if it is not on the same day as `now`.
+pub fn clock_time(at: Timestamp, now: Timestamp) -> String {
+    const DAY_MILLIS: i64 = 86_400_000;
+    let is_today = at.0.div_euclid(DAY_MILLIS) == now.0.div_euclid(DAY_MILLIS);
+    if is_today { utc(at).strftime("%H:%M:%S UTC").to_string() } else { full_time(at) }
+}
+
+/// Formats a time as `2027-01-01 10:02:11 UTC`.
+pub fn full_time(at: Timestamp) -> String {
+    utc(at).strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 /// Parses the YAML 1.1 spellings of true and false, such as `on` and `no`, ignoring case.
@@ -154,5 +172,17 @@ impl TryFrom<Literal> for ByteSize {
 
     fn try_from(literal: Literal) -> Result<Self, UnitError> {
         literal.parse()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_on_another_day_has_its_date() {
+        let at = Timestamp(1_798_797_731_000);
+        assert_eq!(clock_time(at, at.plus_seconds(3600)), "10:02:11 UTC");
+        assert_eq!(clock_time(at, at.plus_seconds(14 * 3600)), "2027-01-01 10:02:11 UTC");
     }
 }

@@ -78,7 +78,10 @@ pub mod internal {
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
         problem_log::ProblemLog,
-        problems::{Audience, Extent, Identity, MAX_CONSEQUENCES, Problem, ProblemList, Root, TOGETHER_MILLIS, Topic},
+        problems::{
+            Audience, Extent, Identity, MAX_CONSEQUENCES, Problem, ProblemList, Repetition, Root, TOGETHER_MILLIS,
+            Topic, mark_repeats,
+        },
         publishers::{lease_check::check_leases, site_view},
         readiness::ServerReadiness,
         site_rounds::load_sites,

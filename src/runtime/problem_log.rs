@@ -134,7 +134,7 @@ mod tests {
             (Reason::WatchFailing, Some(0), [false; 3]),
         ] {
             let diagnostic = Diagnostic::new(reason, "");
-            let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Members, parent, since: None };
+            let problem = Problem { check: Topic::Members, parent, ..Problem::new(SourceId::ENGINE, diagnostic) };
             let mut log = ProblemLog::new(RuntimeHandle::new().0, true);
             let times = [10, 30, 40].map(|seconds| log.started + Duration::from_secs(seconds));
             assert_eq!(times.map(|now| log.take_warning(&problem, now)), expected, "{reason:?}");

@@ -13,7 +13,9 @@
 mod causes;
 mod checklist;
 mod collect;
+mod outages;
 mod publishers;
+mod repeats;
 #[cfg(test)]
 mod tests;
 
@@ -26,7 +28,10 @@ use mcdns_model::{
     collections::{SortedMap, SortedSet},
 };
 
-pub use self::checklist::{Audience, Extent, MAX_CONSEQUENCES, Root, TOGETHER_MILLIS};
+pub use self::{
+    checklist::{Audience, Extent, MAX_CONSEQUENCES, Root, TOGETHER_MILLIS},
+    repeats::{Repetition, mark_repeats},
+};
 use crate::SourceId;
 
 /// A finding, with its source, its check and its cause.
@@ -43,6 +48,8 @@ pub struct Problem {
     pub parent: Option<usize>,
     /// When the problem began; `None` until [`ProblemList::set_start_times`] is called.
     pub since: Option<Timestamp>,
+    /// Whether it stands for other problems of its workload, or one of them for it.
+    pub repetition: Repetition,
 }
 
 /// Identifies a problem across changes of its text or severity.
@@ -61,8 +68,10 @@ pub struct ProblemList {
 }
 
 impl Problem {
-    fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
-        Self { check: topic_of(&diagnostic, source), diagnostic, source, parent: None, since: None }
+    /// A problem without a root cause, in the check that suits it.
+    pub fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
+        let check = topic_of(&diagnostic, source);
+        Self { check, diagnostic, source, parent: None, since: None, repetition: Repetition::None }
     }
 
     /// The application namespace whose owners must fix the problem; `None` for a problem of the installation.
@@ -97,8 +106,23 @@ impl Problem {
     /// Describes the problem on one line. The file and field are left out for an outage, because they contain no
     /// mistake.
     pub fn line(&self) -> String {
-        let object = self.object.as_ref().filter(|_| self.is_about_health());
-        object.map_or_else(|| self.headline(), |object| format!("{object}: {}", self.message))
+        match self.shown_object() {
+            // The message names the cluster.
+            _ if self.code == FindingCode::ClusterUnready => self.message.clone(),
+            Some(object) if self.is_about_health() => format!("{object}: {}", self.message),
+            _ => self.headline(),
+        }
+    }
+
+    /// Its object, with a hint at the repeats that it stands for.
+    pub fn shown_object(&self) -> Option<String> {
+        let others = if self.repetition == Repetition::First { " and other host names" } else { "" };
+        Some(format!("{}{others}", self.object.as_ref()?))
+    }
+
+    /// Whether lists for people leave it out, because they have the same problem of the same workload.
+    pub fn is_repeat(&self) -> bool {
+        self.repetition == Repetition::Repeat
     }
 
     /// What to do about it.

@@ -81,7 +81,7 @@ fn the_overview_and_a_name_show_what_is_down_and_where_traffic_goes() {
     let program = Program::run(&federation);
     let admin = program.admin.to_string();
     let status = run(&["status", "--admin", &admin]).expect_code(0).stdout;
-    assert!(status.contains("Verdict: ok") && status.contains("us-east-2\tohio-2\tReady\t1\t0\t8.3%"), "{status}");
+    assert!(status.contains("Verdict: ok") && status.contains("us-east-2\tohio-2\tReady\t1\t-\t8.3%"), "{status}");
 
     edit(&federation.join("members/tokyo-1/web.yaml"), "ready: true", "ready: false");
     program.until_data(WEB, &["192.0.2.11", "192.0.2.12", "192.0.2.21"]);

@@ -139,7 +139,11 @@ fn an_outage_is_on_the_first_screen_and_stays_in_the_timeline() {
     browser.until_text(".facts", "Not ready since");
     browser.until_text(".affected", "checkout.shop.galactic.svc.example.com");
     browser.click("#impact a[href*='workload=down']");
-    browser.until_text("#live h2", "1 name from 1 workload");
+    browser.until_text("#live h2", "Names of 1 workload");
+    browser.click("#live a.name");
+    browser.until_text("#state", "Down since");
+    open(&browser, &program, "/ui/cluster?name=ohio-1");
+    assert_eq!(browser.evaluate("document.querySelector('#actions').getBoundingClientRect().top < 500"), true);
 
     set_ohio_ready(&federation, true);
     visit(
@@ -148,6 +152,7 @@ fn an_outage_is_on_the_first_screen_and_stays_in_the_timeline() {
         "outage",
         &[
             ("history", "/ui/history", "2 workloads returned to ohio-1 and ohio-2"),
+            ("entry", "/ui/history?name=shop/checkout", "Outage: "),
             ("name", &format!("/ui/name?name={WEB}"), "shop/web failed over from ohio-1 and ohio-2"),
         ],
     );
@@ -155,6 +160,7 @@ fn an_outage_is_on_the_first_screen_and_stays_in_the_timeline() {
     assert_eq!(browser.evaluate(&format!("{band}.slice(-2)")), json!(["failing", "serving"]));
     open(&browser, &program, "/");
     assert_eq!(browser.evaluate("document.querySelector('#impact').innerText"), "");
+    browser.until_text("#charts", "100%\n50%\n0%");
     assert_eq!(browser.evaluate("document.querySelectorAll('#charts .event.bad').length > 0"), true);
 }
 

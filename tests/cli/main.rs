@@ -48,3 +48,4 @@ mod traffic;
 mod unpublished;
 mod unread;
 mod verdict;
+mod vocabulary;

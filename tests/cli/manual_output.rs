@@ -107,7 +107,11 @@ fn the_outage_of_a_region_is_summarized_and_remembered() {
     let history = || {
         let lines: Vec<String> = ask(&program, &federation, "history").lines().map(str::to_owned).collect();
         let at = |index: usize| ["09:14:05", "10:02:11", "10:31:40"][index.div_ceil(3).min(2)];
-        let row = |(index, line): (usize, &String)| format!("{}2027-01-01T{}Z{}\n", &line[..4], at(index), &line[24..]);
+        let row = |(index, line): (usize, &String)| {
+            let (cells, outage) = line[24..].rsplit_once(' ').expect("several cells");
+            let outage = if outage == "-" { outage } else { "29m29s" };
+            format!("{}2027-01-01T{}Z{cells} {outage}\n", &line[..4], at(index))
+        };
         let rows = lines.iter().skip(2).filter(|line| line.starts_with(|first: char| first.is_ascii_digit()));
         lines.iter().take(2).map(|line| line.clone() + "\n").chain(rows.enumerate().map(row)).collect::<String>()
     };

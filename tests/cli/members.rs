@@ -121,8 +121,8 @@ fn clusters_of_a_directory_are_listed() {
     );
     // The age is told by the clock of whoever looks.
     for (form, expected) in [
-        ("table", "NAME\tHEALTH\tCORDON\tREGION\tZONES\tRECORDS\tTARGETS\tAGE\tREASON"),
-        ("wide", "NAME\tHEALTH\tCORDON\tREGION\tZONES\tRECORDS\tTARGETS\tAGE\tREASON\tFILE"),
+        ("table", "NAME\tHEALTH\tCORDON\tREGION\tZONES\tSERVING\tTARGETS\tAGE\tREASON"),
+        ("wide", "NAME\tHEALTH\tCORDON\tREGION\tZONES\tSERVING\tTARGETS\tAGE\tREASON\tFILE"),
     ] {
         let table = run(&["clusters", DEMO, "-o", form]).expect_code(0).stdout;
         let mut lines = table.lines();

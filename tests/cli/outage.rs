@@ -58,7 +58,8 @@ fn status_begins_with_the_outage_and_names_lists_what_it_counts() {
     assert!(status.contains("\n3 workloads: 1 down, 2 failed over or reduced, 0 healthy, 0 unknown\n"), "{status}");
     until_watched("1 workload is down");
     let all = ask(&program, "status --all").expect_code(1).stdout;
-    assert!(all.contains("so ohio-2 is down") && !all.contains("likewise"), "{all}");
+    assert!(all.contains("`, which also removes it from 1 workload without another healthy cluster"), "{all}");
+    assert!(all.contains("ohio-2 is unreachable") && !all.contains("likewise"), "{all}");
     assert!(without_times(&ask(&program, "status -n shop").stdout).starts_with(OUTAGE));
     assert!(ask(&program, "status -n blog").expect_code(0).stdout.starts_with("namespace blog has no names"));
 
@@ -71,12 +72,19 @@ fn status_begins_with_the_outage_and_names_lists_what_it_counts() {
     assert!(findings.len() == 3 && findings.iter().all(is_of_shop), "{findings:?}");
 
     assert_eq!(
-        ask(&program, "names --workload down --failing ohio-1").expect_code(0).stdout,
+        ask(&program, "names --state down --failing ohio-1").expect_code(0).stdout,
         "NAME\tSTATE\tTRAFFIC\tSOURCE\n\
-         checkout.shop.galactic.svc.example.com\tAll unready\tohio-1 100% down\tServiceDNSRecord shop/checkout\n"
+         checkout.shop.galactic.svc.example.com\tDown\tohio-1 100% (failing)\tServiceDNSRecord shop/checkout\n"
     );
+    assert!(
+        ask(&program, "names web.example.com")
+            .stdout
+            .contains("\tReduced\tohio-1 (failing), ohio-2 (failing), tokyo-1 100%")
+    );
+    assert!(status.contains("\tohio-1\tDown\t3\t1 down, 2 reduced\t"), "{status}");
     let names = |filters: &str| serde_json::from_str::<Vec<Value>>(&ask(&program, filters).stdout).unwrap().len();
     assert_eq!(["names web -o json", "names -n shop -o json", "names -n blog -o json"].map(names), [2, 5, 0]);
+    assert_eq!(["names --workload down -o json", "names --state AllUnready -o json"].map(names), [1, 1]);
 }
 
 #[test]
@@ -107,6 +115,11 @@ fn the_timeline_outlasts_the_outage_and_a_kill() {
     set_ohio_ready(&federation, true);
     let program = start(&federation, &scratch);
     until_prints(&program, "history", "2 workloads returned to ohio-1 and ohio-2\tfound when this server started");
+    let timeline = program.api("GET timeline");
+    for item in timeline["items"].as_array().unwrap() {
+        let ends_outage = ["member-returned", "failback", "recovered"].contains(&item["kind"].as_str().unwrap());
+        assert_eq!(item["outageSeconds"].is_u64(), ends_outage, "{item}");
+    }
     let mut of_name = history(&program, "checkout.shop.galactic.svc.example.com");
     of_name.retain(|summary| summary != "this server started");
     assert_eq!(

@@ -20,10 +20,10 @@ fn fixture() -> Fixture {
 
 fn start_and_publish(fixture: &Fixture) -> Program {
     let program = fixture.start();
-    until_prints(&program, "status", "names published");
+    until_prints(&program, "status", ": published");
     eventually("the zone is published", || {
         let plan = program.api("GET plan");
-        if plan["plans"][0]["changes"] == json!([]) { Ok(()) } else { Err(plan) }
+        if plan.to_string().contains(": 0 to create, 0 to replace, 0 to delete") { Ok(()) } else { Err(plan) }
     });
     program
 }
@@ -71,9 +71,22 @@ fn a_cordon_is_reported_until_it_is_published() {
 }
 
 #[test]
+fn the_regional_names_of_a_standby_count_too() {
+    let policy = json!({"failover": {"tiers": [{"clusters": ["tokyo-1"]}, {"clusters": ["ohio-1"]}]}});
+    let fixture = Fixture::new(3, Targets::Ipv4, Some(&policy));
+    fixture.publish(&[fixture.route53("aws", json!({"requestsPerSecond": 1000}))]);
+    let program = start_and_publish(&fixture);
+    fixture.service.fail("*", Fault::Cut, u32::MAX);
+    set_ohio_ready(&fixture.federation, false);
+    let status = until_prints(&program, "status", WAITING);
+    assert!(!status.contains("served elsewhere"), "{status}");
+}
+
+#[test]
 fn a_provider_that_was_never_read_confirms_no_failover() {
     let fixture = fixture();
     fixture.service.fail("*", Fault::Cut, u32::MAX);
     set_ohio_ready(&fixture.federation, false);
-    until_prints(&fixture.start(), "status", "3 failovers may not be at publisher aws yet");
+    let status = until_prints(&fixture.start(), "status", "3 failovers may not be at publisher aws yet");
+    assert!(status.contains("3 workloads may still get traffic there"), "{status}");
 }

@@ -35,7 +35,7 @@ fn until_verdict(program: &Program, verdict: &str, cause: &str) -> String {
 }
 
 #[rstest]
-#[case(json!({"zones": ["example.com"], "memory": {}}), "ok", "names published")]
+#[case(json!({"zones": ["example.com"], "memory": {}}), "ok", "example.com: published")]
 #[case(json!({"zones": ["example.com"], "memory": {}, "policy": "dry-run"}), "ok", "dry run")]
 #[case(json!({"zones": ["exmaple.com"], "memory": {}}), "error", "has the zone exmaple.com, but no Domain does")]
 #[case(json!({"zones": ["example.com"], "webhook": {"url": format!("http://{}", support::free_address())}}), "error", "cannot be published")]
@@ -48,7 +48,7 @@ fn a_publisher_is_ok_only_if_it_does_what_was_asked(
     publisher["name"] = json!("one");
     let program = start(&scratch, Path::new(DEMO), &json!([publisher]));
     let shown = until_verdict(&program, verdict, cause);
-    assert!(!shown.contains("cannot be published") || !shown.contains("names published"), "{shown}");
+    assert!(!shown.contains("cannot be published") || !shown.contains("example.com: published"), "{shown}");
     eventually("`mcdns findings` agrees", || {
         let errors = run(&["findings", "--severity", "error", "--admin", &program.admin.to_string()]).stdout;
         if verdict == "error" { errors.contains(cause) } else { errors.is_empty() }.then_some(()).ok_or(errors)
@@ -85,7 +85,7 @@ fn the_outage_of_a_workload_concerns_only_its_namespace() {
         ("--scope=installation", 0, "Verdict: ok for the installation (namespaces: error)"),
         ("--scope=namespaces", 1, "shop/checkout"),
         ("-nshop", 1, "shop/checkout"),
-        ("-nsohp", 0, "0 names in namespace sohp"),
+        ("-nsohp", 0, "namespace sohp has no names"),
     ] {
         let shown = run(&["status", flag, "--admin", &program.admin.to_string()]).expect_code(code).stdout;
         assert!(shown.contains(expected), "{shown}");
@@ -213,9 +213,11 @@ fn a_server_lists_the_names_of_an_object_with_their_publishers() {
         ];
         expected.iter().all(|text| shown.contains(text)).then_some(()).ok_or(shown)
     });
-    for (object, namespace, error) in
-        [("pod/web", "shop", "valid kind"), ("svc/web", "../x", "valid namespace"), ("web", "shop", "KIND/NAME")]
-    {
+    for (object, namespace, error) in [
+        ("pod/web", "shop", "valid kind"),
+        ("svc/web", "../x", "valid namespace"),
+        ("web.example.com", "shop", "KIND/NAME"),
+    ] {
         assert!(explain(object, namespace).expect_code(2).stderr.contains(error), "{error}");
     }
 }

@@ -26,6 +26,7 @@ use crate::{
     pools::{ClusterSummary, Pools},
     publishers::{self, PublisherSummary},
     release::{self, Hold},
+    selector::Selector,
     simulate::{self, SimulateQuery},
     sites::SiteSummary,
     timeline::{self, TimelinePage, TimelineQuery},
@@ -184,8 +185,8 @@ pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQ
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct ObjectQuery {
-    /// `Service`, `Ingress`, or a kind of route.
-    kind: String,
+    /// `Service`, `Ingress`, or a kind of route. By default, that of the workload with this name, or else `Service`.
+    kind: Option<String>,
     /// Its namespace.
     namespace: String,
     /// Its name.
@@ -195,7 +196,14 @@ pub(super) struct ObjectQuery {
 /// Where a Service, an Ingress or a route exists, whether it is selected, and its names.
 #[utoipa::path(get, path = "/object", params(ObjectQuery), responses((status = OK, description = "As `mcdns explain KIND/NAME -o json` prints it.", body = ExplainedObject)))]
 pub(super) async fn object(State(admin): Shared, Params(query): Params<ObjectQuery>) -> Result<Json<ExplainedObject>> {
-    objects::explain(&admin, objects::parse_workload(&query.kind, &query.namespace, &query.name)?).await.map(Json)
+    let ObjectQuery { kind, namespace, name } = query;
+    let workload = if let Some(kind) = kind {
+        objects::parse_workload(&kind, &namespace, &name)?
+    } else {
+        let selector = Selector { kind: None, namespace: Some(namespace), name };
+        admin.view(move |state| selector.object(state.engine())).await??
+    };
+    objects::explain(&admin, workload).await.map(Json)
 }
 
 /// Changes of names.

@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use mcdns_model::{
     Timestamp,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    units::clock_time,
 };
 use mcdns_runtime::now;
 
@@ -22,7 +23,6 @@ use crate::{
         health::{PoolRole, TrackedRecord},
         samples::{INTERVAL, SPAN_SECONDS, Shares},
     },
-    text::clock_time,
     timeline::TimelineItem,
 };
 
@@ -65,7 +65,8 @@ impl TimeAxis {
     }
 
     fn labels(self) -> Markup {
-        html! { div.axis { (widgets::time(self.start)) span { "now" } } }
+        let middle = Timestamp(self.start.0.midpoint(self.end.0));
+        html! { div.axis { (widgets::time(self.start)) (widgets::time(middle)) span { "now" } } }
     }
 
     /// A chart with a vertical line at each event. `label` describes it for screen readers.
@@ -80,6 +81,18 @@ impl TimeAxis {
                         line.event.(history::tone(event.kind).class()) x1=(x) x2=(x) y1="0" y2=(HEIGHT) {}
                     }
                 }
+            }
+        }
+    }
+
+    /// A chart with a vertical scale from 0 to `top`.
+    fn plot(self, label: &str, (top, unit): (f64, &str), content: &Markup, events: &[TimelineItem]) -> Markup {
+        let content = html! { (content) line.grid x1="0" x2=(WIDTH) y1=(HEIGHT / 2.0) y2=(HEIGHT / 2.0) {} };
+        html! {
+            div.plot {
+                div.scale { @for value in [top, top / 2.0, 0.0] { span { (value) (unit) } } }
+                (self.chart(label, &content, events))
+                (self.labels())
             }
         }
     }
@@ -111,7 +124,7 @@ pub(super) fn last_hour(admin: &Admin, view: Option<&str>, events: &[TimelineIte
         section.card #charts {
             h2 { "The last hour" }
             (rates(axis, &samples.rates, events))
-            @if admin.has_federation { (region_shares(axis, &shares, events)) } @else { (axis.labels()) }
+            @if admin.has_federation { (region_shares(axis, &shares, events)) }
             p.note { "Dashed lines mark the entries of the timeline. A restart clears the charts." }
         }
     }
@@ -120,8 +133,9 @@ pub(super) fn last_hour(admin: &Admin, view: Option<&str>, events: &[TimelineIte
 fn rates(axis: TimeAxis, rates: &VecDeque<(Timestamp, f64)>, events: &[TimelineItem]) -> Markup {
     let peak = rates.iter().map(|(_, rate)| *rate).fold(0.0, f64::max);
     let interval = i64::try_from(INTERVAL.as_secs()).unwrap_or_default();
+    let top = top_of_scale(peak);
     // A rate applies to the interval before its time.
-    let heights = rates.iter().map(|(at, rate)| (at.plus_seconds(-interval), rate * 0.9 * HEIGHT / peak.max(1.0)));
+    let heights = rates.iter().map(|(at, rate)| (at.plus_seconds(-interval), rate * HEIGHT / top));
     let latest = rates.back().map_or(0.0, |(_, rate)| *rate);
     let format = |rate: f64| if rate < 9.95 { format!("{rate:.1}") } else { format!("{rate:.0}") };
     html! {
@@ -129,8 +143,14 @@ fn rates(axis: TimeAxis, rates: &VecDeque<(Timestamp, f64)>, events: &[TimelineI
             span { b { "Queries per second" } ", measured at this server" }
             span { "now " (format(latest)) ", peak " (format(peak)) }
         }
-        (axis.chart("Queries per second", &html! { path.rate d=(axis.steps(heights)) {} }, events))
+        (axis.plot("Queries per second", (top, ""), &html! { path.rate d=(axis.steps(heights)) {} }, events))
     }
+}
+
+/// Rounds a peak up to 1, 2 or 5 times a power of ten.
+fn top_of_scale(peak: f64) -> f64 {
+    let power = 10_f64.powf(peak.max(1.0).log10().floor());
+    [1.0, 2.0, 5.0].map(|factor| factor * power).into_iter().find(|top| *top >= peak).unwrap_or(10.0 * power)
 }
 
 /// Stacks the shares. Each area reaches down to the axis, and the lower ones are painted over it.
@@ -144,9 +164,8 @@ fn region_shares(axis: TimeAxis, samples: &VecDeque<(Timestamp, Shares)>, events
         }
     };
     html! {
-        p.caption { span { b { "Share of each region" } ", computed from the answers with every record counted equally" } }
-        (axis.chart("Share of each region", &areas, events))
-        (axis.labels())
+        p.caption { span { b { "Share of each region" } ", if each name gets equal traffic" } }
+        (axis.plot("Share of each region", (100.0, "%"), &areas, events))
         p.legend {
             @for (index, regions) in series.iter().enumerate() {
                 a href="#traffic" {
@@ -233,6 +252,12 @@ mod tests {
         let values = [(0, 40.0), (12_000, 40.2), (15_000, 0.0)].map(|(at, value)| (Timestamp(at), value));
         assert_eq!(axis.steps(values), "M0 100H0V60H500V100H1000V100z");
         assert_eq!(axis.steps([]), "");
+    }
+
+    #[test]
+    fn a_scale_ends_at_a_round_number() {
+        let tops = [0.0, 1.0, 1.2, 420.0, 5001.0].map(|peak| top_of_scale(peak).to_string());
+        assert_eq!(tops, ["1", "1", "2", "500", "10000"]);
     }
 
     #[test]

@@ -15,6 +15,7 @@ use super::{
 use crate::{
     Admin,
     error::{ApiError, Result},
+    impact::state_label,
     names::{self, NamesQuery},
     paging::Limit,
     pools::{ClusterStatus, ClusterSummary, MemberCheck, Pools},
@@ -46,12 +47,16 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
     let names = |key| link("/ui/names", &[(key, name), ("view", view.as_deref().unwrap_or_default())]);
     let live = html! {
         (impact::list(&unpublished.by_publisher, &outages, 0))
+        @if let Some(cluster) = cluster { (actions(cluster)) }
         (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), PATH, &query))
         dl.figures {
             @if let Some(cluster) = cluster {
                 div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
-                div { dt { "Records" } dd { a href=(names("cluster")) { (cluster.records) } } }
-                div { dt { "Down for" } dd { a href=(names("failing")) { (cluster.records_down) } small { " of them" } } }
+                @let workloads = cluster.workloads.unwrap_or_default();
+                div { dt { "Workloads" } dd { a href=(names("cluster")) { (workloads.total) } } }
+                @for (state, count) in [(WorkloadState::Down, workloads.down), (WorkloadState::Reduced, workloads.reduced)] {
+                    div { dt { (state_label(state)) } dd { a href=(affected_link(name, state, &query)) { (count) } } }
+                }
             }
             div { dt { "Share of answers" } dd { a href=(names("cluster")) { (percent(share)) } } }
         }
@@ -59,8 +64,8 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
             @if let Some(cluster) = cluster { (card("Details", &details(&admin, cluster))) }
             (history::recent(&last_hour, &link("/ui/history", &[("cluster", name)])))
         }
+        @if let Some(cluster) = cluster { (drains(cluster)) }
         (affected)
-        @if let Some(cluster) = cluster { (drains(cluster)) (actions(cluster)) }
     };
     let kind = if cluster.is_some() { "Cluster" } else { "External target" };
     Ok(View::new(&format!("{kind} {name}"), html! {}).live(live))
@@ -76,6 +81,7 @@ fn details(admin: &Admin, cluster: &ClusterSummary) -> Markup {
         dl.facts {
             dt { "Health" } dd { (cluster.health) @if let Some(reason) = &cluster.reason { " (" (reason) ")" } }
             @if let Some(since) = cluster.unready_since { dt { "Not ready since" } dd { (widgets::time(since)) } }
+            @if let Some(reason) = &cluster.cordon_reason { dt { "Cordoned for" } dd { (reason) } }
             @if let Some(check) = &cluster.check { dt { "Check" } dd { (check_details(check)) } }
             @for problem in problems.iter().filter(is_error_of_cluster).take(ERRORS) {
                 dt { @if problem.severity == Severity::Error { "Error" } @else { "Warning" } }
@@ -112,6 +118,13 @@ fn note_on_targets(cluster: &ClusterSummary) -> Option<&'static str> {
     }
 }
 
+fn affected_link(pool: &str, state: WorkloadState, query: &Query) -> String {
+    link(
+        "/ui/names",
+        &[("workload", &widgets::workload_parameter(state)), ("failing", pool), ("view", query.get("view"))],
+    )
+}
+
 /// Lists the first names for which the pool fails: those that are down, and then those that other pools serve.
 async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Markup> {
     let mut cards = Vec::new();
@@ -124,15 +137,13 @@ async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Mark
             ..NamesQuery::default()
         };
         let found = names::search(admin, &search).await?;
-        let parameters =
-            [("workload", &*widgets::workload_parameter(state)), ("failing", pool), ("view", query.get("view"))];
-        let all = link("/ui/names", &parameters);
+        let all = affected_link(pool, state, query);
         cards.push(html! {
             @if found.workloads > 0 {
                 section.card.affected {
-                    h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (crate::impact::state_label(state)) } }
+                    h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (state_label(state).to_lowercase()) } }
                     (super::names::table(&found.page.items, search.spans_views()))
-                    @if found.page.next_offset.is_some() { p.note { a href=(all) { "All " (found.page.total) " names" } } }
+                    @if found.page.next_offset.is_some() { p.note { a href=(all) { "All their names" } } }
                 }
             }
         });
@@ -158,14 +169,13 @@ fn actions(cluster: &ClusterSummary) -> Markup {
     let preview = |action, label| {
         html! { a.button href=(link("/ui/what-if", &[("action", action), ("cluster", &cluster.name)])) { (label) } }
     };
-    let content = html! {
-        div.buttons {
-            (preview("fail", "What if it fails?"))
+    html! {
+        div.buttons #actions {
+            @if cluster.cordoned { (preview("uncordon", "Uncordon…")) } @else { (preview("cordon", "Cordon…")) }
             (preview("drain", "Drain…"))
             @if !cluster.drains.is_empty() { (preview("undrain", "Undrain…")) }
-            @if cluster.cordoned { (preview("uncordon", "Uncordon…")) } @else { (preview("cordon", "Cordon…")) }
+            (preview("fail", "What if it fails?"))
+            span.faint { "Each action first shows which names it moves." }
         }
-        p.note { "Each action first shows which names it moves." }
-    };
-    card("Actions", &content)
+    }
 }

@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use mcdns_model::{ObjectRef, check::Severity};
+use mcdns_model::{
+    ObjectRef,
+    check::Severity,
+    collections::{SortedMap, StableSort as _},
+};
 use mcdns_runtime::{internal::Problem, plural};
 use serde::Deserialize;
 
@@ -14,16 +18,48 @@ use super::{
 use crate::{Admin, Page, attention, error::Result, paging::Limit, release};
 
 const PAGE: usize = 100;
+/// The findings of one reason that are shown, unless the query selects that reason.
+const EXAMPLES: usize = 2;
 
 #[derive(Deserialize)]
 struct FindingsQuery {
     severity: Option<Severity>,
+    reason: Option<String>,
+}
+
+/// The findings that have one severity and one reason.
+struct Group {
+    /// The first of them.
+    shown: Vec<Problem>,
+    total: usize,
 }
 
 pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let FindingsQuery { severity } = query.parse(&[])?;
+    let FindingsQuery { severity, reason } = query.parse(&[])?;
     let offset = query.offset()?;
-    let page = Page::of(admin.index_with_findings().await?.findings(severity, None), offset, Limit(PAGE), Clone::clone);
+    let index = admin.index_with_findings().await?;
+    let findings = index.findings(severity, None).filter(|finding| !finding.is_repeat());
+    let list = if let Some(reason) = &reason {
+        let page = Page::of(findings.filter(|one| one.reason.as_str() == reason), offset, Limit(PAGE), |one| one);
+        card(
+            &format!("Findings with the reason {reason}"),
+            &html! {
+                @if page.total == 0 { (nothing_to_fix()) }
+                ul.findings { @for finding in &page.items { (item(finding)) } }
+                (widgets::pager(&page, offset, PAGE, "/ui/findings", &query))
+            },
+        )
+    } else {
+        let groups = group(findings);
+        card(
+            "Findings",
+            &html! {
+                @if groups.is_empty() { (nothing_to_fix()) }
+                ul.findings { @for group in &groups { (examples(group)) } }
+            },
+        )
+    };
+    drop(index);
     let holds = release::summaries(&admin, &admin.runtime.status().holds);
     let controls = html! {
         nav.tabs aria-label="Severity" {
@@ -51,34 +87,62 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                 }
             }
         }))
-        (card(&plural(page.total, "finding"), &html! {
-            @if page.total == 0 { p.calm { (Tone::Good.icon()) "Nothing to fix here." } }
-            ul.findings {
-                @for finding in &page.items {
-                    li {
-                        (widgets::severity(finding.severity))
-                        div {
-                            p {
-                                @if let Some(object) = &finding.object { b { (object_link(finding, object)) } ": " }
-                                @if let Some(field) = &finding.field { b { (field) } ": " }
-                                (prose(&finding.message))
-                            }
-                            @if let Some(help) = &finding.help { (widgets::remedy(finding.severity, help)) }
-                            @else { p.fix { (prose(finding.code.explanation())) } }
-                            p.note {
-                                code { (finding.code.as_str()) }
-                                @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }
-                                @if let Some(place) = &finding.place { " in " (place.file) @if place.line > 0 { ":" (place.line) } }
-                                @if let Some(since) = finding.since { " · since " (widgets::time(since)) }
-                            }
-                        }
-                    }
-                }
-            }
-            (widgets::pager(&page, offset, PAGE, "/ui/findings", &query))
-        }))
+        (list)
     };
     Ok(View::new("Findings and holds", controls).live(live))
+}
+
+fn nothing_to_fix() -> Markup {
+    html! { p.calm { (Tone::Good.icon()) "Nothing to fix here." } }
+}
+
+/// Groups the findings. The most severe come first, and causes before their consequences.
+fn group<'a>(findings: impl Iterator<Item = &'a Problem>) -> Vec<Group> {
+    let mut groups = SortedMap::new();
+    for finding in findings {
+        let group = groups.entry((finding.severity, finding.reason)).or_insert(Group { shown: Vec::new(), total: 0 });
+        group.total += 1;
+        if group.shown.len() < EXAMPLES {
+            group.shown.push(finding.clone());
+        }
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.stable_sort_by_key(|group| group.shown.first().map(|first| (first.severity, first.parent.is_some())));
+    groups
+}
+
+/// Renders the first findings of a group, and links to all of them.
+fn examples(group: &Group) -> Markup {
+    html! {
+        @for finding in &group.shown { (item(finding)) }
+        @if let Some(first) = group.shown.first() && group.total > EXAMPLES {
+            @let all = link("/ui/findings", &[("severity", &first.severity.to_string()), ("reason", first.reason.as_str())]);
+            li.more { a href=(all) { (group.total - EXAMPLES) " more with the same reason" } }
+        }
+    }
+}
+
+fn item(finding: &Problem) -> Markup {
+    html! {
+        li {
+            (widgets::severity(finding.severity))
+            div {
+                p {
+                    @if let Some(object) = finding.shown_object() { b { (object_link(finding, &object)) } ": " }
+                    @if let Some(field) = &finding.field { b { (field) } ": " }
+                    (prose(&finding.message))
+                }
+                @if let Some(help) = &finding.help { (widgets::remedy(finding.severity, help)) }
+                @else { p.fix { (prose(finding.code.explanation())) } }
+                p.note {
+                    code { (finding.code.as_str()) }
+                    @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }
+                    @if let Some(place) = &finding.place { " in " (place.file) @if place.line > 0 { ":" (place.line) } }
+                    @if let Some(since) = finding.since { " · since " (widgets::time(since)) }
+                }
+            }
+        }
+    }
 }
 
 /// Links the object of a finding to the page of its workload, cluster, site or publisher, if it has one.

@@ -112,6 +112,7 @@ fn table(items: &[TimelineItem], query: &Query) -> Markup {
                 td {
                     a.cause href=(link(PATH, &[&filters[..], &[("entry", &id)]].concat())) { (prose(&item.summary)) }
                     @if let Some(actor) = &item.actor { ", by " (actor) }
+                    @if let Some(outage) = item.outage() { p.note { "Outage: " (outage) } }
                     @if let Some(cause) = &item.cause { p.note { "Cause: " (prose(cause)) } }
                 }
             }

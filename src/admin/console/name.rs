@@ -3,7 +3,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use maud::{Markup, html};
-use mcdns_engine::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation};
+use mcdns_engine::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation, WorkloadState};
 use mcdns_model::{collections::StableSort as _, traffic::AddressVerdict};
 use mcdns_runtime::plural;
 use serde::Deserialize;
@@ -18,6 +18,7 @@ use crate::{
     explain::{self, Answered, Changed, RrsetText},
     names,
     timeline::TimelineQuery,
+    views::select_view,
 };
 
 /// The maximum number of records, addresses or pools in one cell.
@@ -37,8 +38,16 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     let name = explain::parse_name(&name)?;
     let title = name.to_string();
     let detail = names::detail(&admin, name.clone(), client, view).await?;
-    let owner = admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?;
-    let tracked = owner.and_then(|record| admin.monitor().health.records.get(&record).cloned());
+    let view = detail.view.clone();
+    let owner = admin.view(move |state| {
+        let served = select_view(state.engine(), view.as_deref(), None).ok()?;
+        let record = served.owner_of(&name)?;
+        let in_view = view.and(served.summary_of(&record)).map(|summary| summary.usage.state);
+        Some((record, in_view))
+    });
+    let owner = owner.await?;
+    let tracked = owner.as_ref().and_then(|(record, _)| admin.monitor().health.records.get(record).cloned());
+    let state = owner.map(|(record, in_view)| names::health_in_view(&admin, &record, in_view));
     let last_hour =
         history::last_hour(&admin, TimelineQuery { name: Some(title.clone()), ..TimelineQuery::default() }).await?;
     let controls = html! {
@@ -50,6 +59,17 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     };
     let routing = detail.routing.unwrap_or_default();
     let live = html! {
+        @if let Some(state) = state {
+            p.summary #state {
+                (widgets::workload_state(state))
+                @if let Some(view) = &detail.view { " in view " (view) }
+                @if let Some(record) = &tracked && record.state == state && state != WorkloadState::Healthy {
+                    " since " (widgets::time(record.since))
+                    @let faults = record.failing_pools().map(|(pool, fault)| format!("{} {}", pool.health.name, fault.describe()));
+                    @if record.failing_pools().next().is_some() { ": " (abridged(faults, SHOWN, "; ")) }
+                }
+            }
+        }
         @if !detail.views.is_empty() {
             div.columns #views {
                 @for one in &detail.views { (card(&format!("Answer in view {}", one.view), &answers(&one.answers, &title))) }

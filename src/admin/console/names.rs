@@ -13,8 +13,8 @@ use super::{
 use crate::{
     Admin,
     error::Result,
-    impact::STATES,
-    names::{self, Found, NAME_STATES, NameSummary, NamesQuery},
+    impact::{STATES, state_label},
+    names::{self, Found, NameSummary, NamesQuery},
     paging::Limit,
 };
 
@@ -25,27 +25,18 @@ const POOLS: usize = 6;
 pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     let mut search = NamesQuery { limit: Limit(PAGE), ..query.parse(&[])? };
     search.q = search.q.trim().to_owned();
-    let Found { page, names_of_workloads, workloads } = names::search(&admin, &search).await?;
+    let Found { page, workloads } = names::search(&admin, &search).await?;
     let views = admin.view(|state| state.engine().views().to_vec()).await?;
     let shown = if search.spans_views() { None } else { query.view().or(views.last().map(|view| &*view.name)) };
     let controls = html! {
         form.controls action="/ui/names" data-instant {
             label { "Search" input #search type="search" name="q" value=(search.q) placeholder="Name or workload"; }
             label {
-                "Workload"
+                "State"
                 select name="workload" {
                     option value="" { "Any" }
-                    @for (state, label) in STATES {
-                        option value=(widgets::workload_parameter(state)) selected[search.workload == Some(state)] { (label) }
-                    }
-                }
-            }
-            label {
-                "State of the name"
-                select name="state" {
-                    option value="" { "Any" }
-                    @for (state, label) in NAME_STATES {
-                        option value=(format!("{state:?}")) selected[search.state == Some(state)] { (label) }
+                    @for (state, _) in STATES {
+                        option value=(widgets::workload_parameter(state)) selected[search.workload == Some(state)] { (state_label(state)) }
                     }
                 }
             }
@@ -68,11 +59,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     let live = html! {
         section.card {
             h2 {
-                (plural(page.total, "name"))
-                @if workloads > 0 {
-                    @if names_of_workloads < page.total { ", " (names_of_workloads) " of them" }
-                    " from " (plural(workloads, "workload"))
-                }
+                "Names" @if workloads > 0 { " of " (plural(workloads, "workload")) }
                 @if let Some(view) = shown { " in view " (view) }
             }
             @if !page.items.is_empty() {
@@ -102,13 +89,12 @@ pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
                     (widgets::name_link(&name.name, name.view.as_deref()))
                     @if shows_views && let Some(view) = &name.view { " " span.chip { "view " (view) } }
                 }
-                td { @if let Some(state) = name.state { (widgets::name_state(state)) } }
+                td { @if let Some(state) = name.health { (widgets::workload_state(state)) } }
                 td {
                     @for pool in pools.iter().take(POOLS) {
                         a.chip.idle[pool.share <= 0.0] href=(link("/ui/cluster", &[("name", &pool.name)])) {
                             @if pool.down { (Tone::Bad.icon()) }
-                            (pool.name) " " b { (percent(pool.share)) }
-                            @if pool.down { " down" }
+                            (pool.name) " " b { (pool.describe(&percent(pool.share))) }
                         }
                     }
                     @if pools.len() > POOLS { span.note { "and " (pools.len() - POOLS) " more" } }
@@ -117,5 +103,6 @@ pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
             }
         }
     };
-    widgets::table(&["Name", "State", "Traffic", "Source"], &html! { @for name in names { (row(name)) } })
+    let rows = html! { @for name in names { (row(name)) } };
+    html! { div.names { (widgets::table(&["Name", "State", "Traffic", "Source"], &rows)) } }
 }

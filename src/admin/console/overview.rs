@@ -58,7 +58,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
                 (widgets::empty("No clusters yet", "Add one with mcdns join NAME."))
             } @else {
                 (picture(&overview))
-                p.note { "Shares of the answers at global names and hosts, with every record counted equally." }
+                p.note { "Shares of the answers at global names and host names, if each name gets equal traffic." }
             }
         }
         @if !overview.views.is_empty() { section.card #views { h2 { "Views" } (view_table(&overview.views)) } }

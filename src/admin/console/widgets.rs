@@ -2,14 +2,15 @@
 //! label.
 
 use maud::{Markup, html};
-use mcdns_engine::{NameState, WorkloadState};
+use mcdns_engine::WorkloadState;
 use mcdns_model::{
     Timestamp,
     check::{Severity, checklist::Verdict},
+    units::clock_time,
 };
 
 use super::{Query, link};
-use crate::{ApiError, Page, names::name_state_label, overview::ClusterStatus, text::clock_time};
+use crate::{ApiError, Page, impact::state_label, overview::ClusterStatus};
 
 /// The visual style of a state, which selects its colour and its icon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,13 +72,8 @@ impl Tone {
     }
 }
 
-pub(super) fn name_state(state: NameState) -> Markup {
-    let tone = match state {
-        NameState::Healthy => Tone::Good,
-        NameState::FailedOver | NameState::Degraded => Tone::Warn,
-        _ => Tone::Bad,
-    };
-    tone.badge(name_state_label(state))
+pub(super) fn workload_state(state: WorkloadState) -> Markup {
+    Tone::of_workload(state).badge(state_label(state))
 }
 
 /// Formats a state as the value of the query parameter `workload`.

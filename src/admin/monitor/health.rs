@@ -8,9 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{ClusterCheck, ClusterState, Engine, PoolFault, PoolHealth, RecordHealth, WorkloadState};
+use mcdns_engine::{ClusterCheck, ClusterState, PoolFault, PoolHealth, RecordHealth, WorkloadState};
 use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health, health::Participation};
-use mcdns_runtime::internal::Commit;
+use mcdns_runtime::{State, internal::Commit};
 
 use super::samples::SPAN_SECONDS;
 use crate::timeline::Unresolved;
@@ -33,6 +33,7 @@ pub(crate) struct ClusterHealth {
     pub(crate) unready_since: Option<Timestamp>,
     /// The reason in its Ready condition.
     pub(crate) reason: Option<Arc<str>>,
+    pub(crate) cordon_reason: Option<String>,
     /// False for a new member that has not been ready yet.
     pub(crate) has_been_ready: bool,
     pub(crate) check: Option<ClusterCheck>,
@@ -119,22 +120,28 @@ impl Health {
     pub(super) fn update(
         &mut self,
         commit: &Commit,
-        engine: &Engine,
+        state: &State,
         restored: Option<&Unresolved>,
         now: Timestamp,
     ) -> HealthChanges {
         let concerns_all = commit.initial || commit.updates.iter().any(|update| update.all_records);
         let mut changes = HealthChanges { has_read_clusters: concerns_all || commit.review, records: Vec::new() };
         if changes.has_read_clusters {
-            self.update_clusters(engine, restored, now);
+            self.update_clusters(state, restored, now);
         }
-        let inspector = engine.inspect();
-        // A record's state is `Unknown` while objects that it may depend on have not been listed. When that listing
-        // ends, the state can change although the commit does not name the record.
-        let is_reread = |record: &TrackedRecord| concerns_all || record.state == WorkloadState::Unknown;
+        let inspector = state.engine().inspect();
+        // A record's state can change although the commit does not name it: it is `Unknown` until the objects that it
+        // may depend on are listed, and `Reduced` without a failing pool while sites dispute its pin.
         let mut keys: Vec<RecordId> = Vec::new();
         if changes.has_read_clusters {
-            keys.extend(self.records.iter().filter(|(_, record)| is_reread(record)).map(|(key, _)| key.clone()));
+            let pinned: HashSet<_> = inspector.current_pins().into_iter().map(|pin| &pin.workload.name).collect();
+            let is_reread = |key: &RecordId, record: &TrackedRecord| match record.state {
+                _ if concerns_all => true,
+                WorkloadState::Unknown => true,
+                WorkloadState::Reduced => record.failing_pools().next().is_none(),
+                _ => pinned.contains(&key.name),
+            };
+            keys.extend(self.records.iter().filter(|(key, record)| is_reread(key, record)).map(|(key, _)| key.clone()));
         }
         if concerns_all {
             keys.extend(inspector.record_ids().filter(|key| !self.records.contains_key(key)).cloned());
@@ -177,9 +184,9 @@ impl Health {
         }
     }
 
-    fn update_clusters(&mut self, engine: &Engine, restored: Option<&Unresolved>, now: Timestamp) {
+    fn update_clusters(&mut self, server: &State, restored: Option<&Unresolved>, now: Timestamp) {
         let before = std::mem::take(&mut self.clusters);
-        for (name, state) in engine.facts().cluster_states() {
+        for (name, state) in server.engine().facts().cluster_states() {
             let known = before.get(name);
             let is_ready = state.health == health::Health::Ready;
             let unready_since = match known {
@@ -196,6 +203,7 @@ impl Health {
                 participation: state.participation,
                 unready_since,
                 reason: condition.and_then(|condition| condition.reason.clone()),
+                cordon_reason: crate::cordon::reason(name, state, server.sites()),
                 has_been_ready: is_ready || known.is_some_and(|known| known.has_been_ready),
                 check: state.check.clone(),
             };
@@ -260,10 +268,9 @@ impl TrackedRecord {
         if self.state == WorkloadState::Down {
             return None;
         }
-        let has_left = |(pool, fault): &(&TrackedPool, PoolFault)| {
-            pool.health.is_preferred && !pool.health.is_served && *fault != PoolFault::Private
-        };
-        self.failing_pools().filter(has_left).map(|(pool, _)| pool.moved_at).max()
+        let left = self.failing_pools().filter(|(pool, fault)| !pool.health.is_served && *fault != PoolFault::Private);
+        // A standby leaves only the names of its region and availability zones, when its fault begins.
+        left.map(|(pool, _)| if pool.health.is_preferred { pool.moved_at } else { pool.since }).max()
     }
 
     /// When the most recent of its current faults began.

@@ -82,7 +82,7 @@ impl Admin {
         let now = now();
         let mut monitor = self.monitor();
         let Monitor { health, samples, timeline, recorder, .. } = &mut *monitor;
-        let changes = health.update(commit, state.engine(), recorder.restored(), now);
+        let changes = health.update(commit, state, recorder.restored(), now);
         if commit.review || commit.initial {
             samples.add_shares(state.engine(), now);
         }

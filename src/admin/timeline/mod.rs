@@ -4,6 +4,7 @@
 //! cause share an entry, so that a large outage takes few entries.
 
 mod entry;
+mod outages;
 mod query;
 mod recorder;
 #[cfg(test)]

@@ -4,25 +4,29 @@
 //! and records. To save space, an old entry with many records keeps only the number of its workloads. This module
 //! filters the entries, and turns each match into an *item* of the response, with a sentence that summarizes it.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
-use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     check::{OneLine, suggestion},
     collections::{CollectBTree as _, SortedSet},
+    units::{TimeSpan, full_time},
 };
-use mcdns_runtime::{now, plural};
+use mcdns_runtime::{State, now, plural};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::entry::{Entry, EntryKind};
+use super::{
+    entry::{Entry, EntryKind},
+    outages,
+};
 use crate::{
     Admin,
     error::{ApiError, Result},
     monitor::health::Health,
     paging::{Limit, Page},
+    selector::Selector,
     text::{place, verb},
 };
 
@@ -74,6 +78,9 @@ pub struct TimelineItem {
     /// Who has acted, if the action came through this server's admin port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub actor: Option<String>,
+    /// If it ends an outage, how long that has lasted. Of several outages, this is the longest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage_seconds: Option<u64>,
     /// The clusters and external targets concerned.
     pub clusters: Vec<String>,
     /// The number of workloads concerned.
@@ -91,7 +98,7 @@ pub struct TimelineItem {
 pub(crate) struct TimelineQuery {
     /// Only entries about the workloads of this namespace, and about the clusters that they use.
     pub(crate) namespace: Option<String>,
-    /// The same for one DNS name, or for the workloads called `NAME` or `NAMESPACE/NAME`.
+    /// The same for one DNS name, or for the workloads called `[KIND/][NAMESPACE/]NAME`.
     pub(crate) name: Option<String>,
     /// Only entries about this cluster or external target.
     pub(crate) cluster: Option<String>,
@@ -112,7 +119,7 @@ pub(crate) struct TimelineQuery {
 #[derive(Debug, Default)]
 pub(super) struct Filter<'a> {
     pub(super) namespace: Option<&'a str>,
-    pub(super) name: Option<String>,
+    pub(super) name: Option<Selector>,
     /// The record that has the DNS name `name` now.
     pub(super) owner: Option<RecordId>,
     pub(super) cluster: Option<&'a str>,
@@ -127,6 +134,13 @@ pub(super) struct Reach {
     clusters: BTreeSet<ClusterName>,
 }
 
+impl TimelineItem {
+    /// The length of the outage that it ends, such as `29m29s`.
+    pub fn outage(&self) -> Option<String> {
+        self.outage_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)).to_string())
+    }
+}
+
 impl TimelinePage {
     /// Says how far back the timeline reaches.
     pub fn extent(&self) -> String {
@@ -136,7 +150,7 @@ impl TimelinePage {
         } else {
             "; without a state directory, a restart clears it"
         };
-        format!("the timeline of this server is complete since {}{restart}", crate::text::full_time(since))
+        format!("the timeline of this server is complete since {}{restart}", full_time(since))
     }
 }
 
@@ -166,7 +180,8 @@ pub(crate) async fn check_filters(admin: &Admin, query: &TimelineQuery) -> Resul
     if let Some(name) = &filter.name
         && !records.any(|key| filter.has_record(key, false))
     {
-        return unknown("name", format!("workload with the name {}\n  help: `mcdns names` lists them", OneLine(name)));
+        let name = name.to_string();
+        return unknown("name", format!("workload with the name {}\n  help: `mcdns names` lists them", OneLine(&name)));
     }
     Ok(())
 }
@@ -179,8 +194,11 @@ pub(crate) async fn search(admin: &Admin, query: &TimelineQuery) -> Result<Timel
     let reach = filter.reach(&monitor.health);
     drop(monitor);
     let matching = entries.iter().rev().filter(|(id, entry)| filter.matches(**id, entry, reach.as_ref()));
-    let Page { items, total, next_offset } =
-        Page::of(matching, query.offset, query.limit, |(id, entry)| filter.describe(*id, entry));
+    let Page { items, total, next_offset } = Page::of(matching, query.offset, query.limit, |(id, entry)| {
+        let earlier = entries.range(..id).rev().map(|(_, earlier)| &**earlier);
+        let outage_seconds = outages::longest_seconds(entry, filter.records(entry), earlier);
+        TimelineItem { outage_seconds, ..filter.describe(*id, entry) }
+    });
     Ok(TimelinePage { complete_since, persistent: admin.runtime.status().state.is_some(), items, total, next_offset })
 }
 
@@ -209,12 +227,16 @@ impl<'a> Filter<'a> {
         if since.zip(until).is_some_and(|(since, until)| since > until) {
             return Err(ApiError::invalid("since", "is later than `until`").help("swap them"));
         }
-        let name = query.name.as_ref().map(|name| name.trim_end_matches('.').to_lowercase());
-        let owner = match name.as_deref().and_then(|name| OwnerName::parse(name).ok()) {
-            Some(name) => {
-                admin.view(move |state| state.engine().served().find_map(|view| view.owner_of(&name))).await?
+        let (name, owner) = match query.name.as_deref().map(str::to_lowercase) {
+            Some(text) => {
+                let resolve = move |state: &State| {
+                    let selector = Selector::parse_in(&text, state.engine());
+                    let owner = selector.owner(state.engine());
+                    (Some(selector), owner)
+                };
+                admin.view(resolve).await?
             }
-            None => None,
+            None => (None, None),
         };
         let namespace = query.namespace.as_deref();
         Ok(Self { namespace, name, owner, cluster: query.cluster.as_deref(), since, until, entry: query.entry })
@@ -222,7 +244,9 @@ impl<'a> Filter<'a> {
 
     /// Returns `None` if the filter does not select workloads.
     pub(super) fn reach(&self, health: &Health) -> Option<Reach> {
-        self.namespace.or(self.name.as_deref())?;
+        if self.namespace.is_none() && self.name.is_none() {
+            return None;
+        }
         let mut reach =
             Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect_btree(), clusters: BTreeSet::new() };
         for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key, false)) {
@@ -234,16 +258,13 @@ impl<'a> Filter<'a> {
 
     /// With `is_whole`, the key stands for all records of its workload.
     fn has_record(&self, key: &RecordId, is_whole: bool) -> bool {
-        let is_named = |name: &str| match name.split_once('/') {
-            Some((namespace, name)) => *key.name.namespace == *namespace && *key.name.name == *name,
-            None => {
-                *key.name.name == *name
-                    || key.host().is_some_and(|host| **host == *name)
-                    || self.owner.as_ref().is_some_and(|owner| owner == key || is_whole && owner.without_host() == *key)
-            }
+        let is_named = |selector: &Selector| {
+            selector.matches(key)
+                || key.host().is_some_and(|host| selector.is_dns_name(host))
+                || self.owner.as_ref().is_some_and(|owner| owner == key || is_whole && owner.without_host() == *key)
         };
         self.namespace.is_none_or(|namespace| *key.name.namespace == *namespace)
-            && self.name.as_deref().is_none_or(is_named)
+            && self.name.as_ref().is_none_or(is_named)
     }
 
     fn records<'e>(&self, entry: &'e Entry) -> impl Iterator<Item = &'e (RecordId, Vec<ClusterName>)> {
@@ -309,6 +330,7 @@ impl<'a> Filter<'a> {
             summary,
             cause: (!entry.cause.is_empty()).then(|| entry.cause.clone()),
             actor: entry.actor.clone(),
+            outage_seconds: None,
             clusters: clusters.iter().map(ToString::to_string).collect(),
             workload_count,
             workloads: records.into_iter().take(named).map(ToString::to_string).collect(),

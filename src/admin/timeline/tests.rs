@@ -10,6 +10,7 @@ use super::{query::Filter, *};
 use crate::{
     impact,
     monitor::health::{ClusterHealth, Health, HealthChanges},
+    selector::Selector,
     unpublished::Unpublished,
 };
 
@@ -51,6 +52,7 @@ impl World {
             participation: Participation::Counted,
             unready_since: None,
             reason: None,
+            cordon_reason: None,
             has_been_ready: true,
             check: None,
         };
@@ -153,7 +155,7 @@ fn a_filter_counts_only_its_workloads_and_keeps_their_clusters() {
             Filter { namespace: Some("blog"), ..Filter::default() },
             &[lost, "blog/1 went down in b", "499 workloads failed over from 3 clusters of east"][..],
         ),
-        (Filter { name: Some("shop/8".to_owned()), ..Filter::default() }, &[lost, "shop/8 failed over from c"]),
+        (Filter { name: Some(Selector::parse("shop/8")), ..Filter::default() }, &[lost, "shop/8 failed over from c"]),
         (Filter { cluster: Some("c"), ..Filter::default() }, &[lost, "333 workloads failed over from c"]),
         (Filter { namespace: Some("other"), ..Filter::default() }, &[]),
         (Filter { since: Some(Timestamp(31_000)), ..Filter::default() }, &[]),
@@ -192,7 +194,7 @@ fn an_old_large_entry_keeps_its_count_and_is_still_found() {
     for fault in [None, Some(PoolFault::CheckFailing), None, Some(PoolFault::CheckFailing), None] {
         (0..15_000).for_each(|index| world.set(key("shop", index), &[("a", fault), ("w", None)]));
     }
-    let items = world.items(&Filter { name: Some("shop/7".to_owned()), ..Filter::default() });
+    let items = world.items(&Filter { name: Some(Selector::parse("shop/7")), ..Filter::default() });
     let counts: Vec<_> = items.iter().map(|item| (item.workload_count, item.workloads.len())).collect();
     assert_eq!(counts, [(15_000, 0), (1, 1), (1, 1), (1, 1)]);
     assert!(world.timeline.listed_records <= MAX_RECORDS);
@@ -243,7 +245,7 @@ proptest! {
         }
         for (key, record) in &world.health.records {
             let mut left = BTreeSet::new();
-            for item in world.items(&Filter { name: Some(key.name.to_string()), ..Filter::default() }) {
+            for item in world.items(&Filter { name: Some(Selector::parse(&key.name.to_string())), ..Filter::default() }) {
                 let is_failure = matches!(item.kind, EntryKind::Failover | EntryKind::Down);
                 for cluster in item.clusters {
                     let is_change = if is_failure { left.insert(cluster) } else { left.remove(&cluster) };

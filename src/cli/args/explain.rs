@@ -20,7 +20,7 @@ use super::{
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
-    /// DNS name, or an object as KIND/NAME
+    /// DNS name, or a workload as [KIND/][NAMESPACE/]NAME
     #[arg(value_name = "NAME", value_parser = owner_name)]
     pub name: OwnerName,
     /// Federation directory [default: query the running server]

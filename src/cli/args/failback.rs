@@ -21,8 +21,8 @@ Examples:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Failback {
-    /// Name of the TrafficPolicy
-    #[arg(value_name = "POLICY", value_parser = object_name)]
+    /// The TrafficPolicy, as [NAMESPACE/]NAME
+    #[arg(value_name = "POLICY", value_parser = policy)]
     pub(crate) policy: String,
     /// Its namespace [default: that of the context]
     #[arg(long, short, value_name = "NAMESPACE", value_parser = object_name)]
@@ -54,8 +54,8 @@ Examples:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = PIN_EXAMPLES)]
 pub(crate) struct Pin {
-    /// Name of the TrafficPolicy
-    #[arg(value_name = "POLICY", value_parser = object_name)]
+    /// The TrafficPolicy, as [NAMESPACE/]NAME
+    #[arg(value_name = "POLICY", value_parser = policy)]
     pub(crate) policy: String,
     /// Its namespace [default: that of the context]
     #[arg(long, short, value_name = "NAMESPACE", value_parser = object_name)]
@@ -69,4 +69,9 @@ pub(crate) struct Pin {
     /// Where the host is.
     #[command(flatten)]
     pub(crate) host: Host,
+}
+
+fn policy(text: &str) -> Result<String, String> {
+    let parts: Result<Vec<_>, _> = text.splitn(2, '/').map(object_name).collect();
+    Ok(parts?.join("/"))
 }

@@ -1,6 +1,9 @@
 //! Arguments of `mcdns names`, `mcdns history` and `mcdns version`.
 
-use clap::{Args, builder::NonEmptyStringValueParser};
+use clap::{
+    Args,
+    builder::{NonEmptyStringValueParser, PossibleValue, PossibleValuesParser},
+};
 use mcdns_control::join::object_name;
 
 use super::{Host, Output};
@@ -28,18 +31,18 @@ pub(crate) struct Names {
     #[arg(short, long, value_name = "NAMESPACE", value_parser = object_name)]
     pub(crate) namespace: Option<String>,
     /// Only the names that put a workload in this state; `reduced` includes failed over
-    #[arg(long, value_name = "STATE", value_parser = ["down", "reduced", "healthy", "unknown"])]
-    pub(crate) workload: Option<String>,
-    /// Only names in this state
-    #[arg(long, value_name = "STATE", value_parser = NAME_STATES)]
+    #[arg(long, value_name = "STATE", value_parser = states())]
     pub(crate) state: Option<String>,
+    /// The same as --state
+    #[arg(long, value_name = "STATE", value_parser = WORKLOAD_STATES, hide = true)]
+    pub(crate) workload: Option<String>,
     /// Only names that this cluster or external target can serve
     #[arg(long, value_name = "CLUSTER", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) cluster: Option<String>,
     /// Only names for which this cluster or external target fails; can be repeated
     #[arg(long, value_name = "CLUSTER", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) failing: Vec<String>,
-    /// Use this entry of serve.views [default: the last, or all with --workload or --failing]
+    /// Use this entry of serve.views [default: the last, or all with --state or --failing]
     #[arg(long, value_name = "NAME")]
     pub(crate) view: Option<String>,
     /// Output format
@@ -49,8 +52,15 @@ pub(crate) struct Names {
     pub(crate) server: ServerFlags,
 }
 
+const WORKLOAD_STATES: [&str; 4] = ["down", "reduced", "healthy", "unknown"];
+/// The values of `state` in the JSON output, which scripts may filter by too.
 const NAME_STATES: [&str; 7] =
     ["NoAddresses", "NoReadyEndpoints", "FailedOpen", "AllUnready", "FailedOver", "Degraded", "Healthy"];
+
+fn states() -> PossibleValuesParser {
+    let hidden = NAME_STATES.map(|state| PossibleValue::new(state).hide(true));
+    PossibleValuesParser::new(WORKLOAD_STATES.map(PossibleValue::new).into_iter().chain(hidden))
+}
 
 /// List failovers, lost members, drains, cordons, holds and releases, oldest first.
 ///
@@ -59,7 +69,7 @@ const NAME_STATES: [&str; 7] =
 #[derive(Debug, Clone, Args)]
 #[command(after_help = HISTORY_EXAMPLES)]
 pub(crate) struct History {
-    /// Only entries about this DNS name or workload (NAME or NAMESPACE/NAME), and about its clusters
+    /// Only entries about this DNS name or workload ([KIND/][NAMESPACE/]NAME), and about its clusters
     #[arg(value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) name: Option<String>,
     /// Only entries about the workloads of this namespace, and about their clusters
@@ -104,7 +114,7 @@ const NAMES_EXAMPLES: &str = "\
 Examples:
   mcdns names -n shop
       List the names of one namespace
-  mcdns names --workload down --failing ohio-1 -o json
+  mcdns names --state down --failing ohio-1 -o json
       Print the names that are down because of a cluster as JSON";
 
 const HISTORY_EXAMPLES: &str = "\

@@ -48,7 +48,7 @@ pub struct TwoClusters {
     pub kubeconfig: Option<PathBuf>,
 }
 
-/// Join a cluster: create a read-only service account there and register it with the host.
+/// Join a cluster: create a read-only service account there and register it with the host cluster.
 ///
 /// The flags are those of `kubefedctl join`. Running it again completes an interrupted join, renews the token, and
 /// updates the rights to those of the enabled sources. Exit code 1 means that mcdns cannot reach or read the member.
@@ -109,7 +109,7 @@ pub enum DryRunOutput {
     Yaml,
 }
 
-/// Remove a member: cordon it, wait until no record has targets in it, delete what join created.
+/// Remove a member: cordon it, wait until no record object has targets in it, delete what join created.
 ///
 /// The flags are those of `kubefedctl unjoin`.
 #[derive(Debug, Clone, Args)]
@@ -171,7 +171,7 @@ pub struct Uncordon {
     pub host: Host,
 }
 
-/// List the clusters: health, region, availability zones, age, reason, cordon, and how many records have targets there.
+/// List the clusters: health, region, availability zones, age, reason, cordon, and how many workloads have targets there.
 ///
 /// With DIR or sources.directory, it reads a federation directory, otherwise the live host cluster.
 #[derive(Debug, Clone, Args)]

@@ -56,10 +56,10 @@ pub struct DrainTarget {
     /// Name of the cluster or external target
     #[arg(value_name = "CLUSTER", value_parser = name)]
     pub cluster: String,
-    /// Only records in this namespace; can be repeated
+    /// Only workloads in this namespace; can be repeated
     #[arg(short, long, value_name = "NAMESPACE", value_parser = name)]
     pub namespace: Vec<String>,
-    /// Only this record or workload, as NAME, NAMESPACE/NAME or KIND/NAMESPACE/NAME; repeatable
+    /// Only this workload, as [KIND/][NAMESPACE/]NAME or as one of its DNS names; repeatable
     #[arg(long, value_name = "NAME", value_parser = name)]
     pub record: Vec<String>,
     /// Output format

@@ -8,7 +8,7 @@ use mcdns_dns::OwnerName;
 
 use super::Listening;
 
-/// Serve the names of your own clusters on loopback; installs and writes nothing.
+/// Serve the names of your own clusters on loopback, without changing anything in them.
 ///
 /// Reads the clusters with your kubeconfig, and gives names to every Service with a load balancer, and to the hosts of
 /// Ingresses and routes in the zone. It needs no host cluster, CRD or label, and ignores the settings file and MCDNS_…

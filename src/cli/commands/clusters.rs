@@ -1,13 +1,15 @@
 //! `mcdns clusters`: the members, their health, and how much depends on them.
 
+use std::collections::HashSet;
+
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::{drain::DrainSummary, overview::ClusterSummary};
 use mcdns_api::KubeFedCluster;
-use mcdns_engine::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Engine};
+use mcdns_engine::{CheckState, ClusterCheck, ClusterState, Engine};
 use mcdns_model::{
-    ClusterName, Inventory, LoadBalancerItem, Timestamp,
-    check::OneLine,
+    ClusterName, Inventory, LoadBalancerItem, RecordId, Timestamp,
+    check::{FindingCode, OneLine},
     collections::{SortedMap, SortedSet},
     health::Health,
 };
@@ -57,6 +59,8 @@ struct Row {
     availability_zones: Vec<String>,
     /// The number of record objects with targets in this cluster.
     records: usize,
+    /// The number of workloads with targets in this cluster.
+    workloads: usize,
     /// The number of distinct addresses and host names among those targets.
     targets: usize,
     /// RFC 3339.
@@ -70,6 +74,14 @@ struct Row {
     origin: Option<String>,
     #[serde(skip)]
     created_at: Option<Timestamp>,
+}
+
+/// What has targets in one cluster.
+#[derive(Default)]
+struct Usage {
+    records: usize,
+    workloads: HashSet<RecordId>,
+    targets: SortedSet<LoadBalancerItem>,
 }
 
 /// The check of a member.
@@ -114,7 +126,15 @@ impl Check {
 pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output) -> Result<Outcome> {
     let directory = live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings);
     let (engine, live) = match directory {
-        Some(path) => (load::load(path, settings, output)?.engine, SortedMap::new()),
+        Some(path) => {
+            let loaded = load::load(path, settings, output)?;
+            if loaded.findings.iter().any(|one| matches!(one.code, FindingCode::Syntax | FindingCode::Unreadable)) {
+                output.say(
+                    "warning: some files cannot be read, so clusters may be missing; `mcdns check DIR` lists them",
+                );
+            }
+            (loaded.engine, SortedMap::new())
+        }
         None => live::clusters(&arguments.host, settings, output)?,
     };
     let mut rows = rows(&engine, &live);
@@ -154,27 +174,27 @@ fn add_check_states(rows: &mut [Row], at_server: &[ClusterSummary]) {
 }
 
 fn rows(engine: &Engine, live: &SortedMap<String, KubeFedCluster>) -> Vec<Row> {
-    let mut usage: SortedMap<ClusterName, (usize, SortedSet<LoadBalancerItem>)> = SortedMap::new();
+    let mut usage = SortedMap::<ClusterName, Usage>::new();
     for key in engine.inspect().record_ids() {
         for entry in engine.inspect().status_of(key).into_iter().flat_map(|status| status.clusters) {
             if !entry.items.is_empty() {
-                let (records, targets) = usage.entry(entry.cluster).or_default();
-                *records += 1;
-                targets.extend(entry.items);
+                let usage = usage.entry(entry.cluster).or_default();
+                usage.records += 1;
+                usage.workloads.insert(key.without_host());
+                usage.targets.extend(entry.items);
             }
         }
     }
-    let unused = (0, SortedSet::new());
+    let unused = Usage::default();
     let drains = DrainSummary::all(engine, None);
     let row = |(name, state): (&ClusterName, &ClusterState)| {
-        let (records, targets) = usage.get(name).unwrap_or(&unused);
         let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
-        Row { drains, ..row(name, state, live.get(&**name), *records, targets.len()) }
+        Row { drains, ..row(name, state, live.get(&**name), usage.get(name).unwrap_or(&unused)) }
     };
     engine.facts().cluster_states().map(row).collect()
 }
 
-fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records: usize, targets: usize) -> Row {
+fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, usage: &Usage) -> Row {
     let fact = state.fact();
     let conditions = live.and_then(|cluster| cluster.status.as_ref()).map(|status| &status.conditions[..]);
     let condition = |kind: &str| conditions.into_iter().flatten().find(|condition| condition.kind == kind);
@@ -198,7 +218,6 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         reason = Some("TrafficControl");
         message = None;
     }
-    let annotation = live.and_then(|cluster| cluster.metadata.annotations.get(CORDON_ANNOTATION));
     Row {
         name: name.to_owned(),
         inventory: fact.inventory.map(Inventory::as_str),
@@ -211,12 +230,13 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         message,
         check: state.check.as_ref().map(Check::unprobed),
         cordoned: state.cordoned,
-        cordon_reason: annotation.filter(|reason| !matches!(reason.as_str(), "" | "true" | "false")).cloned(),
+        cordon_reason: fact.cordon_reason.as_deref().map(str::to_owned),
         drains: Vec::new(),
         region: state.locality.written_region.as_deref().map(str::to_owned),
         availability_zones: state.locality.written_availability_zones.iter().map(ToString::to_string).collect(),
-        records,
-        targets,
+        records: usage.records,
+        workloads: usage.workloads.len(),
+        targets: usage.targets.len(),
         created: state.object.created.and_then(rfc3339),
         api_endpoint: live.and_then(|cluster| non_empty(&cluster.spec.api_endpoint)),
         origin: state.object.origin.as_ref().map(|origin| format!("{}:{}", origin.file, origin.line)),
@@ -225,7 +245,7 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
 }
 
 fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
-    let mut headers = vec!["NAME", "HEALTH", "CORDON", "REGION", "ZONES", "RECORDS", "TARGETS", "AGE", "REASON"];
+    let mut headers = vec!["NAME", "HEALTH", "CORDON", "REGION", "ZONES", "SERVING", "TARGETS", "AGE", "REASON"];
     let from_files = rows.iter().any(|row| row.origin.is_some());
     match (wide, from_files) {
         (false, _) => {}
@@ -256,7 +276,7 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
             if row.cordoned { output.paint(Paint::Odd, &cordon) } else { "-".to_owned() },
             dash(row.region.clone()),
             dash(Some(row.availability_zones.join(","))),
-            row.records.to_string(),
+            row.workloads.to_string(),
             row.targets.to_string(),
             dash(row.created_at.map(|created| age(now.0 - created.0))),
             dash(row.reason.clone()),

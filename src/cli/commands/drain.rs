@@ -130,6 +130,14 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
                     Err(why) => output.say(&format!("warning: {why}\n  help: correct or delete it with kubectl")),
                 }
             }
+            let is_known = |entry: &String| {
+                all.iter().any(|drain| *drain.cluster == target.cluster && drain.records.contains(entry.as_str()))
+            };
+            let request = if target.record.iter().all(is_known) {
+                request
+            } else {
+                request.resolved(&target.cluster, &live::load(&target.host, settings, output)?.engine)
+            };
             let store = OrderStore::new(client, namespace);
             let response = match runtime.block_on(linkage(client, namespace, settings, output))? {
                 Linkage::Unlinked | Linkage::Unknown => request.select(&target.cluster, all, &DrainSource::Host),

@@ -38,8 +38,8 @@ pub(super) fn explain(
     let view = all.view.as_deref();
     let admin = arguments.admin_url.server(arguments.admin);
     let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
-    if let Some(workload) = explain_object::workload(all, settings)? {
-        return explain_object::explain(arguments, &workload, choice);
+    if let Some(selector) = explain_object::selector(all, settings)? {
+        return explain_object::explain(arguments, &selector, choice);
     }
     if arguments.history {
         anyhow::ensure!(
@@ -51,7 +51,7 @@ pub(super) fn explain(
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
     let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&ServedView<'_>) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
-        in_views(&loaded.engine, view, arguments.client, |engine| {
+        let mut explained = in_views(&loaded.engine, view, arguments.client, |engine| {
             let mut explanation = explain(engine);
             let views = publisher_views(settings);
             for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
@@ -61,7 +61,9 @@ pub(super) fn explain(
                     .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
             }
             add_answers(question, engine, &clients, knows_zones, explanation, &loaded.diagnostics)
-        })
+        })?;
+        explained.add_findings(&loaded.engine, loaded.diagnostics.iter());
+        anyhow::Ok(explained)
     };
     let query = [
         ("name", Some(arguments.name.to_string())),
@@ -154,6 +156,7 @@ fn render(explained: &ExplainedName, output: Output) -> String {
         ("Differences from the published zone", differences),
         ("Publishers", &publishers),
         ("Conflicting objects", &explanation.losers),
+        ("Findings", &explained.findings),
         ("Hints", &explanation.hints),
     ] {
         if !texts.is_empty() {

@@ -2,9 +2,12 @@
 
 use anyhow::{Result, ensure};
 use http::Method;
-use mcdns_admin::objects::{ExplainedObject, Selection, parse_kind, parse_workload};
+use mcdns_admin::{
+    internal::Selector,
+    objects::{ExplainedObject, Selection, parse_workload},
+};
 use mcdns_config::Settings;
-use mcdns_model::{WorkloadRef, check::OneLine};
+use mcdns_model::{WorkloadKind, WorkloadRef, check::OneLine};
 
 use super::{
     Outcome,
@@ -19,21 +22,33 @@ use crate::{
     output::{Output, Paint},
 };
 
-/// Returns the object that the arguments name; `None` for a DNS name.
-pub(super) fn workload(arguments: &ExplainArguments, settings: &Settings) -> Result<Option<WorkloadRef>> {
+/// Returns the object that the arguments name, with its namespace; `None` for a DNS name.
+pub(super) fn selector(arguments: &ExplainArguments, settings: &Settings) -> Result<Option<Selector>> {
     let command = &arguments.command;
-    let text = arguments.command.name.to_string();
-    let (kind, name) = text.split_once('/').unwrap_or_default();
-    if parse_kind(kind).is_none() && arguments.namespace.is_none() {
-        return Ok(None);
+    let text = command.name.to_string();
+    let mut selector = Selector::parse(&text);
+    if selector.kind.is_none() && selector.namespace.is_none() {
+        if arguments.namespace.is_none() {
+            return Ok(None);
+        }
+        ensure!(!text.contains('.'), "--namespace needs an object\n  help: write KIND/NAME, such as service/{text}");
     }
-    ensure!(!kind.is_empty(), "--namespace needs an object\n  help: write KIND/NAME, such as service/{text}");
     ensure!(
         !command.history && command.client.is_none() && command.record_type.is_none() && arguments.view.is_none(),
         "--history, --client, --type and --view need a DNS name\n  help: leave them out to list the names of the object"
     );
-    let namespace = arguments.namespace.clone().or_else(|| kube_clients::context_namespace(&command.host, settings));
-    Ok(Some(parse_workload(kind, namespace.as_deref().unwrap_or("default"), name)?))
+    if let (Some(written), Some(flag)) = (&selector.namespace, &arguments.namespace) {
+        // With --namespace, the first of two parts is most likely a misspelt kind.
+        if written != flag && selector.kind.is_none() {
+            parse_workload(written, flag, &selector.name)?;
+        }
+        ensure!(written == flag, "{text} is not in namespace {flag}\n  help: leave out --namespace");
+    }
+    let namespace = selector.namespace.take().or_else(|| arguments.namespace.clone());
+    let namespace = namespace.or_else(|| kube_clients::context_namespace(&command.host, settings));
+    let namespace = selector.namespace.insert(namespace.unwrap_or_else(|| "default".to_owned()));
+    parse_workload(selector.kind.unwrap_or(WorkloadKind::Service).as_str(), namespace, &selector.name)?;
+    Ok(Some(selector))
 }
 
 /// Explains an object without a server.
@@ -42,19 +57,21 @@ pub(super) fn compute(loaded: &Federation, workload: &WorkloadRef, selection: &S
     Ok(single_thread_runtime()?.block_on(known.look_up(workload, selection)))
 }
 
-pub(super) fn explain(arguments: &args::Explain, workload: &WorkloadRef, choice: ServerChoice<'_>) -> Result<Outcome> {
+pub(super) fn explain(arguments: &args::Explain, selector: &Selector, choice: ServerChoice<'_>) -> Result<Outcome> {
     let ServerChoice { admin, host, settings, output } = choice;
-    let query =
-        [("kind", workload.kind.as_str()), ("namespace", &workload.name.namespace), ("name", &workload.name.name)];
-    let ask = |port: &AdminPort| {
-        port.request(Method::GET, "object", &query.map(|(key, value)| (key, Some(value.to_owned()))), SHORT_TIMEOUT)
-    };
+    let query = [
+        ("kind", selector.kind.map(|kind| kind.as_str().to_owned())),
+        ("namespace", selector.namespace.clone()),
+        ("name", Some(selector.name.clone())),
+    ];
+    let ask = |port: &AdminPort| port.request(Method::GET, "object", &query, SHORT_TIMEOUT);
+    let offline = |loaded: Federation, selection| compute(&loaded, &selector.object(&loaded.engine)?, &selection);
     let explained = match &arguments.directory {
-        Some(path) => compute(&load::load(path, settings, output)?, workload, &Selection::new(settings))?,
+        Some(path) => offline(load::load(path, settings, output)?, Selection::new(settings))?,
         None if admin.is_none() && live::is_requested(host) => {
             match AdminPort::query_replica(host, settings, output, ask)? {
                 Some(explained) => explained,
-                None => compute(&live::load(host, settings, output)?, workload, &Selection::default())?,
+                None => offline(live::load(host, settings, output)?, Selection::default())?,
             }
         }
         None => {

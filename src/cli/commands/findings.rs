@@ -13,7 +13,8 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
     let port = choice.cluster_first()?;
     let query = [("severity", arguments.severity.clone()), ("namespace", arguments.namespace.clone())];
     let reported: Vec<ReportedFinding> = port.request_all("findings", &query)?;
-    let findings: Vec<Finding> = reported.iter().map(|one| Diagnostic::from(one.clone()).finding).collect();
+    let shown = reported.iter().filter(|one| !one.repeated);
+    let findings: Vec<Finding> = shown.map(|one| Diagnostic::from(one.clone()).finding).collect();
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&reported)? + "\n"))?,
         args::Output::Text if findings.is_empty() => {

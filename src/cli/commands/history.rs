@@ -36,7 +36,7 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
         output.say("no entry matches");
     } else {
         let rows: Vec<_> = timeline.items.iter().map(row).collect();
-        output.print(&output.table(&["ID", "TIME", "WHAT", "CAUSE", "BY"], &rows))?;
+        output.print(&output.table(&["ID", "TIME", "WHAT", "CAUSE", "BY", "OUTAGE"], &rows))?;
     }
     if let Some(item) = arguments.entry.and(timeline.items.first()) {
         let lines: Vec<String> = item.workloads.iter().map(|workload| format!("{}\n", OneLine(workload))).collect();
@@ -51,5 +51,12 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
 
 fn row(item: &TimelineItem) -> Vec<String> {
     let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    vec![item.id.to_string(), item.at.to_utc(), item.summary.clone(), or_dash(&item.cause), or_dash(&item.actor)]
+    vec![
+        item.id.to_string(),
+        item.at.to_utc(),
+        item.summary.clone(),
+        or_dash(&item.cause),
+        or_dash(&item.actor),
+        or_dash(&item.outage()),
+    ]
 }

@@ -101,5 +101,5 @@ pub(super) fn namespace(flag: Option<&str>, settings: &Settings) -> String {
 
 fn contexts(kubeconfig: &Kubeconfig) -> String {
     let names: Vec<&str> = kubeconfig.contexts.iter().map(|one| one.name.as_str()).collect();
-    if names.is_empty() { "there is none".to_owned() } else { format!("there are {}", names.join(", ")) }
+    if names.is_empty() { "the kubeconfig has none".to_owned() } else { format!("there are {}", names.join(", ")) }
 }

@@ -1,11 +1,11 @@
 //! `mcdns names`: lists the names of a running server, like the console's page "Names".
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use mcdns_admin::{
-    internal::name_state_label,
+    internal::state_label,
     names::{NameSummary, PoolSummary},
 };
-use mcdns_engine::NameState;
+use mcdns_engine::WorkloadState;
 
 use super::{Outcome, server_choice::ServerChoice};
 use crate::{
@@ -18,11 +18,22 @@ use crate::{
 pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output) -> Result<Outcome> {
     let port = ServerChoice::of(&arguments.server, settings, output).cluster_first()?;
     let joined = |items: &[String], separator| (!items.is_empty()).then(|| items.join(separator));
+    // The states of workloads are in lower case. The API has another parameter for the more detailed states of names.
+    let (workload, state) = match arguments.state.clone() {
+        Some(state) if state.starts_with(char::is_lowercase) => {
+            ensure!(
+                arguments.workload.is_none(),
+                "--workload means the same as --state\n  help: leave one of them out"
+            );
+            (Some(state), None)
+        }
+        state => (arguments.workload.clone(), state),
+    };
     let query = [
         ("q", joined(&arguments.search, " ")),
         ("namespace", arguments.namespace.clone()),
-        ("workload", arguments.workload.clone()),
-        ("state", arguments.state.clone()),
+        ("workload", workload),
+        ("state", state),
         ("cluster", arguments.cluster.clone()),
         ("failing", joined(&arguments.failing, ",")),
         ("view", arguments.view.clone()),
@@ -42,16 +53,15 @@ pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output
 }
 
 fn row(name: &NameSummary, output: Output) -> Vec<String> {
-    let state = name.state.map(|state| {
+    let state = name.health.or(name.workload).map(|state| {
         let paint = match state {
-            NameState::Healthy => Paint::Good,
-            NameState::FailedOver | NameState::Degraded => Paint::Odd,
-            _ => Paint::Bad,
+            WorkloadState::Healthy => Paint::Good,
+            WorkloadState::Down => Paint::Bad,
+            _ => Paint::Odd,
         };
-        output.paint(paint, name_state_label(state))
+        output.paint(paint, state_label(state))
     });
-    let describe =
-        |pool: &PoolSummary| format!("{} {:.0}%{}", pool.name, pool.share, if pool.down { " down" } else { "" });
+    let describe = |pool: &PoolSummary| format!("{} {}", pool.name, pool.describe(&format!("{:.0}%", pool.share)));
     let pools: Vec<String> = name.pools.iter().map(describe).collect();
     let traffic = (!pools.is_empty()).then(|| pools.join(", "));
     let cells = [Some(name.name.clone()), state, traffic, name.record.clone()];

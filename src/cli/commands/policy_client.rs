@@ -54,6 +54,13 @@ impl PolicyClient {
         settings: &Settings,
         output: Output,
     ) -> Result<Self> {
+        let (namespace, name) = match (name.split_once('/'), namespace) {
+            (Some((written, _)), Some(flag)) if written != flag => {
+                bail!("{name} is not in namespace {flag}\n  help: leave out --namespace")
+            }
+            (Some((written, name)), _) => (Some(written.to_owned()), name),
+            (None, flag) => (flag, name),
+        };
         let namespace = namespace.or_else(|| kube_clients::context_namespace(host, settings));
         let namespace = namespace.as_deref().unwrap_or("default");
         ServerChoice { admin: None, host, settings, output }.announce_host();

@@ -54,7 +54,7 @@ pub(super) fn status(
             if overview.views.len() > 1 {
                 let views: Vec<_> = overview.views.iter().map(|view| view.name.as_str()).collect();
                 output.say(&format!(
-                    "records and shares differ by view; --view selects one of {}",
+                    "workloads and shares differ by view; --view selects one of {}",
                     OneLine(&views.join(", "))
                 ));
             }

@@ -9,7 +9,7 @@ const HOST: SourceId = SourceId("kubernetes");
 
 /// The Event of a listed problem. Objects named `remote` come from a linked site.
 fn event_of(source: SourceId, diagnostic: Diagnostic) -> Option<Notice> {
-    let problem = Problem { diagnostic, source, check: Topic::Names, parent: None, since: None };
+    let problem = Problem { check: Topic::Names, ..Problem::new(source, diagnostic) };
     let lease = Regarding::lease("fed", "mcdns");
     let context = EventContext { host_source: HOST, lease: &lease, is_remote: &|key| &*key.name == "remote" };
     Notice::from_problem(&problem, &context)
@@ -135,7 +135,7 @@ fn a_record_gets_an_event_only_if_its_team_has_to_act() {
     ] {
         let record = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
         let diagnostic = Diagnostic::new(reason, "").with_severity(severity).with_subject(record);
-        let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Names, parent, since: None };
+        let problem = Problem { check: Topic::Names, parent, ..Problem::new(SourceId::ENGINE, diagnostic) };
         assert_eq!(needs_event(&problem).then(|| event_reason(&problem)).as_deref(), expected, "{problem:?}");
     }
 }

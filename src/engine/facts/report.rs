@@ -131,6 +131,8 @@ impl Facts {
         let fact = ClusterFact {
             region: locality.written_region,
             availability_zones: locality.written_availability_zones,
+            cordon_reason: None,
+            probe_failure: None,
             release: None,
             unreadable: [].into(),
             identity,

@@ -3,7 +3,7 @@
 
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason, Severity, nearest},
+    check::{Diagnostic, FindingCode, Reason, Severity, nearest, shorten},
     collections::SortedSet,
     discovery::SourceKind,
     health::Health,
@@ -38,7 +38,7 @@ impl Inspector<'_> {
             let knows_nodes = unread.is_none() || is_from_file(state);
             let missing = state.locality.missing().into_iter().filter(|_| knows_nodes);
             let own = [
-                unready(state),
+                unready(name, state, namespace),
                 check_finding(state),
                 self.cordoned_finding(name, state),
                 unread.and_then(|count| unobserved(name, state, count)),
@@ -140,7 +140,11 @@ impl Inspector<'_> {
         let exception = self.facts.cluster_set().map(|options| {
             format!(", except for names in {} that have a ClusterSetIP or no other exporter", options.zone)
         });
-        let message = format!("the cluster is cordoned and excluded from all answers{}", exception.unwrap_or_default());
+        let mut message =
+            format!("the cluster is cordoned and excluded from all answers{}", exception.unwrap_or_default());
+        message.extend(
+            state.fact().cordon_reason.as_deref().map(|reason| format!("; the reason is: {}", shorten(reason))),
+        );
         let finding = Diagnostic::new(FindingCode::ClusterCordoned, message);
         Some(finding.field("metadata.annotations[mcdns.io/cordon]").help(help))
     }
@@ -192,44 +196,45 @@ fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
     Some(finding.with_severity(Severity::Warning).field("metadata.annotations[mcdns.io/check]"))
 }
 
-fn unready(state: &ClusterState) -> Option<Diagnostic> {
+fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnostic> {
     if state.health == Health::Ready {
         return None;
     }
     let cluster = state.fact();
     if cluster.is_under_traffic_control {
         let finding =
-            Diagnostic::new(Reason::TrafficControl, "a Remedy of Karmada takes traffic away from the cluster");
+            Diagnostic::new(Reason::TrafficControl, format!("a Remedy of Karmada takes traffic away from {name}"));
         return Some(
-            finding.field("status.remedyActions").help("the cluster is used again once `TrafficControl` ends"),
+            finding.field("status.remedyActions").help("repair what the Remedy detects, or delete the Remedy"),
         );
     }
     let reason = cluster.ready.as_ref().and_then(|ready| ready.reason.as_deref());
-    let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let problem = match (&cluster.probe_failure, reason) {
+        (Some(failure), _) => failure.message.to_string(),
+        (None, Some("ClusterNotReachable")) => format!("{name} is unreachable"),
+        (None, Some(reason)) => format!("{name} is not ready ({reason})"),
+        (None, None) if state.health == Health::Unknown => format!("{name} is not known to be ready"),
+        (None, None) => format!("{name} is not ready"),
+    };
     let check = match state.check_state() {
         _ if state.is_kept_by_check() => ", but keeps its traffic while its check passes",
         Some(CheckState::Failing) => ", and its check fails",
         _ => "",
     };
-    let finding =
-        Diagnostic::new(Reason::ClusterNotReady, format!("the cluster is {}{reason}{check}", state.health.as_str()));
-    if let Some(site) = &state.site {
-        return Some(
-            finding.help(format!("site {site} reads this cluster; `mcdns sites` shows the state of that site")),
-        );
+    let mut help = match (&state.site, &cluster.probe_failure, cluster.inventory) {
+        (Some(site), ..) => format!("run `mcdns status --context CONTEXT` for site {site}, which reads this cluster"),
+        (_, Some(failure), _) => failure.help.to_string(),
+        _ if is_from_file(state) => "repair it, and set its Ready condition to True in its file".to_owned(),
+        (.., Some(inventory)) => format!("look for the cause in its status in {}", inventory.as_str()),
+        _ => format!("find the cause with `kubectl describe kubefedcluster {name} -n {namespace}`"),
+    };
+    if state.is_kept_by_check() {
+        help.push_str("; until then, its last known addresses are used, for at most 24 hours");
     }
-    Some(match cluster.inventory {
-        // Argo CD lists a cluster as a Secret, which has no conditions.
-        Some(Inventory::ArgoCd) => finding,
-        Some(_) => finding.field("status.conditions"),
-        None => finding.field("status.conditions").help(if state.is_kept_by_check() {
-            "repair its API server; until then, its last known addresses are used, for at most 24 hours"
-        } else if is_from_file(state) {
-            "the cluster is used again once its Ready condition is True"
-        } else {
-            "`mcdns clusters -o wide` prints the condition message"
-        }),
-    })
+    let finding = Diagnostic::new(Reason::ClusterNotReady, format!("{problem}{check}")).help(help);
+    // Argo CD lists a cluster as a Secret, which has no conditions.
+    let has_conditions = state.site.is_none() && cluster.inventory != Some(Inventory::ArgoCd);
+    Some(if has_conditions { finding.field("status.conditions") } else { finding })
 }
 
 /// Returns the finding for a member that has not been read. `records` is the result of `unread_records`.
@@ -247,6 +252,6 @@ fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Optio
         None if is_from_file(state) => Some(
             finding.help(format!("add members/{name}/ (it may be empty), or a FederatedServiceStatus that names it")),
         ),
-        None => Some(finding.help("the member must be read at least once; `mcdns clusters -o wide` shows the error")),
+        None => Some(finding.help("restore the connection to its API server; `mcdns findings` shows the error")),
     }
 }

@@ -35,7 +35,8 @@ impl Inspector<'_> {
                     view.redundancy_finding(key, state).filter(|one| one.reason != Reason::HostnameMissing)?;
                 let name = view.summary_of(key)?.names.first()?.to_string();
                 let quote = if name.starts_with('*') { "'" } else { "" };
-                let help = format!("`mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
+                let help =
+                    format!("restore it there; `mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
                 Some(finding.help(help).with_subject(key).at_origin(origin_of(view.facts.record_object(key))))
             });
             found.collect()
@@ -91,7 +92,20 @@ impl Inspector<'_> {
         if is_error {
             finding.finding.severity = Severity::Error;
         }
-        finding.finding.help.get_or_insert_with(|| "`mcdns clusters -o wide` shows why".to_owned());
+        let action = match finding.reason {
+            Reason::NoReadyEndpoints => "repair its Pods in at least one cluster; ",
+            Reason::ScaledToZero => "scale it up in at least one cluster; ",
+            NoUsableTarget if pools.is_empty() && !state.usage.pools.is_empty() => {
+                "uncordon one of its clusters, or deploy it in another; "
+            }
+            _ => "",
+        };
+        let help = finding.finding.help.take().unwrap_or_else(|| {
+            let workload = format!("{}/{}", key.workload_kind().as_str().to_lowercase(), key.name.name);
+            let command = format!("mcdns explain {workload} -n {}", key.name.namespace);
+            format!("repair one of its clusters; `{command}` shows the state of each")
+        });
+        finding.finding.help = Some(format!("{action}{help}"));
         // A lost or cordoned cluster must not hide that the workload has failed in another one.
         let own_faults = [PoolFault::Unready, PoolFault::CheckFailing, PoolFault::Blocked];
         let own = pools.iter().find_map(|pool| Some((&pool.name, pool.fault.filter(|one| own_faults.contains(one))?)));
@@ -136,11 +150,11 @@ impl Inspector<'_> {
         let (reason, what, mut causes) = if state.usage.state == NameState::FailedOver && !preferred.is_empty() {
             (
                 Reason::FailedOver,
-                format!("failed over to {}", abridged_list(used.map(|pool| pool.name.to_string()), ", ")),
+                format!("failed over to {}: ", abridged_list(used.map(|pool| pool.name.to_string()), ", ")),
                 preferred,
             )
         } else if !standbys.is_empty() && standbys.iter().all(|pool| pool.fault.is_some() && !pool.can_answer) {
-            (Reason::NoStandby, "no standby is left".to_owned(), standbys)
+            (Reason::NoStandby, "no standby is left: ".to_owned(), standbys)
         } else {
             let down = faulty.filter(|pool| match pool.fault {
                 // Each failing address has its own finding.
@@ -148,7 +162,7 @@ impl Inspector<'_> {
                 _ if pool.is_absent() => policy.is_some_and(|policy| is_named(policy, &pool.name)),
                 _ => true,
             });
-            (Reason::PoolDown, "not every pool is available".to_owned(), down.collect())
+            (Reason::PoolDown, String::new(), down.collect())
         };
         causes.stable_sort_by_key(|pool| (pool.is_absent(), &pool.name));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
@@ -163,7 +177,7 @@ impl Inspector<'_> {
         };
         let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
         let finding =
-            Diagnostic::new(reason, format!("{what}: {}", abridged_list(why, "; "))).with_severity(Severity::Warning);
+            Diagnostic::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
     }
 
@@ -229,7 +243,7 @@ impl Inspector<'_> {
     }
 
     /// Whether the pool is a cluster that is not ready.
-    fn is_lost(&self, pool: &ClusterName) -> bool {
+    pub(super) fn is_lost(&self, pool: &ClusterName) -> bool {
         self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.health != Health::Ready)
     }
 

@@ -45,7 +45,7 @@ pub use self::{
     failback::{CurrentPin, PinOutlook},
     name_servers::UnaddressedServer,
     policies::PolicyReport,
-    record_health::{PoolHealth, RecordHealth, WorkloadState},
+    record_health::{PoolHealth, RecordHealth, ServedWorkloads, WorkloadState},
     records::RecordSummary,
     shares::{LevelRouting, NameRouting, PoolSplit},
     status::{ClusterEntry, RecordStatus},

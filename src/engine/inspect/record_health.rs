@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use foldhash::fast::RandomState;
+use hashbrown::HashMap;
 use mcdns_model::{ClusterName, RecordId, collections::SortedMap};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -52,6 +54,17 @@ pub struct PoolHealth {
     pub is_cordoned_or_drained: bool,
 }
 
+/// The numbers of workloads that send traffic to one cluster.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct ServedWorkloads {
+    /// Those whose names all have another healthy pool.
+    pub movable: usize,
+    /// The others.
+    pub stranded: usize,
+}
+
 impl<'a> Inspector<'a> {
     /// Returns the health of a record in the view where it is worst; `None` if the record has no name in any view.
     #[doc(hidden)]
@@ -73,6 +86,32 @@ impl<'a> Inspector<'a> {
             *sums.entry(&pool.name).or_default() += u64::from(pool.parts);
         }
         sums
+    }
+
+    /// Counts the workloads that still send traffic to each unready cluster, in any view.
+    #[doc(hidden)]
+    pub fn workloads_of_lost_clusters(&self) -> SortedMap<ClusterName, ServedWorkloads> {
+        let mut is_stranded = HashMap::<_, bool, RandomState>::default();
+        for view in self.served() {
+            for (key, state) in view.layer.records() {
+                let pools = || state.usage.pools.iter();
+                let mut lost = pools().filter(|pool| pool.parts > 0 && self.is_lost(&pool.name)).peekable();
+                if lost.peek().is_none() || !view.has_name(state) {
+                    continue;
+                }
+                let has_other = pools().any(|pool| pool.fault.is_none() && !self.is_lost(&pool.name));
+                for pool in lost {
+                    *is_stranded.entry((&pool.name, key.without_host())).or_default() |= !has_other;
+                }
+            }
+        }
+        let mut counts = SortedMap::<_, ServedWorkloads>::new();
+        for ((cluster, _), is_stranded) in is_stranded {
+            let count = counts.entry(cluster.clone()).or_default();
+            count.stranded += usize::from(is_stranded);
+            count.movable += usize::from(!is_stranded);
+        }
+        counts
     }
 
     fn has_name(&self, state: &RecordState) -> bool {
@@ -128,6 +167,8 @@ impl<'a> Inspector<'a> {
                 WorkloadState::Down
             }
             NameState::FailedOver | NameState::Degraded => WorkloadState::Reduced,
+            // Another site has failed over, so its clients do not come here.
+            NameState::Healthy if self.has_disputed_pin(key) => WorkloadState::Reduced,
             NameState::Healthy => WorkloadState::Healthy,
         }
     }

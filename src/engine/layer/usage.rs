@@ -121,7 +121,8 @@ impl PoolFault {
     }
 
     /// Returns the phrase that follows the pool's name in a message. It stays the same while unready Pods come and go.
-    pub(crate) fn describe(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn describe(self) -> &'static str {
         match self {
             Self::ClusterLost => "is not ready",
             Self::Unready | Self::Empty => "has no ready endpoint",

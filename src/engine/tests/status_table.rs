@@ -243,7 +243,7 @@ fn a_member_that_cannot_be_read_has_one_finding_with_a_next_step_that_fits_its_s
     federation.load(vec![cluster.clone()]);
     let findings = federation.engine.inspect().diagnose();
     assert_eq!(federation.findings(), ["cluster-unobserved"], "its nodes cannot have labels that nobody can read");
-    assert!(findings[0].help.as_deref().is_some_and(|help| help.contains("mcdns clusters -o wide")), "{findings:?}");
+    assert!(findings[0].help.as_deref().is_some_and(|help| help.contains("mcdns findings")), "{findings:?}");
     // The same from a file.
     Arc::make_mut(cluster.object.as_mut().expect("it is there")).origin =
         Some(Origin { file: "host/c1.yaml".into(), line: 1 });

@@ -21,6 +21,9 @@ const CLIENT_LAYERS: [&str; 7] = [
     "dispatch failure: ",
 ];
 
+/// The error of a timer of tokio, and the words that replace it.
+const TIMEOUT: (&str, &str) = ("deadline has elapsed", "timed out");
+
 /// A rustls error that has no readable message, and the message that replaces it. Go clients such as kubectl accept
 /// these certificates.
 const CA_AS_SERVER: (&str, &str) = (
@@ -99,7 +102,7 @@ pub fn causes(error: &dyn Error) -> String {
     if let Some(failure) = network_failure(error) {
         text = text.replace(&failure.to_string(), &failure.kind().to_string());
     }
-    let text = text.replace(CA_AS_SERVER.0, CA_AS_SERVER.1);
+    let text = text.replace(CA_AS_SERVER.0, CA_AS_SERVER.1).replace(TIMEOUT.0, TIMEOUT.1);
     said(&CLIENT_LAYERS.iter().fold(text, |text, layer| text.replace(layer, "")))
 }
 

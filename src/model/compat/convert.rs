@@ -94,6 +94,8 @@ impl From<&ClusterFact> for crate::ClusterFact {
             secret: secret.map(|(namespace, name)| NamespacedName::new(namespace, name)),
             is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
             unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
+            cordon_reason: None,
+            probe_failure: None,
             is_host: false,
             check: None,
             identity: None,

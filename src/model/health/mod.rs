@@ -59,12 +59,12 @@ impl Health {
         }
     }
 
-    /// Returns the text for messages: `Ready`, `not Ready` or `of unknown readiness`.
+    /// Returns the text for messages: `Ready`, `not Ready` or `not known to be Ready`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "Ready",
             Self::NotReady => "not Ready",
-            Self::Unknown => "of unknown readiness",
+            Self::Unknown => "not known to be Ready",
         }
     }
 }

@@ -57,6 +57,10 @@ pub struct ClusterFact {
     pub labels: BTreeMap<String, String>,
     /// Annotation `mcdns.io/cordon`, which takes it out of all answers.
     pub cordoned: bool,
+    /// The reason in that annotation. It is part of neither the report nor the saved state.
+    pub cordon_reason: Option<Arc<str>>,
+    /// Why this replica's probes of its API server fail. It is part of neither the report nor the saved state.
+    pub probe_failure: Option<ProbeFailure>,
     /// Annotation `mcdns.io/release`.
     pub release: Option<String>,
     /// The kinds that cannot be read although the cluster responds.
@@ -78,6 +82,15 @@ pub struct ClusterFact {
     pub is_partly_read: bool,
     /// Only in a report: whether the site knows all its ServiceExports of ErieCanal or FSM, and its gateway.
     pub has_known_exports: bool,
+}
+
+/// A failing probe of a cluster's API server, in words for an operator.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProbeFailure {
+    /// What has happened, in a sentence that names the cluster.
+    pub message: Arc<str>,
+    /// What to do.
+    pub help: Arc<str>,
 }
 
 /// A cluster's readiness according to its inventory.

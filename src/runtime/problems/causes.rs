@@ -21,7 +21,7 @@ pub(super) fn link(problems: &mut [Problem], readers: &SortedMap<Cause, Cause>) 
         if let Some((cause, rank)) = problem.cause.as_ref().zip(problem.reason.outage_rank()) {
             let first = outages.entry(cause).or_insert((rank, index));
             *first = (rank, index).min(*first);
-        } else if problem.code == FindingCode::Unreadable
+        } else if matches!(problem.code, FindingCode::Unreadable | FindingCode::Syntax)
             && problem.severity == Severity::Error
             && problem.check <= Topic::Server
         {

@@ -51,6 +51,14 @@ impl Root<'_> {
         format!("{}; likewise {}", self.problem.line(), self.other_clusters.join(", "))
     }
 
+    /// Says what to do.
+    pub fn help(&self) -> String {
+        if self.other_clusters.is_empty() {
+            return self.problem.remedy().to_owned();
+        }
+        format!("{}; likewise for {}", self.problem.remedy(), self.other_clusters.join(", "))
+    }
+
     /// Describes the first consequences, and counts the others.
     pub fn consequence_lines(&self, extent: Extent) -> Vec<String> {
         let limit = extent.limit(MAX_CONSEQUENCES);
@@ -134,7 +142,7 @@ impl Problem {
 impl ProblemList {
     /// Returns the errors and warnings that no other one explains, ordered by their impact.
     pub fn roots(&self, audience: &Audience, extent: Extent) -> Vec<Root<'_>> {
-        let shown = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
+        let shown = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info && !one.is_repeat());
         // Namespaces take turns, so that many failing workloads of one namespace hide none of another.
         let mut roots = Vec::new();
         let mut consequences = SortedMap::<_, Vec<_>>::new();
@@ -223,14 +231,14 @@ impl ProblemList {
             self.summaries.keys().filter(is_shown).map(|topic| (topic, new(topic))).collect();
         for root in self.roots(audience, extent) {
             let problem = root.problem;
-            let mut line = checklist::Problem::new(problem.severity.into(), root.line(), problem.remedy());
+            let mut line = checklist::Problem::new(problem.severity.into(), root.line(), root.help());
             line.reason = Some(problem.reason.as_str().to_owned());
             line.consequences = root.consequence_lines(extent);
             line.since = problem.since;
             checks.entry(&problem.check).or_insert_with(|| new(&problem.check)).push_up_to(line, limit);
         }
         let mut elsewhere = SortedMap::<_, (usize, Verdict)>::new();
-        for problem in self.iter().filter(|one| audience.includes(one)) {
+        for problem in self.iter().filter(|one| audience.includes(one) && !one.is_repeat()) {
             let parent = problem.parent.map(|index| &self.problems[index]);
             let listed = &parent.filter(|one| audience.includes(one)).unwrap_or(problem).check;
             for topic in problem.counts_for().filter(|topic| *topic != listed) {

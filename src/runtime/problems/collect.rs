@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use mcdns_config::AcceptedWarning;
 use mcdns_model::{
-    ClusterName, ObjectKey, ResourceKind, Timestamp,
+    ClusterName, Timestamp,
     check::{Cause, Diagnostic, FindingCode, Reason, Severity},
     collections::{SortedMap, SortedSet},
-    health::{Health, Participation},
+    health::Health,
 };
 
-use super::{Problem, ProblemList, Topic, causes};
+use super::{Problem, ProblemList, Topic, causes, mark_repeats, outages};
 use crate::{RuntimeHandle, SourceId, State, plural, readiness::ServerReadiness};
 
 /// The source of the problems that no component reports.
@@ -19,6 +19,8 @@ pub(super) const SERVER: SourceId = SourceId("server");
 const FEW_RECORDS: usize = 200;
 /// The minimum number of failing workloads for a `MostNamesFailing` finding. Fewer may be a coincidence.
 const MIN_FAILING: usize = 3;
+
+const CREATE_DOMAIN: &str = "create a Domain in the system namespace, or set domain.name and domain.zone in the chart";
 
 impl RuntimeHandle {
     /// Builds the problem list for an API request. With many records, the engine's cached findings are used, unless
@@ -31,9 +33,10 @@ impl RuntimeHandle {
 
     /// Builds the problem list. `of_engine`, if set, is used instead of the engine's cached findings.
     pub(crate) fn build_problems(&self, state: &State, of_engine: Option<Vec<Diagnostic>>) -> ProblemList {
-        let mut list = ProblemList::collect(state, of_engine, crate::now());
+        let now = crate::now();
+        let mut list = ProblemList::collect(state, of_engine, now);
         list.add_publishers(self, state);
-        list.finish(state, &self.accepted_warnings.borrow())
+        list.finish(state, &self.accepted_warnings.borrow(), now)
     }
 }
 
@@ -41,7 +44,7 @@ impl State {
     /// Builds the list without publishers and accepted warnings.
     #[doc(hidden)]
     pub fn problems(&self, now: Timestamp) -> ProblemList {
-        ProblemList::collect(self, Some(self.engine_findings()), now).finish(self, &[])
+        ProblemList::collect(self, Some(self.engine_findings()), now).finish(self, &[], now)
     }
 }
 
@@ -81,8 +84,8 @@ impl ProblemList {
     }
 
     /// Sets the final severity and the root cause of each problem.
-    fn finish(mut self, state: &State, accepted: &[AcceptedWarning]) -> Self {
-        self.rate_clusters(state);
+    fn finish(mut self, state: &State, accepted: &[AcceptedWarning], now: Timestamp) -> Self {
+        outages::rate(&mut self.problems, state, now);
         for Problem { diagnostic, check, .. } in &mut self.problems {
             if accepted.iter().any(|entry| entry.matches(diagnostic)) {
                 diagnostic.finding.severity = Severity::Info;
@@ -96,41 +99,12 @@ impl ProblemList {
         let readers =
             readers.filter_map(|(name, one)| Some((Cause::Cluster(name.clone()), Cause::Site(one.site.clone()?))));
         causes::link(&mut self.problems, &readers.collect());
+        mark_repeats(&mut self.problems);
         let inspector = state.engine().inspect();
         let named = inspector.record_ids().filter(|record| inspector.summary_of(record).is_some());
         let widespread = self.widespread_failure(named.map(|record| (&*record.name.namespace, &*record.name.name)));
         self.add(SourceId::ENGINE, widespread);
         self
-    }
-
-    /// Adjusts the severity of cluster outages: an error once the cluster is withdrawn, and informational once it is
-    /// cordoned.
-    fn rate_clusters(&mut self, state: &State) {
-        let facts = state.engine().facts();
-        let clusters: SortedMap<_, _> = facts.cluster_states().collect();
-        let own_key = |name: &str| ObjectKey::host(ResourceKind::Cluster, &facts.options().system_namespace, name);
-        let by_key: SortedMap<_, _> = clusters
-            .iter()
-            .map(|(name, one)| (one.fact().entry_key(name).unwrap_or_else(|| own_key(name)), *name))
-            .collect();
-        for Problem { diagnostic, .. } in self.problems.iter_mut().filter(|one| one.reason.outage_rank().is_some()) {
-            if let Some(&name) = diagnostic.key().and_then(|key| by_key.get(key)) {
-                diagnostic.cause = Some(Cause::Cluster(name.clone()));
-            }
-            let Diagnostic { finding, reason, cause: Some(Cause::Cluster(name)), .. } = diagnostic else { continue };
-            match clusters.get(&*name).map(|cluster| cluster.participation) {
-                Some(Participation::Cordoned) if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
-                Some(Participation::Withdrawn) if finding.code == FindingCode::ClusterUnready => {
-                    finding.severity = Severity::Error;
-                    finding.message = format!("{}, so {name} is down", finding.message);
-                    append(
-                        finding.help.get_or_insert_default(),
-                        &format!("if it will stay down, run `mcdns cordon {name}`"),
-                    );
-                }
-                _ => {}
-            }
-        }
     }
 
     /// Reports that most of the `workloads`, given by namespace and name, fail without a known cause. One namespace
@@ -197,13 +171,18 @@ fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
     let ServerReadiness { is_ready, summary, mut problems, .. } =
         ServerReadiness::of(&status, &snapshot, state.unready_reason());
     if !is_ready {
-        problems.push(Diagnostic::new(Reason::ServerNotReady, summary).help("if this lasts, read the server's log"));
+        let help = if snapshot.zones().len() == 0 && state.unready_reason().is_none() {
+            CREATE_DOMAIN
+        } else {
+            "if this lasts, correct the other errors, or else read the server's log"
+        };
+        problems.push(Diagnostic::new(Reason::ServerNotReady, summary).help(help));
     }
     problems.extend(state.unread_data());
     problems.extend(state.diverged_zones(now));
     if snapshot.zones().len() == 0 {
-        let help = "create a Domain in the system namespace, or set domain.name and domain.zone in the chart";
-        problems.push(Diagnostic::new(Reason::NoZones, "there is no zone, so every query is refused").help(help));
+        problems
+            .push(Diagnostic::new(Reason::NoZones, "there is no zone, so every query is refused").help(CREATE_DOMAIN));
     }
     problems
 }
@@ -222,7 +201,7 @@ fn of_members(state: &State) -> Vec<Diagnostic> {
             Some(site) => {
                 (format!("site {site}"), "run `mcdns status --context CONTEXT` with the context of that site")
             }
-            None => ("mcdns".to_owned(), "run `mcdns clusters -o wide`"),
+            None => ("mcdns".to_owned(), "check its API server and the token of mcdns; the log has the error"),
         };
         let message = format!("{reader} cannot read all of cluster {name}, so answers may be out of date");
         let finding = Diagnostic::new(Reason::MemberOutdated, message).with_severity(Severity::Warning).help(help);

@@ -59,7 +59,7 @@ impl ProblemList {
                     match report.last_error {
                         Some(_) => skip("not checked, because the provider fails"),
                         None if !is_compared(report) => skip("not checked yet"),
-                        None => format!("{} published", plural(report.published, "name")),
+                        None => "published".to_owned(),
                     }
                 }
             };
@@ -71,16 +71,12 @@ impl ProblemList {
             if report.leading {
                 of_zone.extend(publishing.notices(name, apex));
             }
+            let usage = usage.filter(|_| report.last_error.is_none());
             let usage = usage.map(|usage| format!(", {}", usage.summary())).unwrap_or_default();
             append(self.summaries.entry(check.clone()).or_default(), &format!("{apex}: {summary}{usage}"));
             let of_zone = of_zone.into_iter().map(|one| about_domain(state.engine(), apex, one.with_dns_name(apex)));
-            let problem = |diagnostic| Problem {
-                diagnostic,
-                source: SourceId::PUBLISHERS,
-                check: check.clone(),
-                parent: None,
-                since: None,
-            };
+            let problem =
+                |diagnostic| Problem { check: check.clone(), ..Problem::new(SourceId::PUBLISHERS, diagnostic) };
             self.problems.extend(of_zone.chain(of_names).map(problem));
         }
     }
@@ -160,7 +156,12 @@ fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) ->
     let (engine, ZoneReport { publisher, zone, .. }) = (state.engine(), report);
     let view = publishing.views().engine(engine, publisher);
     let refused = report.quarantined.iter().map(|one| (&one.owner, SkipReason::Quarantined(one.words.clone())));
-    let skipped = report.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Quarantined(_)));
+    let skipped = report.skipped.iter().filter(|one| match one.why {
+        SkipReason::Quarantined(_) => false,
+        // The name waits for another change, which the provider's failure explains.
+        SkipReason::Unsettled(_) => report.last_error.is_none(),
+        _ => true,
+    });
     let mut findings = Vec::new();
     let mut groups = SortedMap::new();
     for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, Locality, MemberFacts, NodeFact, Object, ObjectKey, Observation,
-    Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    ProbeFailure, Resource, ResourceKind, Scope, Timestamp, Unreadable,
     collections::SortedMap,
     health::{Monitor, ProbeOutcome, Thresholds, Verdict, VerdictCondition},
 };
@@ -166,6 +166,32 @@ impl Member {
         format!("{problem}: {detail}; {}", settings.advice())
     }
 
+    /// Says why the probes fail. Unusable connection settings have a finding of their own.
+    fn probe_failure(&self, name: &str) -> Option<ProbeFailure> {
+        let settings = self.settings();
+        let advice = |for_kubefed: &str| if settings.is_kubefed() { for_kubefed } else { settings.advice() }.to_owned();
+        let (problem, detail, help) = match self.monitor.outcome()? {
+            ProbeOutcome::Ready | ProbeOutcome::Misconfigured(_) => return None,
+            ProbeOutcome::NotReachable(detail) => {
+                ("is unreachable", detail, advice("check its API server, the network and spec.apiEndpoint"))
+            }
+            ProbeOutcome::NotReady(detail) => {
+                ("is not ready", detail, advice("ask its API server why, with `kubectl get --raw '/readyz?verbose'`"))
+            }
+            ProbeOutcome::CertificateRejected(detail) => {
+                ("has a certificate that is not accepted", detail, advice("correct spec.caBundle or spec.apiEndpoint"))
+            }
+            ProbeOutcome::Unauthorized(detail) => {
+                let join =
+                    format!("run `mcdns join {name}` again, and not through a gateway such as Rancher or Teleport");
+                let token_file_help = self.session.borrow().token_file_help.as_deref().map(str::to_owned);
+                ("rejects the token of mcdns", detail, token_file_help.unwrap_or_else(|| advice(&join)))
+            }
+        };
+        let address = settings.shown_address().map(|address| format!(" ({address})")).unwrap_or_default();
+        Some(ProbeFailure { message: format!("{name} {problem}: {detail}{address}").into(), help: help.into() })
+    }
+
     /// Applies the result of a probe.
     pub(super) fn apply_probe(&mut self, name: &str, outcome: ProbeOutcome, cause: ProbeCause, at: Timestamp) {
         // After an outage, watches may be on dead connections or in a long backoff.
@@ -237,8 +263,9 @@ impl Member {
 
     /// Adds what this replica has observed to the content of the member's inventory entry. Local probes replace the
     /// health there once that is older than `lifetime`.
-    pub(super) fn complete_fact(&mut self, fact: &mut ClusterFact, lifetime: Duration) {
+    pub(super) fn complete_fact(&mut self, name: &str, fact: &mut ClusterFact, lifetime: Duration) {
         fact.identity.clone_from(&self.identity);
+        fact.probe_failure = self.probe_failure(name);
         fact.is_partly_read = !self.settings().namespaces.is_empty();
         let own = if self.has_fresh_health(lifetime) { None } else { self.monitor.conditions() };
         self.written_counts = own.is_none();

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    Inventory, ObjectKey, ResourceKind, Timestamp, collections::CollectBTree as _, discovery::KarmadaMembers,
+    Inventory, ObjectKey, ResourceKind, Timestamp, check::shorten, collections::CollectBTree as _,
+    discovery::KarmadaMembers,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -112,6 +113,12 @@ impl ConnectionSettings {
     /// Returns the kind of API server, which decides the advice in error messages.
     pub(super) fn server(&self) -> Server {
         if self.context.is_some() { Server::Context } else { Server::Member(self.inventory) }
+    }
+
+    /// The address that mcdns connects to, for a message. An address with a user name may have a password too.
+    pub(super) fn shown_address(&self) -> Option<String> {
+        let is_shown = self.route == Route::Direct && !self.api_endpoint.is_empty() && !self.api_endpoint.contains('@');
+        is_shown.then(|| shorten(&self.api_endpoint))
     }
 
     /// Says how to replace missing or refused credentials.

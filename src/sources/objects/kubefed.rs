@@ -101,6 +101,7 @@ pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
     let cordon = input.meta.annotations.as_ref().and_then(|annotations| annotations.cordon.as_deref());
     ClusterFact {
         cordoned: cordon.is_some_and(|value| value != "false"),
+        cordon_reason: cordon.filter(|value| !matches!(*value, "" | "true" | "false")).map(Into::into),
         labels: input.meta.labels.as_ref().map(to_map).unwrap_or_default(),
         release: release(input.meta),
         check: input.meta.annotations.as_ref().and_then(|one| one.check.as_deref()).map(|url| url.trim().into()),

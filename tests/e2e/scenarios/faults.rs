@@ -57,6 +57,16 @@ fn a_member_whose_watches_are_gone_is_read_anew_and_stays_in_the_answers() {
 }
 
 #[test]
+fn a_member_that_refuses_connections_is_reported_with_its_cause_and_address() {
+    let (world, proxy) = behind_a_proxy();
+    let mut mcdns = Wanted::new(&world).impatient().start();
+    mcdns.until_data(GLOBAL, &[ONE, TWO]);
+    drop(proxy);
+    mcdns
+        .until_page("/api/v1/overview", |_, page| page.contains("c2 is unreachable: connection refused (https://127."));
+}
+
+#[test]
 fn a_member_that_is_asked_to_wait_is_not_asked_all_the_time() {
     let (world, proxy) = behind_a_proxy();
     let mcdns = Wanted::new(&world).impatient().start();

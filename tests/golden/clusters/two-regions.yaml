@@ -7,6 +7,7 @@
   - us-east-2a
   - us-east-2b
   records: 3
+  workloads: 3
   targets: 3
   created: "2026-03-02T09:10:00Z"
   origin: deploy/demo/two-regions/host/clusters.yaml:2
@@ -18,6 +19,7 @@
   availabilityZones:
   - us-east-2c
   records: 1
+  workloads: 1
   targets: 1
   created: "2026-03-02T09:10:00Z"
   origin: deploy/demo/two-regions/host/clusters.yaml:28
@@ -30,6 +32,7 @@
   - ap-northeast-1a
   - ap-northeast-1c
   records: 2
+  workloads: 2
   targets: 2
   created: "2026-03-02T09:10:00Z"
   origin: deploy/demo/two-regions/host/clusters.yaml:54

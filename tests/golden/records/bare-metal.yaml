@@ -177,7 +177,7 @@ items:
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: cluster hamburg is of unknown readiness, and its targets are withdrawn
+    - message: cluster hamburg is not known to be Ready, and its targets are withdrawn
       observedGeneration: 0
       reason: ClusterUnready
       status: "True"
@@ -216,7 +216,7 @@ items:
       status: "False"
       type: Conflict
     - message: >-
-        cluster hamburg is of unknown readiness, and its last known targets are kept
+        cluster hamburg is not known to be Ready, and its last known targets are kept
         because every cluster with targets is unready
       observedGeneration: 0
       reason: ClusterUnready
@@ -263,7 +263,7 @@ items:
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: cluster hamburg is of unknown readiness, and its targets are withdrawn
+    - message: cluster hamburg is not known to be Ready, and its targets are withdrawn
       observedGeneration: 0
       reason: ClusterUnready
       status: "True"

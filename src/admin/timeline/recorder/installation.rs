@@ -129,7 +129,8 @@ impl Recorder {
             _ => return,
         };
         let actor = self.take_actor(kind, name);
-        self.add(timeline, Entry { summary, actor, clusters: [name.clone()].into(), ..Entry::new(kind, now) });
+        let cause = cluster.cordon_reason.clone().unwrap_or_default();
+        self.add(timeline, Entry { summary, cause, actor, clusters: [name.clone()].into(), ..Entry::new(kind, now) });
     }
 
     fn record_drains(&mut self, timeline: &mut Timeline, drains: &[DrainSummary], now: Timestamp) {

@@ -1,15 +1,13 @@
 //! Formats the output of `mcdns status` as text: the outages, the checklist and the clusters.
 
-use mcdns_admin::{
-    internal::clock_time,
-    overview::{ClusterStatus, ClusterSummary, Overview},
-};
+use mcdns_admin::overview::{ClusterStatus, ClusterSummary, ClusterWorkloads, Overview};
 use mcdns_model::{
     check::{
         OneLine, Severity,
         checklist::{Check, ScopeVerdicts, Verdict},
     },
     collections::StableSort as _,
+    units::clock_time,
 };
 use mcdns_runtime::now;
 
@@ -129,7 +127,8 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
         };
         let region = cluster.region.as_deref().unwrap_or("-");
         let state = output.paint(paint, cluster.status.label());
-        let counts = [cluster.records, cluster.records_down].map(|count| count.to_string());
+        let counts =
+            cluster.workloads.map_or(["-"; 2].map(str::to_owned), |one| [one.total.to_string(), affected(one)]);
         let mut cells = vec![region.to_owned(), cluster.name.clone(), state];
         cells.extend(counts);
         cells.push(share(cluster.share));
@@ -139,7 +138,7 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
     let external = overview.external_targets.iter();
     let external =
         external.map(|(name, percent)| ["-", name, "External", "-", "-", &share(*percent)].map(str::to_owned).into());
-    let mut headers = vec!["REGION", "CLUSTER", "STATE", "RECORDS", "DOWN", "SHARE"];
+    let mut headers = vec!["REGION", "CLUSTER", "STATE", "WORKLOADS", "AFFECTED", "SHARE"];
     headers.extend(has_checks.then_some("CHECK"));
     let mut rows: Vec<Vec<String>> = cluster_rows.chain(external).collect();
     for row in &mut rows {
@@ -149,4 +148,11 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
         lines.push(format!("\n{}", output.table(&headers, &rows).trim_end()));
     }
     lines.join("\n") + "\n"
+}
+
+/// Counts the workloads that fail in a cluster by their state, as in `1 down, 2 reduced`.
+fn affected(workloads: ClusterWorkloads) -> String {
+    let counts = [(workloads.down, "down"), (workloads.reduced, "reduced")].into_iter().filter(|(count, _)| *count > 0);
+    let counts: Vec<_> = counts.map(|(count, state)| format!("{count} {state}")).collect();
+    if counts.is_empty() { "-".to_owned() } else { counts.join(", ") }
 }

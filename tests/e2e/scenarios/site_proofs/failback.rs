@@ -108,6 +108,7 @@ fn cutting_off_the_standby_never_changes_the_answers_of_the_primary() {
         for site in ["ohio", "tokyo"] {
             until_event(&pair.sites[site], "PinDisputed");
             pair.assert_reported(site, "pin-disputed");
+            pair.sites[site].mcdns.until_page("/api/v1/overview", |_, page| page.contains(r#""down":0,"reduced":1"#));
         }
         pair.sites["tokyo"].mcdns.until_data(NAME, &[&pair.standby]);
 

@@ -1,0 +1,68 @@
+//! Rates the outages of clusters by what they do to traffic, and says how to move that traffic.
+
+use std::cell::LazyCell;
+
+use mcdns_engine::ServedWorkloads;
+use mcdns_model::{
+    ObjectKey, ResourceKind, Timestamp,
+    check::{Cause, Diagnostic, FindingCode, Reason, Severity},
+    collections::SortedMap,
+    health::Participation,
+    units::clock_time,
+};
+
+use super::{Problem, collect::append};
+use crate::{State, plural};
+
+/// An outage is an error once the cluster is withdrawn, and informational once the cluster is cordoned.
+pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
+    let facts = state.engine().facts();
+    let clusters: SortedMap<_, _> = facts.cluster_states().collect();
+    let own_key = |name: &str| ObjectKey::host(ResourceKind::Cluster, &facts.options().system_namespace, name);
+    let by_key: SortedMap<_, _> = clusters
+        .iter()
+        .map(|(name, one)| (one.fact().entry_key(name).unwrap_or_else(|| own_key(name)), *name))
+        .collect();
+    // This visits all records, so it waits for an outage.
+    let served = LazyCell::new(|| state.engine().inspect().workloads_of_lost_clusters());
+    for Problem { diagnostic, .. } in problems.iter_mut().filter(|one| one.reason.outage_rank().is_some()) {
+        if let Some(&name) = diagnostic.key().and_then(|key| by_key.get(key)) {
+            diagnostic.cause = Some(Cause::Cluster(name.clone()));
+        }
+        let Diagnostic { finding, reason, cause: Some(Cause::Cluster(name)), .. } = diagnostic else { continue };
+        let Some(cluster) = clusters.get(&*name) else { continue };
+        let is_unready = finding.code == FindingCode::ClusterUnready;
+        let workloads = || served.get(&*name).copied().unwrap_or_default();
+        match cluster.participation {
+            Participation::Cordoned if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
+            Participation::Withdrawn if is_unready => {
+                finding.severity = Severity::Error;
+                let cordon = format!("if it will stay down, {}", cordon_advice(name, workloads()));
+                append(finding.help.get_or_insert_default(), &cordon);
+            }
+            Participation::InGrace { until }
+                if is_unready && !cluster.is_kept_by_check() && workloads().movable > 0 =>
+            {
+                let traffic = match workloads().movable {
+                    1 => "1 workload still gets traffic".to_owned(),
+                    count => format!("{count} workloads still get traffic"),
+                };
+                finding.help = Some(format!(
+                    "{traffic} there until {}; to move it now, {}; then {}",
+                    clock_time(until, now),
+                    cordon_advice(name, workloads()),
+                    finding.help.as_deref().unwrap_or_default()
+                ));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn cordon_advice(cluster: &str, workloads: ServedWorkloads) -> String {
+    let warning = match workloads.stranded {
+        0 => String::new(),
+        count => format!(", which also removes it from {} without another healthy cluster", plural(count, "workload")),
+    };
+    format!("run `mcdns cordon {cluster}`{warning}")
+}
