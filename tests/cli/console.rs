@@ -99,7 +99,7 @@ fn stopping_a_backend_changes_the_pages_without_a_reload() {
         &[
             ("overview", "/", "failed over"),
             ("cluster", "/ui/cluster?name=ohio-1", "Degraded"),
-            ("names", "/ui/names", "Failed over"),
+            ("names", "/ui/names", "ohio-1 (failing)"),
             ("what-if", "/ui/what-if?region=us-east-2", "Nowhere to go"),
             ("what-if-empty", "/ui/what-if", "Choose a cluster"),
             ("findings", "/ui/findings", "Nothing is held"),
@@ -169,11 +169,11 @@ fn a_name_is_found_with_the_keyboard_alone() {
     let (program, browser) = (Program::run(DEMO.as_ref()), Browser::start());
     open(&browser, &program, "/");
     browser.press(&format!("/web{ENTER}"));
-    browser.until_text("#live h2", "2 names");
+    browser.until_text("#live h2", "Names of 1 workload");
     browser.press("/");
     browser.evaluate("document.activeElement.select()");
     browser.press("checkout");
-    browser.until_text("#live h2", "1 name");
+    browser.until_text("#live tbody", "checkout");
     assert_eq!(browser.evaluate("location.search"), "?q=checkout");
     browser.type_into("tbody a", ENTER);
     browser.until_text("h1", "checkout.shop.galactic.svc.example.com");

@@ -32,7 +32,7 @@ const TWO: &str = "127.2.1.80";
 const DNS_SERVICE: &str = "kube-federation-system/mcdns";
 /// The load balancer of mcdns.
 const DNS_ADDRESS: &str = "127.1.1.53";
-/// The server of the root zone and of `com`.
+/// The server of the root zone, which is the parent of `example.com` here.
 const ROOT: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
 #[test]
@@ -161,8 +161,7 @@ fn delegate(readme: &str, world: &World, shell: &Shell, mcdns: &mut Mcdns, resol
     let records = quoted.collect::<Vec<_>>().join("\n");
 
     let options = Options { address: Some((ROOT, 53).into()), read_only: true, ..Options::default() };
-    let root = format!("com. NS ns.com.\nns.com. A {ROOT}");
-    let _parent = Primary::start_with(Kind::Bind, &[(".", &root), ("com", &records)], options);
+    let _parent = Primary::start_with(Kind::Bind, &[(".", &records)], options);
     shell.run(upgrade);
     mcdns.stop();
     *mcdns = start_pod(world, resolver);
