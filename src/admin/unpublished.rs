@@ -52,6 +52,9 @@ impl Unpublished {
             return Ok(Self::default());
         }
         let failovers = failovers(admin, namespace);
+        if failovers.is_empty() {
+            return Ok(Self::default());
+        }
         let views = publishing.views().clone();
         let unpublished = admin.view(move |state| {
             let mut unpublished = Self::default();
@@ -68,9 +71,13 @@ impl Unpublished {
     fn add(&mut self, publisher: String, view: &ServedView<'_>, zones: &[(OwnerName, Lag)], failovers: &[Failover]) {
         let mut waiting = Vec::new();
         let mut is_known = true;
+        let lagging = lagging_records(view, zones);
         for (record, since) in failovers {
-            let Some(lag) = lag_of(record, view, zones) else { continue };
-            is_known &= *lag != Lag::Unknown;
+            let is_unread = is_in_unread_zone(record, view, zones);
+            if !is_unread && !lagging.contains(record) {
+                continue;
+            }
+            is_known &= !is_unread;
             self.records.insert(record.clone());
             waiting.push((record.without_host(), *since));
         }
@@ -95,14 +102,18 @@ fn failovers(admin: &Admin, namespace: Option<&str>) -> Vec<Failover> {
     selected.filter_map(|(key, record)| record.failed_over_at().map(|since| (key.clone(), since))).collect()
 }
 
-/// Returns the lag of the first zone that is behind at a name of the record.
-fn lag_of<'a>(record: &RecordId, view: &ServedView<'_>, zones: &'a [(OwnerName, Lag)]) -> Option<&'a Lag> {
-    let names_by_zone = view.names_by_zone(record);
-    zones.iter().find_map(|(apex, lag)| {
-        let names = names_by_zone.get(apex)?;
-        match lag {
-            Lag::Unknown => Some(lag),
-            Lag::Names(behind) => names.iter().any(|name| behind.contains(name)).then_some(lag),
+/// Returns the records with a name that a provider is known to lag at. That includes a level which has become a CNAME.
+fn lagging_records(view: &ServedView<'_>, zones: &[(OwnerName, Lag)]) -> HashSet<RecordId> {
+    let mut records = HashSet::new();
+    for (_, lag) in zones {
+        if let Lag::Names(names) = lag {
+            records.extend(names.iter().filter_map(|name| view.owner_of(name)));
         }
-    })
+    }
+    records
+}
+
+/// Whether the record has a name in a zone whose records at the provider are not known.
+fn is_in_unread_zone(record: &RecordId, view: &ServedView<'_>, zones: &[(OwnerName, Lag)]) -> bool {
+    zones.iter().any(|(apex, lag)| *lag == Lag::Unknown && view.names_by_zone(record).contains_key(apex))
 }
