@@ -21,6 +21,7 @@ use super::{
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
     /// DNS name, or a workload as [KIND/][NAMESPACE/]NAME
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are help text")]
     #[arg(value_name = "NAME", value_parser = owner_name)]
     pub name: OwnerName,
     /// Federation directory [default: query the running server]

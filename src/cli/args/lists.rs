@@ -70,6 +70,7 @@ fn states() -> PossibleValuesParser {
 #[command(after_help = HISTORY_EXAMPLES)]
 pub(crate) struct History {
     /// Only entries about this DNS name or workload ([KIND/][NAMESPACE/]NAME), and about its clusters
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are help text")]
     #[arg(value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) name: Option<String>,
     /// Only entries about the workloads of this namespace, and about their clusters

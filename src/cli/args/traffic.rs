@@ -60,6 +60,7 @@ pub struct DrainTarget {
     #[arg(short, long, value_name = "NAMESPACE", value_parser = name)]
     pub namespace: Vec<String>,
     /// Only this workload, as [KIND/][NAMESPACE/]NAME or as one of its DNS names; repeatable
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are help text")]
     #[arg(long, value_name = "NAME", value_parser = name)]
     pub record: Vec<String>,
     /// Output format
