@@ -71,8 +71,10 @@ impl ProblemList {
             if report.leading {
                 of_zone.extend(publishing.notices(name, apex));
             }
-            let usage = usage.filter(|_| report.last_error.is_none());
-            let usage = usage.map(|usage| format!(", {}", usage.summary())).unwrap_or_default();
+            let usage = match usage {
+                Some(usage) if report.last_error.is_none() => format!(", {}", usage.summary()),
+                _ => String::new(),
+            };
             append(self.summaries.entry(check.clone()).or_default(), &format!("{apex}: {summary}{usage}"));
             let of_zone = of_zone.into_iter().map(|one| about_domain(state.engine(), apex, one.with_dns_name(apex)));
             let problem =
