@@ -65,6 +65,12 @@ pub fn other_version() -> PathBuf {
     other
 }
 
+/// The last release without `mcdns pin` and member checks.
+#[track_caller]
+pub fn release_0_1_3() -> PathBuf {
+    tools::RELEASE_0_1_3.path()
+}
+
 /// The last release without pins and strong digests.
 #[track_caller]
 pub fn release_0_1_2() -> PathBuf {

@@ -2,7 +2,7 @@
 //!
 //! The other version is the last release, or the file that `cargo xtask e2e --other-version FILE` names. Because the
 //! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so. Tests of what
-//! 0.1.2 lacks always use that release.
+//! 0.1.2 or 0.1.3 lacks always use that release.
 
 mod linked;
 

@@ -97,7 +97,7 @@ fn a_pin_survives_an_upgrade_and_a_rollback() {
 #[test]
 fn a_site_of_0_1_3_keeps_working_when_a_person_pins() {
     let (mut sites, [primary, standby]) = install_database(&programs::mcdns());
-    replace(&mut sites["ohio"], &tools::LAST_RELEASE.path());
+    replace(&mut sites["ohio"], &programs::release_0_1_3());
     apply_manual_failback(&sites, "tokyo", 5);
     for words in ["SiteOutdated", "can refuse a person's pin"] {
         until_equal(words, &true, || policy_status(&sites)["conditions"].to_string().contains(words));
