@@ -1,6 +1,7 @@
 //! The hidden types that released signatures name. Their paths are no interface, so update them when a type moves.
 
 pub(crate) use mcdns_admin::explain::ExplainedName;
+pub(crate) use mcdns_admin::overview::ClusterWorkloads;
 pub(crate) use mcdns_answer::ViewState;
 pub(crate) use mcdns_answer::clients::Position;
 pub(crate) use mcdns_control::sites::Server;

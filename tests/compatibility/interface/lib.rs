@@ -18,6 +18,8 @@ mod added_in_5db5daf1;
 #[rustfmt::skip]
 mod added_in_660c9e76;
 #[rustfmt::skip]
+mod added_in_66c19f14;
+#[rustfmt::skip]
 mod added_in_d7b15b01;
 mod hidden;
 
