@@ -14,7 +14,8 @@
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `policy`, `geolocation`, `tree`: traffic policies and their client rules as nested record sets.
 //! * `nested`, `checks`: the additional DNS names that store the inner sets, and the health checks.
-//! * `batch`, `rejection`, `access_denied`: builds requests, and handles those that are rejected or denied.
+//! * `batch`, `submission`: builds the requests of a batch, and sends them.
+//! * `rejection`, `access_denied`: handles requests that are rejected or denied.
 //! * `access`, `client`, `limiter`, `quotas`, `error`: accounts, calls, their rate, and errors.
 //! * `zones`, `read`: the hosted zone to use, and its content.
 //! * `lease`: the record that lets one of several linked sites write.
@@ -49,6 +50,7 @@ mod read;
 mod rejection;
 mod routing;
 mod settings;
+mod submission;
 mod translate;
 mod tree;
 mod verify;
@@ -58,7 +60,7 @@ mod zones;
 pub use settings::{HELP as SETTINGS_HELP, help as settings_help, may_share_zone, overlap};
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicBool},
     time::Duration,
 };
@@ -81,8 +83,7 @@ use mcdns_publish::{
 use tracing::warn;
 
 use self::{
-    access_denied::DenialSearch,
-    batch::{Limits, NameChange, StoredForms, ZoneContext, changes},
+    batch::{Limits, NameChange, StoredForms, ZoneContext},
     checks::{Checks, Descriptions},
     client::{Account, PageStart},
     error::ApiError,
@@ -91,6 +92,7 @@ use self::{
     read::ParsedZone,
     rejection::{Subject, parse_errors},
     settings::{Settings, ZoneType},
+    submission::Submission,
     translate::Translator,
     zones::HostedZone,
 };
@@ -102,8 +104,6 @@ const MAX_GROUPS: usize = 10_000;
 const ZONES_REFRESH: Duration = Duration::from_secs(30);
 /// The number of consecutive write conflicts at a name after which its change counts as refused.
 const MAX_CONFLICTS: u32 = 3;
-/// After this many consecutive refusals because the zone is full, all remaining new names count as refused too.
-const MAX_ZONE_FULL_ERRORS: usize = 32;
 
 /// The publisher.
 struct Route53 {
@@ -506,95 +506,13 @@ impl Route53 {
             return Err(PublishError::NotLeader);
         }
         let zone = self.zone(&batch.apex, Duration::MAX).await?;
-        let (unchecked, mut report) = (self.create_checks(batch).await, ApplyReport::default());
-        let (mut parts, limits) = (Vec::new(), self.limits_of(batch));
-        for change in &batch.changes {
-            if unchecked.contains_key(change.owner()) {
-                continue;
-            }
-            match self.part(batch, change, limits) {
-                Ok(part) => parts.push(part),
-                Err(message) => {
-                    report.outcomes.insert(change.owner().clone(), Outcome::Refused(message));
-                }
-            }
+        let waiting_for_checks = self.create_checks(batch).await;
+        let mut submission = Submission::new(self, batch, zone, waiting_for_checks);
+        if let Err(error) = submission.send_all().await {
+            self.release_checks(batch, None);
+            return Err(error);
         }
-        let suspects = self.cache().get(&batch.apex).map(|cache| cache.forbidden.clone()).unwrap_or_default();
-        let mut forbidden = DenialSearch::new(suspects);
-        let mut pending = forbidden.requests(parts, limits);
-        let (mut full, mut was_refused) = (0, false);
-        while let Some(parts) = pending.pop_front() {
-            if !batch.leadership.holds() {
-                pending.push_front(parts);
-                defer(&mut report, pending, &PublishError::NotLeader);
-                break;
-            }
-            let result = self.send(batch, &zone.id, changes(&parts)).await;
-            let is_bisecting = std::mem::replace(&mut was_refused, matches!(result, Err(ApiError::Refused(_))));
-            match result {
-                // The previous request was rejected, and may have used up Route 53's rate limit. Wait here and continue
-                // to bisect. Returning without any outcome would make the publishing loop send the same rejected batch
-                // again.
-                Err(ApiError::Throttled(_)) if is_bisecting && report.outcomes.is_empty() => {
-                    let tokens = batch::tokens(&changes(&parts)) + 2;
-                    tokio::time::sleep(self.account.budget.limit().refill_time(tokens.into())).await;
-                    pending.push_front(parts);
-                }
-                Ok(receipt) => {
-                    // Changes of a hosted zone are sequential, so only the last needs to be polled.
-                    report.receipt = Some(receipt);
-                    forbidden.allowed(&parts);
-                    full = 0;
-                    self.done(&batch.apex, parts, &mut report);
-                }
-                Err(ApiError::Refused(texts)) if full >= MAX_ZONE_FULL_ERRORS && is_zone_full(&texts) => {
-                    pending.push_front(parts);
-                    refuse_new(&mut report, &mut pending, &texts.join("; "));
-                    full = 0;
-                }
-                Err(ApiError::Refused(texts)) => {
-                    full = if is_zone_full(&texts) { full + 1 } else { 0 };
-                    for rest in self.handle_rejection(&batch.apex, parts, &texts, &mut report).into_iter().rev() {
-                        pending.push_front(rest);
-                    }
-                }
-                Err(ApiError::Forbidden(message)) => {
-                    let may_write = if forbidden.needs_test_write() {
-                        Some(self.may_write(&zone, &batch.apex).await)
-                    } else {
-                        None
-                    };
-                    forbidden.denied(parts, &message, may_write, &mut pending);
-                }
-                Err(error) => {
-                    let error = self.handle_error(error, &batch.apex).await;
-                    if report.outcomes.is_empty() && forbidden.is_empty() {
-                        self.release_checks(batch, None);
-                        return Err(error);
-                    }
-                    if error.leaves_doubt() {
-                        let unknown = |part: &NameChange| (part.owner.clone(), Outcome::Unknown(error.to_string()));
-                        report.outcomes.extend(parts.iter().map(unknown));
-                    } else {
-                        pending.push_front(parts);
-                    }
-                    defer(&mut report, pending, &error);
-                    break;
-                }
-            }
-        }
-        self.release_checks(batch, report.receipt.as_ref());
-        let (outcomes, suspects) = forbidden.finish();
-        report.outcomes.extend(outcomes);
-        // The publishing loop acts on only one error per batch. If a request has failed, give its error also to the
-        // names that wait for health checks, so that their outcome does not hide it.
-        let left = report.outcomes.values().find(|outcome| matches!(outcome, Outcome::Left(_))).cloned();
-        report.outcomes.extend(unchecked.into_iter().map(|(owner, outcome)| (owner, left.clone().unwrap_or(outcome))));
-        match suspects {
-            Some(suspects) => self.cache().entry(batch.apex.clone()).or_default().forbidden = suspects,
-            None => self.account.reload_credentials().await,
-        }
-        Ok(report)
+        Ok(submission.finish().await)
     }
 
     /// Tests the write permission by deleting and recreating an owned set. Route 53 checks the permission first, and
@@ -693,26 +611,6 @@ impl Route53 {
     fn cache(&self) -> MutexGuard<'_, SortedMap<OwnerName, ZoneCache>> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// True if a refusal says that the zone has as many record sets as it may have.
-fn is_zone_full(texts: &[String]) -> bool {
-    texts.iter().any(|text| text.contains("MAX_RRSETS_BY_ZONE"))
-}
-
-/// Refuses the queued changes that add record sets. The remaining changes may free up quota.
-fn refuse_new(report: &mut ApplyReport, pending: &mut VecDeque<Vec<NameChange>>, message: &str) {
-    for parts in pending.iter_mut() {
-        let new = parts.extract_if(.., |part| part.growth() > 0);
-        report.outcomes.extend(new.map(|part| (part.owner, Outcome::Refused(message.to_owned()))));
-    }
-    pending.retain(|parts| !parts.is_empty());
-}
-
-/// Reports the changes that were not attempted.
-fn defer(report: &mut ApplyReport, pending: VecDeque<Vec<NameChange>>, error: &PublishError) {
-    let left = |part: NameChange| (part.owner, Outcome::Left(error.clone()));
-    report.outcomes.extend(pending.into_iter().flatten().map(left));
 }
 
 /// The index of the change that an error refers to.
