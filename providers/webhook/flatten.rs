@@ -34,6 +34,16 @@ struct Fallback {
 /// The fallbacks of a zone, by name.
 struct Fallbacks(SortedMap<OwnerName, Fallback>);
 
+/// The changes of a batch, divided by whether they write a fallback.
+#[derive(Default)]
+struct SplitBatch {
+    ordinary: Vec<Change>,
+    /// The changes that write a fallback, still as a CNAME.
+    of_fallbacks: Vec<Change>,
+    /// The fallbacks that these changes write, by name.
+    wanted: SortedMap<OwnerName, Fallback>,
+}
+
 impl Fallback {
     /// Returns the fallback that `group` represents, whether it is stored as a CNAME or as a copy.
     fn of(apex: &OwnerName, group: &Group) -> Option<Self> {
@@ -91,58 +101,98 @@ impl Fallbacks {
             (!is_current).then(|| Change::Replace { before: before.clone(), after, reason: String::new() })
         })
     }
-}
 
-impl Flattening {
-    /// Applies ordinary changes first, so that the copies contain only addresses that the provider has accepted.
-    async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
-        let (apex, mut report) = (&batch.apex, ApplyReport::default());
-        let mut zone = self.0.read(apex).await?;
-        let (mut plain, mut changes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
-        for change in batch.changes.iter().map(|change| with_stored_before(apex, change, &zone)) {
-            if let Some(fallback) = change.after().and_then(|after| Fallback::of(apex, after)) {
-                wanted.push((change.owner().clone(), fallback));
-                changes.push(change);
-            } else {
-                plain.push(change);
+    /// Replaces the CNAME that a change writes with the records to store for that fallback.
+    fn flatten(&self, mut change: Change, zone: &CurrentZone) -> Change {
+        if let Change::Create { after, .. } | Change::Replace { after, .. } = &mut change {
+            *after = self.stored(&self.0[after.owner()], zone);
+        }
+        change
+    }
+
+    /// Whether a fallback is not in the batch itself, but copies a name that is.
+    fn depends_on_batch(&self, name: &OwnerName, in_batch: &BTreeSet<&OwnerName>) -> bool {
+        !in_batch.contains(name) && self.chain(name).any(|target| in_batch.contains(target))
+    }
+
+    /// Adds the outcomes of the written fallbacks to the report. A copy outside the batch has no outcome of its own, so
+    /// if it fails, the names that it copies do not count as done.
+    fn add_outcomes(&self, applied: Applied, in_batch: &BTreeSet<&OwnerName>, report: &mut ApplyReport) {
+        let mut failed_copies = Vec::new();
+        for (name, outcome) in outcomes(applied) {
+            if in_batch.contains(&name) {
+                report.outcomes.insert(name, outcome);
+            } else if !matches!(outcome, Outcome::Done(_)) {
+                failed_copies.push(name);
             }
         }
-        if !plain.is_empty() {
-            report = self.0.apply(&Batch { changes: plain, ..batch.clone() }).await?;
-        }
-        for (name, outcome) in &report.outcomes {
-            match outcome {
-                Outcome::Done(Some(current_name)) => zone.names.insert(name.clone(), (**current_name).clone()),
-                Outcome::Done(None) => zone.names.remove(name),
-                _ => None,
-            };
-        }
-        let mut fallbacks = Fallbacks::of(apex, &zone);
-        fallbacks.0.extend(wanted);
-        for change in &mut changes {
-            if let Change::Create { after, .. } | Change::Replace { after, .. } = change {
-                *after = fallbacks.stored(&fallbacks.0[after.owner()], &zone);
-            }
-        }
-        let named: BTreeSet<_> = batch.changes.iter().map(Change::owner).collect_btree();
-        let follows = |name: &OwnerName| !named.contains(name) && fallbacks.chain(name).any(|one| named.contains(one));
-        changes.extend(fallbacks.updates(&zone).filter(|change| follows(change.owner())));
-        let copies = outcomes(apply_changes(&self.0, apex, &batch.manager, &batch.leadership, changes).await);
-        let (own, others): (Vec<_>, Vec<_>) = copies.partition(|(name, _)| named.contains(name));
-        report.outcomes.extend(own);
-        for (copy, _) in others.iter().filter(|(_, outcome)| !matches!(outcome, Outcome::Done(_))) {
-            for name in fallbacks.chain(copy) {
+        for copy in &failed_copies {
+            for name in self.chain(copy) {
                 if let Some(outcome @ Outcome::Done(_)) = report.outcomes.get_mut(name) {
                     *outcome = Outcome::Unknown(format!("its copy at {copy} could not be written"));
                 }
             }
         }
+    }
+}
+
+impl SplitBatch {
+    fn of(batch: &Batch, zone: &CurrentZone) -> Self {
+        let mut split = Self::default();
+        for change in &batch.changes {
+            let change = with_stored_before(&batch.apex, change, zone);
+            if let Some(fallback) = change.after().and_then(|after| Fallback::of(&batch.apex, after)) {
+                split.wanted.insert(change.owner().clone(), fallback);
+                split.of_fallbacks.push(change);
+            } else {
+                split.ordinary.push(change);
+            }
+        }
+        split
+    }
+}
+
+impl Flattening {
+    /// Applies ordinary changes first, so that the copies contain only addresses that the provider has accepted.
+    async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
+        let apex = &batch.apex;
+        let mut zone = self.0.read(apex).await?;
+        let SplitBatch { ordinary, of_fallbacks, wanted } = SplitBatch::of(batch, &zone);
+        let mut report = self.apply_ordinary(batch, ordinary).await?;
+        update_zone(&mut zone, &report);
+
+        let mut fallbacks = Fallbacks::of(apex, &zone);
+        fallbacks.0.extend(wanted);
+        let in_batch: BTreeSet<_> = batch.changes.iter().map(Change::owner).collect_btree();
+        let mut copies: Vec<_> = of_fallbacks.into_iter().map(|change| fallbacks.flatten(change, &zone)).collect();
+        copies.extend(fallbacks.updates(&zone).filter(|change| fallbacks.depends_on_batch(change.owner(), &in_batch)));
+        let applied = apply_changes(&self.0, apex, &batch.manager, &batch.leadership, copies).await;
+        fallbacks.add_outcomes(applied, &in_batch, &mut report);
+
         for outcome in report.outcomes.values_mut() {
             if let Outcome::Done(Some(current_name)) = outcome {
                 show_cname(apex, current_name);
             }
         }
         Ok(report)
+    }
+
+    async fn apply_ordinary(&self, batch: &Batch, changes: Vec<Change>) -> Result<ApplyReport, PublishError> {
+        if changes.is_empty() {
+            return Ok(ApplyReport::default());
+        }
+        self.0.apply(&Batch { changes, ..batch.clone() }).await
+    }
+}
+
+/// Updates `zone` with the changes that the provider has accepted.
+fn update_zone(zone: &mut CurrentZone, report: &ApplyReport) {
+    for (name, outcome) in &report.outcomes {
+        match outcome {
+            Outcome::Done(Some(current_name)) => zone.names.insert(name.clone(), (**current_name).clone()),
+            Outcome::Done(None) => zone.names.remove(name),
+            _ => None,
+        };
     }
 }
 
