@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata, folded_rdata, rdata_target};
-use mcdns_model::collections::{CollectBTree as _, SortedMap, StableSort as _};
+use mcdns_model::{
+    Routing,
+    collections::{CollectBTree as _, SortedMap, StableSort as _},
+};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 
 /// All record sets of one name, which change atomically.
@@ -178,6 +181,12 @@ impl RecordSet {
             && (ttl.is_none() || *ttl == stored.ttl)
             && *content == stored.content
             && *properties == stored.properties
+    }
+
+    /// The weight of a weighted set, as written.
+    #[doc(hidden)]
+    pub fn weight(&self) -> Option<&str> {
+        self.properties.get(Routing::WEIGHT).map(String::as_str)
     }
 
     /// The properties, without those that only describe an alias.

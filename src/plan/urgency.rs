@@ -101,7 +101,7 @@ pub fn active_targets(group: &Group) -> SortedSet<&[u8]> {
     let mut targets = SortedSet::new();
     for set in group.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A) {
         match &set.content {
-            _ if set.properties.get("aws/weight").is_some_and(|weight| weight == "0") => {}
+            _ if set.weight() == Some("0") => {}
             Content::Alias(host) => targets.extend([host.as_wire()]),
             Content::Data(data) => targets.extend(data.iter().map(|one| &**one)),
         }

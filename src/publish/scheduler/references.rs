@@ -65,17 +65,24 @@ impl<'a> References<'a> {
     /// Returns the name that a change at or below a zone cut must wait for. NS records wait for their glue, and the
     /// removal of records that are still needed waits for the NS records.
     fn delegation_blocker(&self, cut: &OwnerName, change: &Change) -> Option<OwnerName> {
-        let after = change.after().map(Group::sets).unwrap_or_default();
         if change.owner() == cut {
-            let mut in_domain = name_servers(after).into_iter().filter(|server| server.is_below(cut));
-            return in_domain.find(|server| self.is_changing(server));
+            return self.unfinished_glue(cut, change);
         }
-        let listed = name_servers(self.sets(cut));
-        let is_needed = listed.is_empty() || listed.contains(change.owner()) || self.is_changing(cut);
-        let is_glue = !addresses(after).is_empty() || change.before().is_none_or(|one| one.group.is_empty());
-        let keeps_glue =
-            change.before().is_some_and(|one| !addresses(one.beside.iter().map(|one| &one.set)).is_empty());
-        (is_needed && !is_glue && !keeps_glue).then(|| cut.clone())
+        let must_wait = leaves_no_address(change) && self.is_needed_at_cut(cut, change.owner());
+        must_wait.then(|| cut.clone())
+    }
+
+    /// Returns a name server below the cut that the new NS records list, and whose own change is unfinished.
+    fn unfinished_glue(&self, cut: &OwnerName, change: &Change) -> Option<OwnerName> {
+        let servers = name_servers(change.after()?.sets());
+        servers.into_iter().find(|server| server.is_below(cut) && self.is_changing(server))
+    }
+
+    /// Whether resolvers may still need a name below a cut: the cut has no NS records yet, they list the name, or their
+    /// change is unfinished.
+    fn is_needed_at_cut(&self, cut: &OwnerName, name: &OwnerName) -> bool {
+        let servers = name_servers(self.sets(cut));
+        servers.is_empty() || servers.contains(name) || self.is_changing(cut)
     }
 
     /// Checks that a reference resolves, either now or, if `with_batch`, after the current batch. If it dangles, the
@@ -170,7 +177,7 @@ impl<'a> References<'a> {
         // Only a weighted set can be removed, because the other sets of its type take over its clients.
         let is_covered = |set: &RecordSet| {
             let is_peer = |other: &RecordSet| {
-                other.properties.get("aws/weight").is_some_and(|weight| weight != "0")
+                other.weight().is_some_and(|weight| weight != "0")
                     && other.properties.get("mcdns/at") == set.properties.get("mcdns/at")
             };
             has(&remaining, set) || remaining.sets_of(set.record_type).any(is_peer)
@@ -202,4 +209,13 @@ impl<'a> References<'a> {
         let reasons = skipped[skipped.partition_point(|one| one.owner < *name)..].iter();
         reasons.take_while(move |one| one.owner == *name).map(|one| &one.why)
     }
+}
+
+/// Whether a change replaces or deletes existing records, and leaves the name without an address that could be glue.
+/// The sets that stay beside the changed ones count too.
+fn leaves_no_address(change: &Change) -> bool {
+    let Some(before) = change.before() else { return false };
+    let written = change.after().into_iter().flat_map(Group::sets);
+    let kept = before.beside.iter().map(|beside| &beside.set);
+    !before.group.is_empty() && addresses(written.chain(kept)).is_empty()
 }
