@@ -87,7 +87,10 @@ impl<'a> Inspector<'a> {
     /// The CNAME of an empty level that has no entry of its own.
     fn fallback_cname(&self, owner: &OwnerName) -> Option<Rrset> {
         let globals = self.layer.context().globals_above(owner);
-        let fallback = globals.iter().find_map(|global| {
+        // A zone derives these CNAMEs only from its own names, not from a global name in a child zone.
+        let zones = self.layer.zones();
+        let mut in_same_zone = globals.iter().filter(|global| zones.zone_of(global) == zones.zone_of(owner));
+        let fallback = in_same_zone.find_map(|global| {
             let family = self.layer.claims().first_family(global.as_wire())?;
             let ttl = self.layer.records().get(&family.key())?.fallback_ttl?;
             Some((global, ttl))

@@ -8,7 +8,7 @@ use std::{
 };
 
 use mcdns_answer::{Snapshot, Zone};
-use mcdns_dns::{RecordType, Rrset, Serial, Soa};
+use mcdns_dns::{RecordType, Rrset, Serial, Soa, display_rdata};
 use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointFamily, EndpointsFact, HostAddressesFact,
@@ -28,7 +28,7 @@ use proptest::{
 };
 
 use crate::{
-    federation::{SYSTEM, base_objects, cluster_at, entry, items, member, service_record},
+    federation::{Federation, SYSTEM, base_objects, cluster_at, domain, entry, items, member, service_record},
     generators::{self, Draw, SOURCES, draw},
 };
 
@@ -320,6 +320,20 @@ fn generated_objects_give_names_in_every_source() {
         contents[0] != contents[1]
     };
     assert!((0..32).any(|_| views_differ(sample(&SOURCES, &views()))), "the views must differ");
+}
+
+/// While the move of a Domain is held, a level in the parent zone also looks like a level of the name in the child zone.
+#[test]
+fn an_empty_level_is_shown_as_it_is_served_after_a_domain_moves_to_its_parent_zone() {
+    let mut federation = Federation::of("")
+        .service_record(ServiceRecordFact { domain_ref: "moving".into(), ..ServiceRecordFact::default() });
+    federation.load(vec![domain("moving", "a.example.com")]);
+    federation.load(vec![domain("moving", "example.com")]);
+    federation.load(vec![cluster_at("c1", "us/a", ConditionStatus::True)]);
+    let level = "nginx.test.moving.svc.a.us.example.com";
+    assert_eq!(federation.rrsets_at(level), ["CNAME nginx.test.moving.svc.us.example.com."]);
+    let shown = federation.engine.inspect().shown(&level.parse().expect("a name"), None);
+    assert_eq!(display_rdata(RecordType::CNAME, &shown[0].data()[0]), "nginx.test.moving.svc.us.example.com.");
 }
 
 /// Applies each batch after its number of seconds, and compares the engine with a new one that loads all objects at once.
