@@ -2,7 +2,7 @@
 //!
 //! `facts/clusters.rs` applies the resulting state.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+use std::{collections::BTreeSet, iter::successors, net::IpAddr, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -11,42 +11,56 @@ use mcdns_model::{
     traffic::{AddressVerdict, CheckUrl, Probe},
 };
 
-use super::Engine;
-use crate::{facts::CheckState, inspect::Inspector, store::Lookup, traffic::Traffic};
+use super::{Engine, check_inputs::CheckInput};
+use crate::{
+    facts::CheckState,
+    inspect::Inspector,
+    store::{Lookup, OwnTarget},
+    traffic::Traffic,
+};
 
-/// What the checks of all members depend on.
+/// The review of one check.
 #[derive(Debug, Default)]
-struct CheckInputs {
-    probes: BTreeSet<Probe>,
-    /// The names that a resolver must look up.
-    host_names: BTreeSet<Arc<str>>,
-    /// Whether a name is in one of the zones, so that any change may affect it.
-    has_own_names: bool,
+struct Review {
+    /// Everything that it has read. The check is reviewed again when one of these changes.
+    inputs: BTreeSet<CheckInput>,
 }
 
 impl Engine {
-    /// Brings the probes and the states of all checks up to date. Returns whether their host names have changed.
+    /// Reviews the checks whose inputs have changed. Returns whether the host names of the checks have changed.
     pub(super) fn review_checks(&mut self) -> bool {
         if self.traffic.is_simulated() {
             return false;
         }
-        let mut inputs = CheckInputs::default();
-        let mut results = Vec::new();
-        for (name, cluster) in self.facts.cluster_states() {
-            let Some(before) = &cluster.check else { continue };
-            let result = inputs.evaluate(&self.inspect(), name, &before.url);
-            let (state, reason) = result.unwrap_or_else(|reason| (CheckState::Invalid, reason));
-            results.push((name.clone(), before.has_turned, before.after(state, reason)));
+        for member in self.checks.take_due() {
+            let review = self.review_check(&member);
+            self.checks.set_inputs(&member, review.inputs);
         }
-        for (name, had_turned, check) in results {
-            if check.has_turned && !had_turned {
-                self.traffic.note_failed_check(name.clone());
-            }
-            self.facts.set_check(&name, check);
+        let Some(requests) = self.checks.take_requests() else { return false };
+        self.traffic.set_member_probes(requests.probes);
+        self.facts.set_check_hosts(requests.host_names)
+    }
+
+    /// Brings the state of a member's check up to date, if it still has one.
+    fn review_check(&mut self, member: &ClusterName) -> Review {
+        let mut review = Review::default();
+        let Some(before) = self.facts.clusters().states.get(member).and_then(|state| state.check.as_ref()) else {
+            return review;
+        };
+        let result = review.evaluate(&self.inspect(), member, &before.url);
+        let (state, reason) = result.unwrap_or_else(|reason| (CheckState::Invalid, reason));
+        let check = before.after(state, reason);
+        if check.has_turned && !before.has_turned {
+            self.traffic.note_failed_check(member.clone());
         }
-        self.are_checks_due = inputs.has_own_names;
-        self.traffic.set_member_probes(inputs.probes);
-        self.facts.set_check_hosts(inputs.host_names)
+        self.facts.set_check(member, check);
+        review
+    }
+
+    /// Counts the reviews of members' checks so far, which measures the cost of steps.
+    #[doc(hidden)]
+    pub fn check_reviews(&self) -> u64 {
+        self.checks.reviews()
     }
 
     /// Lets the checks of these members fail in a simulation, if they can be probed.
@@ -61,7 +75,7 @@ impl Engine {
     }
 }
 
-impl CheckInputs {
+impl Review {
     /// Returns the state of a check with its reason, or why the check is invalid.
     fn evaluate(
         &mut self,
@@ -85,7 +99,7 @@ impl CheckInputs {
             return (CheckState::Unknown, format!("{socket}: {refusal}"));
         }
         let result = traffic.probes().result(&probe).map(|result| (result.verdict, &result.reason));
-        self.probes.insert(probe);
+        self.inputs.insert(CheckInput::Probe(probe));
         match result {
             Some((AddressVerdict::Passing, _)) => (CheckState::Passing, String::new()),
             Some((AddressVerdict::Failing, reason)) => (CheckState::Failing, format!("{socket}: {reason}")),
@@ -115,7 +129,7 @@ impl CheckInputs {
                     if let Lookup::Found(answer) = inspector.facts.model().addresses_of(&host) {
                         addresses.extend(&answer.addresses);
                     }
-                    self.host_names.insert(host);
+                    self.inputs.insert(CheckInput::HostName(host));
                 }
             }
         }
@@ -130,12 +144,11 @@ impl CheckInputs {
         cluster: &ClusterName,
         host: &str,
     ) -> Result<Option<Vec<Target>>, String> {
-        let Some(name) = OwnerName::parse(host).ok().filter(|name| inspector.layer.zones().zone_of(name).is_some())
-        else {
-            return Ok(None);
-        };
-        self.has_own_names = true;
-        let own = inspector.layer.define(&name).or_else(|| inspector.layer.define(&inspector.wildcard_over(&name)?));
+        let Ok(name) = OwnerName::parse(host) else { return Ok(None) };
+        let zones = inspector.layer.zones();
+        let Some(zone) = zones.zone_of(&name) else { return Ok(None) };
+        let apex = &zones.list[zone].apex;
+        let own = self.define(inspector, &name).or_else(|| self.define_by_wildcard(inspector, &name, apex));
         let Some(own) = own else { return Ok(None) };
         if let Some(other) = own.clusters.keys().find(|other| *other != cluster) {
             return Err(format!("mcdns can answer for {host} with {other}"));
@@ -143,4 +156,41 @@ impl CheckInputs {
         let items = own.clusters.get(cluster).map_or(&own.global, |(items, _)| items);
         Ok(Some(Target::all_in(items).into_iter().collect()))
     }
+
+    /// Returns what a name of the zones stands for, without regard to wildcards.
+    fn define(&mut self, inspector: &Inspector<'_>, name: &OwnerName) -> Option<OwnTarget> {
+        self.inputs.insert(CheckInput::Name(name.clone()));
+        // A service gets its level names by claiming its global name.
+        self.inputs.extend(inspector.layer.context().globals_above(name).into_iter().map(CheckInput::Name));
+        self.inputs.extend(inspector.layer.owner_of(name).map(CheckInput::Record));
+        inspector.layer.define(name)
+    }
+
+    /// Returns what the wildcard that answers for a name stands for.
+    fn define_by_wildcard(
+        &mut self,
+        inspector: &Inspector<'_>,
+        name: &OwnerName,
+        apex: &OwnerName,
+    ) -> Option<OwnTarget> {
+        // A wildcard may appear at every ancestor. It answers unless the next closer name exists (RFC 4592).
+        let path = successors(Some(name.clone()), OwnerName::parent).take_while(|one| one != apex);
+        for next_closer in path {
+            let Ok(wildcard) = next_closer.parent()?.child(b"*") else { continue };
+            let is_covered = inspector.wildcard_over(&next_closer).is_some();
+            self.inputs.insert(CheckInput::Name(wildcard.clone()));
+            if is_covered || inspector.layer.define(&wildcard).is_some() {
+                self.inputs.extend(is_in_a_region(inspector, name, apex).then_some(CheckInput::Levels));
+                self.inputs.insert(CheckInput::Coverage { name: next_closer, is_covered });
+            }
+        }
+        self.define(inspector, &inspector.wildcard_over(name)?)
+    }
+}
+
+/// Whether a name is at or below `REGION.apex`.
+fn is_in_a_region(inspector: &Inspector<'_>, name: &OwnerName, apex: &OwnerName) -> bool {
+    let label = name.labels().take(name.label_count() - apex.label_count()).last();
+    let region = label.and_then(|label| str::from_utf8(label).ok());
+    region.is_some_and(|region| inspector.facts.clusters().levels.regions.contains_key(region))
 }

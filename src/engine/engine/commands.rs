@@ -17,7 +17,7 @@ use mcdns_model::{
     traffic::{Confirmation, Drain, Probe, ProbeFlags, ProbeResult},
 };
 
-use super::Engine;
+use super::{Engine, check_inputs::CheckInput};
 use crate::{
     guard::SharedHolds,
     layer::{AffectedNames, DynamicRecords},
@@ -31,6 +31,7 @@ impl Engine {
     pub fn replace_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
         self.set_clock(now);
         self.facts.replace_options(options);
+        self.checks.note_clusters(&self.facts);
         self.rebuild();
         Update { all_records: true, ..self.patch(AffectedNames::All) }
     }
@@ -112,6 +113,7 @@ impl Engine {
     ) -> Update {
         self.facts.advance_clock(now);
         let concerns_members = results.iter().any(|(probe, _)| self.traffic.probes().is_for_member(probe));
+        self.checks.note(results.iter().map(|(probe, _)| CheckInput::Probe(probe.clone())));
         let (touched, reason) = self.traffic.apply_probes(results, flags);
         let update = if concerns_members {
             let has_new_hosts = self.review_checks();
@@ -152,7 +154,7 @@ impl Engine {
 
     fn update_clusters(&mut self, now: Option<Timestamp>) -> Update {
         self.set_clock(now);
-        let (clusters, _) = self.facts.refresh_clusters();
+        let (clusters, _) = self.refresh_clusters();
         let causes = Causes::of_clusters(&clusters);
         Update { all_records: true, only_statuses: true, causes, ..self.update(&SortedSet::new(), &clusters) }
     }

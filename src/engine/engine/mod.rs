@@ -5,6 +5,7 @@
 //! store the objects, clusters and settings. The traffic state applies policies, health checks and drains. The *layers*
 //! build the names: one layer for each view, and one for all views together.
 
+mod check_inputs;
 mod checks;
 mod commands;
 mod memory;
@@ -22,6 +23,7 @@ use std::{
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{RecordId, discovery::DiscoveryOptions, holders::NameMemory, view::View};
 
+use self::check_inputs::CheckIndex;
 pub use self::memory::Memory;
 use crate::{
     facts::Facts,
@@ -42,8 +44,7 @@ pub struct Engine {
     layers: Layers,
     /// False until the first observations.
     started: bool,
-    /// Whether the URLs or the addresses of the members' checks may have changed.
-    are_checks_due: bool,
+    checks: CheckIndex,
     /// Caches the values that the methods in `compat` return by reference. Every update clears it.
     pub(crate) compat_cache: OnceLock<Box<dyn Any + Send + Sync>>,
 }
@@ -61,7 +62,7 @@ impl Engine {
             traffic,
             layers: Layers::default(),
             started: false,
-            are_checks_due: false,
+            checks: CheckIndex::default(),
             compat_cache: OnceLock::new(),
         }
     }

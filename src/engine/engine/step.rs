@@ -22,8 +22,9 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedSet},
 };
 
-use super::{Engine, transitions};
+use super::{Engine, check_inputs::CheckInput, transitions};
 use crate::{
+    inspect::Inspector,
     layer::{AffectedNames, BatchEvents, Recomputed},
     store::Touched,
     update::Update,
@@ -63,11 +64,12 @@ impl Engine {
             || self.facts.is_grace_over()
             || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
         let (clusters, levels_changed) =
-            if is_first || clusters_touched { self.facts.refresh_clusters() } else { (Vec::new(), false) };
+            if is_first || clusters_touched { self.refresh_clusters() } else { (Vec::new(), false) };
         let zones_changed = self.facts.review_cluster_set(&clusters) || levels_changed || domains_changed;
-        let check_hosts = &self.facts.clusters().check_hosts;
-        let is_check_host = |one: &Touched| matches!(one, Touched::HostName(host) if check_hosts.contains(host));
-        self.are_checks_due |= clusters_touched || touched.iter().any(is_check_host);
+        self.checks.note(touched.iter().filter_map(|touched| match touched {
+            Touched::HostName(host) => Some(CheckInput::HostName(host.clone())),
+            _ => None,
+        }));
 
         let update = if is_first || zones_changed {
             self.rebuild();
@@ -148,9 +150,16 @@ impl Engine {
         self.facts.overrule_cordons(|cluster| overruled.contains(cluster))
     }
 
+    /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of
+    /// regions and availability zones has changed.
+    pub(super) fn refresh_clusters(&mut self) -> (Vec<ClusterName>, bool) {
+        let changes = self.facts.refresh_clusters();
+        self.checks.note_clusters(&self.facts);
+        changes
+    }
+
     /// Computes all zones and records.
     pub(super) fn rebuild(&mut self) {
-        self.are_checks_due = true;
         self.layers.rebuild(&self.facts, self.guard.read(&self.facts), &mut self.traffic);
         self.recompute(&SortedSet::new(), &[]);
     }
@@ -171,6 +180,7 @@ impl Engine {
         {
             all.add(layers.recompute(facts, guard.read(facts), traffic, &touched, &[]));
         }
+        self.checks.note(all.records.iter().cloned().map(CheckInput::Record));
         all
     }
 
@@ -179,10 +189,11 @@ impl Engine {
         self.compat_cache.take();
         self.traffic.reconcile_probes();
         let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
+        self.checks.note_affected(&affected);
         let mut update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
-        if self.are_checks_due {
-            update.host_names_changed |= self.review_checks();
-        }
+        let inspector = Inspector::new(&self.facts, self.guard.read(&self.facts), &self.traffic, &self.layers);
+        self.checks.note_changes(&inspector, &update.changes);
+        update.host_names_changed |= self.review_checks();
         Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }
     }
 }

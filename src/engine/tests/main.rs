@@ -7,6 +7,7 @@
 mod accounting;
 mod admission;
 mod assignments;
+mod check_reviews;
 mod conflicts;
 mod cordons;
 mod costs;
