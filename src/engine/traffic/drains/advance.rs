@@ -8,14 +8,14 @@
 use std::sync::Arc;
 
 use mcdns_model::{
-    NamespacedName, Resource, ResourceKind, Scope, Timestamp,
+    NamespacedName, Object, Resource, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity, suggestion},
-    collections::SortedSet,
+    collections::{SortedMap, SortedSet},
     traffic::{Confirmation, Drain, DrainStatus},
 };
 
 use super::{
-    DrainState, clock,
+    DrainState, Drains, SharedDrain, clock,
     scope::{DrainScope, RecordIds},
 };
 use crate::{
@@ -30,6 +30,16 @@ pub(crate) struct DrainInputs<'a> {
     pub(crate) facts: &'a Facts,
     pub(crate) model: ViewedModel<'a>,
     pub(crate) records: &'a dyn RecordIds,
+}
+
+/// A drain as it is currently requested, without its progress.
+struct Definition {
+    name: Arc<str>,
+    spec: Arc<Drain>,
+    /// The Drain object; `None` for a drain from the admin port.
+    object: Option<Arc<Object>>,
+    /// What the linked sites know about the drain; `None` for a local drain, or if this site is not linked.
+    shared: Option<SharedDrain>,
 }
 
 impl Traffic {
@@ -87,80 +97,44 @@ impl Traffic {
         &mut self,
         inputs: DrainInputs<'_>,
         name: &Arc<str>,
-        before: Option<DrainState>,
+        mut before: Option<DrainState>,
     ) -> Option<DrainState> {
         let facts = inputs.facts;
         let key = NamespacedName { namespace: facts.options().system_namespace.clone(), name: name.clone() };
-        let memory = &self.drains.memory;
-        let (object, spec) =
-            match (memory.requested.get(name), facts.model().resource(ResourceKind::Drain, &Scope::Host, &key)) {
-                (Some(spec), _) => (None, spec.clone()),
-                (None, Some((object, Resource::Drain(spec)))) => (Some(object.clone()), spec.clone()),
-                _ => return None,
-            };
-        let is_in_host = object.as_ref().is_some_and(|object| object.origin.is_none());
-        let shared = if is_in_host { self.drains.shared.as_ref() } else { None };
-        let shared = shared.map(|all| all.get(name).cloned().unwrap_or_default());
-        if shared.as_ref().is_some_and(|shared| shared.is_removed) {
-            return None;
-        }
-        // A new spec has no effects until its records have been computed, so it is advanced in the next call of
-        // `review_drains`.
-        let scope = before.as_ref().filter(|before| before.spec == spec).map(|before| before.scope.clone());
-        let is_new = scope.is_none();
-        let scope = scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec)));
-        let (previous, status, confirmation, effects) = before
-            .map(|before| (before.written, before.status, before.confirmation, before.effects))
-            .unwrap_or_default();
-        let confirmation = if shared.is_none() { confirmation } else { None };
-        let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
-        let mut state = DrainState {
-            name: name.clone(),
-            spec,
-            percent: 0,
-            object,
-            generation,
-            scope,
-            written: None,
-            shared,
-            status,
-            confirmation,
-            effects,
-            deadline: None,
-        };
+        let definition = self.drains.definition(&key, facts.model())?;
+        let has_new_spec = before.as_ref().is_none_or(|before| before.spec != definition.spec);
+        let previously_written = before.as_mut().and_then(|before| before.written.take());
+        let mut state = definition.into_state(before);
+
         let status = if state.is_local() {
-            memory.statuses.get(&state.name).map(|(spec, status)| {
-                state.generation = status.observed_generation + i64::from(*spec != state.spec);
-                let recovered_at = if state.status.is_none() { facts.now() } else { None };
-                state.spec.edited(state.generation, &clock::localize(status, None, recovered_at))
-            })
-        } else if let Some(mut status) = stored_status(&state, &key, facts.model()) {
-            state.written = Some(status.clone());
-            let drains = &self.drains;
-            if let Some((millis, now)) = drains.clock_steps_before_start.get(&state.name).zip(facts.now())
-                && clock::predates_step(status.start, drains.latest_start, *millis, now)
-            {
-                clock::shift(&mut status, *millis);
-            }
-            Some(clock::localize(&status, previous.as_ref().zip(state.status.as_ref()), facts.now()))
+            self.drains.load_local_status(&mut state, facts.now())
         } else {
-            None
+            state.written = stored_status(&state, &key, facts.model());
+            self.drains.localize_written_status(&state, previously_written.as_ref(), facts.now())
         };
         state.set_status(status.filter(|status| status.cluster == state.spec.cluster));
-        if is_new {
-            self.drains.reload(state.name.clone());
+
+        if has_new_spec {
+            // A new spec has no effects until its records have been computed, so it is advanced in the next call of
+            // `review_drains`.
+            self.drains.reload(name.clone());
         } else if state.is_local() {
             state.set_status(self.next_status(inputs, &state, facts.now()));
         }
-        if let Some(status) = &state.status {
-            self.drains.latest_start = self.drains.latest_start.max(Some(status.start));
-            state.percent = facts.now().map_or(status.percent, |now| status.percent_at(now));
-            state.deadline = facts.now().and_then(|now| status.next_change(now));
-            if !self.options.awaits_publishers && state.confirmation.is_none() && state.shared.is_none() {
-                state.confirmation = facts.now().map(|now| (Confirmation { fixed_ttl: 0 }, now));
-            }
-        }
+        self.follow_schedule(&mut state, facts.now());
         Some(state)
+    }
+
+    /// Derives the progress and the next deadline of a started drain from its status. If there are no publishers or
+    /// linked sites to wait for, it also confirms the current phase.
+    fn follow_schedule(&mut self, state: &mut DrainState, now: Option<Timestamp>) {
+        let Some(status) = &state.status else { return };
+        self.drains.latest_start = self.drains.latest_start.max(Some(status.start));
+        state.percent = now.map_or(status.percent, |now| status.percent_at(now));
+        state.deadline = now.and_then(|now| status.next_change(now));
+        if !self.options.awaits_publishers && state.confirmation.is_none() && state.shared.is_none() {
+            state.confirmation = now.map(|now| (Confirmation { fixed_ttl: 0 }, now));
+        }
     }
 
     /// Returns the status that follows the one in force; `None` while the drain cannot start.
@@ -206,6 +180,89 @@ impl Traffic {
             problems.push(("TargetNotFound", finding.help("correct or remove the entry")));
         }
         problems
+    }
+}
+
+impl Definition {
+    /// Builds the state of the drain, which takes over the status and the effects from its state `before` the review.
+    fn into_state(self, before: Option<DrainState>) -> DrainState {
+        let Self { name, spec, object, shared } = self;
+        let scope = match &before {
+            Some(before) if before.spec == spec => before.scope.clone(),
+            _ => Arc::new(DrainScope::new(&spec)),
+        };
+        let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
+        let mut state = DrainState {
+            name,
+            spec,
+            percent: 0,
+            object,
+            generation,
+            scope,
+            written: None,
+            shared,
+            status: None,
+            confirmation: None,
+            effects: SortedMap::new(),
+            deadline: None,
+        };
+        if let Some(before) = before {
+            state.status = before.status;
+            state.effects = before.effects;
+            if state.shared.is_none() {
+                state.confirmation = before.confirmation;
+            }
+        }
+        state
+    }
+}
+
+impl Drains {
+    /// Looks up a drain. A request at the admin port takes precedence over a Drain object. Returns `None` if there is
+    /// neither, or if the linked sites have removed the drain.
+    fn definition(&self, key: &NamespacedName, model: &Model) -> Option<Definition> {
+        let name = key.name.clone();
+        if let Some(spec) = self.memory.requested.get(&name) {
+            return Some(Definition { name, spec: spec.clone(), object: None, shared: None });
+        }
+        let (object, Resource::Drain(spec)) = model.resource(ResourceKind::Drain, &Scope::Host, key)? else {
+            return None;
+        };
+        let shared = match &self.shared {
+            Some(all) if object.origin.is_none() => Some(all.get(&name).cloned().unwrap_or_default()),
+            _ => None,
+        };
+        if shared.as_ref().is_some_and(|shared| shared.is_removed) {
+            return None;
+        }
+        Some(Definition { name, spec: spec.clone(), object: Some(object.clone()), shared })
+    }
+
+    /// Returns the remembered status of a local drain, and sets the drain's generation, which increases if the spec was
+    /// edited since.
+    fn load_local_status(&self, state: &mut DrainState, now: Option<Timestamp>) -> Option<DrainStatus> {
+        let (spec, status) = self.memory.statuses.get(&state.name)?;
+        state.generation = status.observed_generation + i64::from(*spec != state.spec);
+        let recovered_at = if state.status.is_none() { now } else { None };
+        let status = clock::localize(status, None, recovered_at);
+        Some(state.spec.edited(state.generation, &status))
+    }
+
+    /// Converts the status that a leader has written to this server's clock. `previous` is the written status at the
+    /// last review.
+    fn localize_written_status(
+        &self,
+        state: &DrainState,
+        previous: Option<&DrainStatus>,
+        now: Option<Timestamp>,
+    ) -> Option<DrainStatus> {
+        let mut status = state.written.clone()?;
+        if let Some(&millis) = self.clock_steps_before_start.get(&state.name)
+            && now.is_some_and(|now| clock::predates_step(status.start, self.latest_start, millis, now))
+        {
+            clock::shift(&mut status, millis);
+        }
+        Some(clock::localize(&status, previous.zip(state.status.as_ref()), now))
     }
 }
 
