@@ -27,7 +27,7 @@ use super::{
     added_fields::{AddedFields, newest_with_fields},
     conflict::{Conflict, Fallback},
     precedence::{self, Copies},
-    tombstones,
+    tombstones::{self, Tombstones},
 };
 
 /// The known copies of one object, and this site's statement about it.
@@ -70,6 +70,49 @@ pub(super) struct Decision {
     pub(super) fallback: Option<Fallback>,
     /// The stamp annotation that the leader must write to the local copy.
     pub(super) due: Option<Stamp>,
+}
+
+/// What the steps of one decision have in common.
+#[derive(Clone, Copy)]
+struct Inputs<'a> {
+    key: &'a ObjectKey,
+    context: &'a SiteContext,
+    engine: &'a Engine,
+    now: Timestamp,
+}
+
+/// What is known about an object before the local copy has its stamp.
+struct KnownCopies {
+    /// The copies of the other sites.
+    remote: Copies,
+    /// The local copy in this site's report, unless the object was recreated since.
+    reported: Option<SiteCopy>,
+    /// The creation time of the oldest copy. All copies get it, so that a contested name has the same owner at every
+    /// site.
+    created: Option<Timestamp>,
+}
+
+/// The local copy with its stamp.
+struct StampedCopy {
+    copy: SiteCopy,
+    /// Neither the annotation nor the report has the stamp yet.
+    is_provisional: bool,
+}
+
+/// What decides the stamp of a local spec that differs from that of the last decision.
+struct NewSpec<'a> {
+    object: &'a Object,
+    change: LocalChange,
+    /// An earlier generation of the object, from this site's report.
+    earlier: Option<&'a SiteCopy>,
+    context: &'a SiteContext,
+}
+
+/// Values of the [`AddedFields`] that the winning copy lacks.
+struct MissingFields<'a> {
+    /// The site that the values come from.
+    source: &'a SiteName,
+    fields: AddedFields,
 }
 
 impl SharedObject {
@@ -122,121 +165,153 @@ impl SharedObject {
     pub(super) fn decide(
         &mut self,
         key: &ObjectKey,
-        mut change: LocalChange,
+        change: LocalChange,
         fallback: Option<&Fallback>,
         context: &SiteContext,
         engine: &Engine,
         now: Timestamp,
     ) -> Decision {
+        let inputs = Inputs { key, context, engine, now };
         let links = &context.links;
-        let current = engine.guard().existing_object(key);
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
-        // Only the leader keeps the tombstones from its last decision, because a follower's tombstones would never
-        // reach a report.
-        let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
-        let mut tombstones = tombstones::merge(statements);
+        let mut tombstones = self.known_tombstones(context);
         // An object from a file overrides all copies, but only at this server.
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
             tombstones::apply(key, &mut precedence::reported_copies(&self.reported), &mut tombstones);
-            self.statement = if links.is_server {
-                ObjectStatement { defeats: tombstones, ..ObjectStatement::default() }.into()
-            } else {
-                Arc::default()
-            };
+            self.set_statement(ObjectStatement { defeats: tombstones, ..ObjectStatement::default() }, links);
             return Decision { effective: local, conflicts: Vec::new(), fallback: None, due: None };
         }
-        let mut copies = if links.is_server { precedence::reported_copies(&self.reported) } else { Copies::new() };
-        let reported = copies.remove(&links.name).filter(|copy| self.is_local(&copy.content.object));
-        if let Some((site, saved)) = saved_copy(key, engine).filter(|(site, _)| links.is_unread(site)) {
-            copies.entry(site).or_insert(saved);
-        }
-        // All copies get the creation time of the oldest, so that a contested name has the same owner at every site.
-        let in_engine = current.filter(|object| self.is_local(object) || object.is_remote() && local.is_some());
-        let objects = copies.values().chain(&reported).map(|copy| &copy.content.object);
-        let created = objects.chain(&self.local).chain(in_engine).filter_map(|object| object.created).min();
 
-        // Find the local copy's stamp. It is provisional until the annotation or the report has it.
-        let mut is_provisional = false;
-        let own = local.as_ref().map(|local| {
-            if change == LocalChange::Unobserved && engine.guard().is_restored(key, &local.object) {
-                change = LocalChange::Restored;
-            }
-            let content = self.spec_of(local, reported.as_ref()).created_at(created);
-            let hash = content.hash();
-            let previous = self.previous().map(|copy| copy.stamp.clone());
-            let is_new = previous.as_ref().is_none_or(|stamp| stamp.hash != hash);
-            let is_edit =
-                is_new && context.is_synced && matches!(change, LocalChange::Edited | LocalChange::EditedInPlace);
-            let earlier =
-                reported.as_ref().filter(|copy| copy.content.object.object_generation < local.object.object_generation);
-            if is_new {
-                let is_outdated = |stamp: &&Stamp| {
-                    if is_edit {
-                        change == LocalChange::EditedInPlace
-                    } else {
-                        earlier.is_some_and(|copy| copy.stamp.version > stamp.version)
-                    }
-                };
-                self.outdated = local.object.stamp().filter(is_outdated).cloned();
-            }
-            let stored = self.stored_stamp(&content, &hash, reported.as_ref());
-            is_provisional = stored.is_none();
-            let stamp = stored.or_else(|| previous.clone().filter(|stamp| stamp.hash == hash)).unwrap_or_else(|| {
-                let version = if is_edit {
-                    let seen = copies.values().map(|copy| &copy.stamp).chain(&previous).chain(local.object.stamp());
-                    seen.chain(tombstones.values()).map(Stamp::next_version).fold(now.0, i64::max)
-                } else {
-                    let yields = if context.has_reported { change == LocalChange::Restored } else { links.has_joined };
-                    estimate_version(&local.object, earlier, yields, now)
-                };
-                let schema = (key.kind == ResourceKind::TrafficPolicy).then_some(Policy::SCHEMA);
-                Stamp { hash, version, lost_to: None, schema }
-            });
-            SiteCopy { content, stamp }
-        });
-        copies.extend(own.clone().map(|copy| (links.name.clone(), copy)));
-
-        if self.is_deleted(context) {
-            tombstones::record_deletion(&links.name, &mut tombstones);
+        let known = self.known_copies(inputs);
+        let stamped = local.as_ref().map(|local| self.stamp_local(inputs, local, change, &known, &tombstones));
+        let mut copies = known.remote;
+        if let Some(stamped) = &stamped {
+            copies.insert(links.name.clone(), stamped.copy.clone());
         }
-        tombstones::apply(key, &mut copies, &mut tombstones);
-        let superseded = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
-        let winner = precedence::newest(&copies, &BTreeSet::new());
-        // Tombstones outlive this process. If the local copy wins, add them only once its version is stored, so that
-        // the next leader sees the same winner.
-        if let Some(winner) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
-            tombstones::add(&copies, winner, &mut tombstones);
-        }
+        self.update_tombstones(inputs, stamped.as_ref(), &mut copies, &mut tombstones);
+        let own = stamped.map(|stamped| stamped.copy);
+        let due = own.as_ref().and_then(|own| self.due_stamp(inputs, &own.stamp, &copies, &tombstones));
 
-        let is_own = |copy: &SiteCopy| own.as_ref().is_some_and(|own| own.stamp.hash == copy.stamp.hash);
-        let wanted = own.as_ref().filter(|_| links.is_server).map(|own| {
-            desired_stamp(&own.stamp, winner.map(|(_, copy)| &copy.stamp), superseded, tombstones.get(&links.name))
-        });
-        let annotated = self.local.as_ref().and_then(|object| Some(tombstones::read_stamp(key, object.stamp()?)));
-        let due = wanted.filter(|wanted| annotated.as_ref() != Some(wanted));
         let applied = links.precedence.winner_at(&links.name, &copies);
         let fallback = self.track_fallback(applied, &copies, fallback, context, now);
-        let added = applied.and_then(|applied| self.missing_fields(applied, &copies, links, current));
-        let effective = applied.map(|(site, copy)| match &added {
-            Some((source, fields)) => {
-                let site = if is_own(copy) { *source } else { site };
-                effective_content(&fields.add_to(copy), Some(site), local)
-            }
-            None => effective_content(copy, (!is_own(copy)).then_some(site), local),
+        let current = engine.guard().existing_object(key);
+        let missing = applied.and_then(|applied| self.missing_fields(applied, &copies, links, current));
+        let effective = applied.map(|(site, copy)| {
+            applied_content(site, copy, own.as_ref(), missing.as_ref(), local).created_at(known.created)
         });
-        let effective = effective.map(|content| content.created_at(created));
-        let kept = match added {
-            Some((_, fields)) if newest_with_fields(&copies).is_none() => fields,
-            _ => AddedFields::default(),
-        };
+
+        let kept = fields_to_keep(missing, &copies);
         let statement = ObjectStatement {
             copy: own,
             defeats: tombstones,
             keeps_manual_failback: kept.is_manual,
             kept_client_rules: kept.client_rules,
         };
-        self.statement = if links.is_server { statement.into() } else { Arc::default() };
+        self.set_statement(statement, links);
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
+    }
+
+    /// Merges the tombstones of all reports. Only the leader adds those from its last decision, because a follower's
+    /// tombstones would never reach a report.
+    fn known_tombstones(&self, context: &SiteContext) -> Tombstones {
+        let own = context.leads.then_some(&self.statement);
+        tombstones::merge(own.into_iter().chain(self.reported.values()))
+    }
+
+    /// Collects the copies from the reports, and from the engine for a site whose report is unread.
+    fn known_copies(&self, Inputs { key, context, engine, .. }: Inputs<'_>) -> KnownCopies {
+        let links = &context.links;
+        let mut remote = if links.is_server { precedence::reported_copies(&self.reported) } else { Copies::new() };
+        let reported = remote.remove(&links.name).filter(|copy| self.is_local(&copy.content.object));
+        if let Some((site, saved)) = saved_copy(key, engine).filter(|(site, _)| links.is_unread(site)) {
+            remote.entry(site).or_insert(saved);
+        }
+        let current = engine.guard().existing_object(key);
+        let in_engine = current.filter(|object| self.is_local(object) || object.is_remote() && self.local.is_some());
+        let objects = remote.values().chain(&reported).map(|copy| &copy.content.object);
+        let created = objects.chain(&self.local).chain(in_engine).filter_map(|object| object.created).min();
+        KnownCopies { remote, reported, created }
+    }
+
+    /// Finds the stamp of the local copy: the stored one, that of the last decision, or else a new one.
+    fn stamp_local(
+        &mut self,
+        Inputs { key, context, engine, now }: Inputs<'_>,
+        local: &Content,
+        mut change: LocalChange,
+        known: &KnownCopies,
+        tombstones: &Tombstones,
+    ) -> StampedCopy {
+        let object = &local.object;
+        if change == LocalChange::Unobserved && engine.guard().is_restored(key, object) {
+            change = LocalChange::Restored;
+        }
+        let reported = known.reported.as_ref();
+        let content = self.spec_of(local, reported).created_at(known.created);
+        let hash = content.hash();
+        let previous = self.previous().map(|copy| copy.stamp.clone());
+        let unchanged = previous.clone().filter(|stamp| stamp.hash == hash);
+        let earlier = reported.filter(|copy| copy.content.object.object_generation < object.object_generation);
+        let new_spec = NewSpec { object, change, earlier, context };
+        if unchanged.is_none() {
+            self.outdated = new_spec.outdated_annotation().cloned();
+        }
+
+        if let Some(stamp) = self.stored_stamp(&content, &hash, reported) {
+            return StampedCopy { copy: SiteCopy { content, stamp }, is_provisional: false };
+        }
+        let stamp = unchanged.unwrap_or_else(|| {
+            let seen = known.remote.values().map(|copy| &copy.stamp).chain(&previous).chain(tombstones.values());
+            let schema = (key.kind == ResourceKind::TrafficPolicy).then_some(Policy::SCHEMA);
+            Stamp { hash, version: new_spec.version(seen, now), lost_to: None, schema }
+        });
+        StampedCopy { copy: SiteCopy { content, stamp }, is_provisional: true }
+    }
+
+    /// Marks the copies that have a tombstone as superseded, and adds tombstones for those that lose now.
+    fn update_tombstones(
+        &self,
+        Inputs { key, context, .. }: Inputs<'_>,
+        own: Option<&StampedCopy>,
+        copies: &mut Copies,
+        tombstones: &mut Tombstones,
+    ) {
+        let own_site = &context.links.name;
+        if self.is_deleted(context) {
+            tombstones::record_deletion(own_site, tombstones);
+        }
+        tombstones::apply(key, copies, tombstones);
+        let Some((site, winner)) = precedence::newest(copies, &BTreeSet::new()) else { return };
+        // Tombstones outlive this process. If the local copy wins, add them only once its version is stored, so that
+        // the next leader sees the same winner.
+        let is_provisional = site == own_site && own.is_some_and(|own| own.is_provisional);
+        if !is_provisional {
+            tombstones::add(copies, (site, winner), tombstones);
+        }
+    }
+
+    /// Returns the stamp annotation that the local copy needs, unless it already has it.
+    fn due_stamp(
+        &self,
+        Inputs { key, context, .. }: Inputs<'_>,
+        own: &Stamp,
+        copies: &Copies,
+        tombstones: &Tombstones,
+    ) -> Option<Stamp> {
+        let links = &context.links;
+        if !links.is_server {
+            return None;
+        }
+        let winner = precedence::newest(copies, &BTreeSet::new()).map(|(_, copy)| &copy.stamp);
+        let superseded = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
+        let wanted = desired_stamp(own, winner, superseded, tombstones.get(&links.name));
+        let annotated = self.local.as_ref().and_then(|object| Some(tombstones::read_stamp(key, object.stamp()?)));
+        (annotated.as_ref() != Some(&wanted)).then_some(wanted)
+    }
+
+    /// Sets the statement for the next report. It is empty unless this site is a linked server.
+    fn set_statement(&mut self, statement: ObjectStatement, links: &LinkState) {
+        self.statement = if links.is_server { statement.into() } else { Arc::default() };
     }
 
     /// If the winning copy comes from a release that does not know the [`AddedFields`], returns the values to add to it
@@ -247,12 +322,12 @@ impl SharedObject {
         copies: &'a Copies,
         links: &LinkState,
         current: Option<&Arc<Object>>,
-    ) -> Option<(&'a SiteName, AddedFields)> {
+    ) -> Option<MissingFields<'a>> {
         if copy.stamp.schema.is_some() || *site == links.name && links.precedence.is_preferred(site, copy) {
             return None;
         }
         if let Some((source, copy)) = newest_with_fields(copies) {
-            return Some((source, AddedFields::of(&copy.content.object.resource)?));
+            return Some(MissingFields { source, fields: AddedFields::of(&copy.content.object.resource)? });
         }
         // No copy has the fields. Keep their last known values only if the winner's site runs an older release, as
         // after a rollback.
@@ -262,7 +337,7 @@ impl SharedObject {
         let in_force = current.and_then(|object| AddedFields::of(&object.resource));
         let fields =
             in_force.or_else(|| self.reported.values().find_map(|statement| AddedFields::kept_in(statement)))?;
-        Some((site, fields))
+        Some(MissingFields { source: site, fields })
     }
 
     /// Whether the local copy is known to be absent, rather than unread.
@@ -325,6 +400,34 @@ impl SharedObject {
     }
 }
 
+impl NewSpec<'_> {
+    /// Whether this server has observed the edit as it happened.
+    fn is_edit(&self) -> bool {
+        self.context.is_synced && matches!(self.change, LocalChange::Edited | LocalChange::EditedInPlace)
+    }
+
+    /// Returns the object's stamp annotation if it was written for an earlier spec.
+    fn outdated_annotation(&self) -> Option<&Stamp> {
+        let annotated = self.object.stamp()?;
+        let is_outdated = if self.is_edit() {
+            self.change == LocalChange::EditedInPlace
+        } else {
+            self.earlier.is_some_and(|copy| copy.stamp.version > annotated.version)
+        };
+        is_outdated.then_some(annotated)
+    }
+
+    /// Returns the version of the new stamp. That of an edit exceeds the annotation and all stamps in `seen`.
+    fn version<'s>(&'s self, seen: impl Iterator<Item = &'s Stamp>, now: Timestamp) -> i64 {
+        if self.is_edit() {
+            return seen.chain(self.object.stamp()).map(Stamp::next_version).fold(now.0, i64::max);
+        }
+        let SiteContext { links, has_reported, .. } = self.context;
+        let yields = if *has_reported { self.change == LocalChange::Restored } else { links.has_joined };
+        estimate_version(self.object, self.earlier, yields, now)
+    }
+}
+
 /// Returns the stamp that the local copy's annotation should have. `superseded` is set if a Drain has lost, and
 /// names the winner.
 fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>, tombstone: Option<&Stamp>) -> Stamp {
@@ -358,6 +461,34 @@ fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, no
         // The time is negated, so that of two such copies the one whose site was linked first wins.
         None if yields => -now.0,
         None => local.created.map_or(0, |created| created.0),
+    }
+}
+
+/// Builds the object for the engine from the `copy` of `site`, with any fields that it lacks. If the local copy (`own`)
+/// has the same spec, the object is attributed to another site only if that site supplies such fields.
+fn applied_content(
+    site: &SiteName,
+    copy: &SiteCopy,
+    own: Option<&SiteCopy>,
+    missing: Option<&MissingFields<'_>>,
+    local: Option<Content>,
+) -> Content {
+    let is_own = own.is_some_and(|own| own.stamp.hash == copy.stamp.hash);
+    match missing {
+        Some(MissingFields { source, fields }) => {
+            let site = if is_own { *source } else { site };
+            effective_content(&fields.add_to(copy), Some(site), local)
+        }
+        None if is_own => effective_content(copy, None, local),
+        None => effective_content(copy, Some(site), local),
+    }
+}
+
+/// Returns the values that this site's statement must keep, because no copy has them.
+fn fields_to_keep(missing: Option<MissingFields<'_>>, copies: &Copies) -> AddedFields {
+    match missing {
+        Some(missing) if newest_with_fields(copies).is_none() => missing.fields,
+        _ => AddedFields::default(),
     }
 }
 
