@@ -16,6 +16,9 @@ use mcdns_model::{
 use super::{ServedView, endpoints::EndpointRrset};
 use crate::layer::RecordTargets;
 
+/// Targets by the `dnsName` of a DNSEndpoint's entries.
+type TargetsByName = SortedMap<String, BTreeSet<Target>>;
+
 impl ServedView<'_> {
     /// Returns the known targets at each name whose record has lost one. `owners` limits the result to these names.
     pub fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
@@ -43,48 +46,46 @@ impl ServedView<'_> {
     /// Replaces the known targets in a DNSEndpoint with the wanted ones. A name that would be empty stays
     /// as it is. The result is empty only if the workload has gone, and had no other addresses.
     pub fn amend_endpoint(&self, endpoint: &str, published: &[EndpointRrset]) -> Vec<EndpointRrset> {
-        let mut records = self.records_written_to(endpoint);
-        let own = self.layer.known_targets().records_in(endpoint);
-        records.extend(own.filter(|key| key.workload().is_none() && self.layer.records().contains_key(key)).cloned());
+        let records = self.existing_records(endpoint);
         let mut known = self.known_in(endpoint);
-        known.retain(|key, _| {
-            records.contains(key) || key.host().is_none_or(|host| published.iter().any(|one| *one.owner == **host))
-        });
-        let sources: SortedSet<&RecordId> = records.iter().chain(known.keys()).collect();
-        let wanted: Vec<EndpointRrset> =
-            sources.into_iter().filter_map(|key| self.endpoints_of(key)).flatten().collect();
-        let known = self.targets_after_loss(known.iter().map(|(key, record)| (key, *record)), None);
-        let known: SortedMap<String, _> =
-            known.into_iter().map(|(name, targets)| (name.to_string(), targets)).collect();
-        let has_addresses = |rrset: &EndpointRrset| rrset.record_type != "CNAME" && !rrset.targets.is_empty();
-        let mut others = published.to_vec();
-        for rrset in &mut others {
-            let Some(known) = known.get(&rrset.owner) else { continue };
-            rrset.targets.retain(|text| !text.parse().is_ok_and(|address| known.contains(&Target::Address(address))));
-        }
-        others.retain(has_addresses);
+        known.retain(|key, _| records.contains(key) || !has_unpublished_host(key, published));
+        let wanted = self.wanted_rrsets(&records, &known);
+        let replaceable = self.replaceable_targets(&known);
+        let others = other_addresses(published, &replaceable);
         if records.is_empty() && others.is_empty() {
             return Vec::new();
         }
-        let mut result = published.to_vec();
-        for name in known.keys() {
-            let mut rrsets: Vec<_> = wanted.iter().chain(&others).filter(|one| one.owner == *name).cloned().collect();
-            if rrsets.iter().any(has_addresses) {
-                rrsets.retain(has_addresses);
+        let mut amended = published.to_vec();
+        for name in replaceable.keys() {
+            let rrsets = amended_rrsets(name, &wanted, &others);
+            if !rrsets.is_empty() {
+                amended.retain(|rrset| rrset.owner != *name);
+                amended.extend(rrsets);
             }
-            result.retain(|one| rrsets.is_empty() || one.owner != *name);
-            result.extend(rrsets);
         }
-        result.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
-        result.dedup_by(|later, first| {
-            let is_same = (&later.owner, &later.record_type) == (&first.owner, &first.record_type);
-            if is_same {
-                let all: BTreeSet<String> = first.targets.drain(..).chain(later.targets.drain(..)).collect_btree();
-                first.targets.extend(all);
-            }
-            is_same
-        });
-        result
+        sort_and_merge(amended)
+    }
+
+    /// Returns the records of a DNSEndpoint that still exist.
+    fn existing_records(&self, endpoint: &str) -> Vec<RecordId> {
+        let mut records = self.records_written_to(endpoint);
+        let known = self.layer.known_targets().records_in(endpoint);
+        let record_objects = known.filter(|key| key.workload().is_none() && self.layer.records().contains_key(key));
+        records.extend(record_objects.cloned());
+        records
+    }
+
+    /// Returns the current RRsets of a DNSEndpoint's `records`, and of the records with `known` targets in it.
+    fn wanted_rrsets(&self, records: &[RecordId], known: &SortedMap<RecordId, &RecordTargets>) -> Vec<EndpointRrset> {
+        let sources: SortedSet<&RecordId> = records.iter().chain(known.keys()).collect();
+        sources.into_iter().filter_map(|key| self.endpoints_of(key)).flatten().collect()
+    }
+
+    /// Returns the names to amend, each with the targets that may be removed from it.
+    fn replaceable_targets(&self, known: &SortedMap<RecordId, &RecordTargets>) -> TargetsByName {
+        let records = known.iter().map(|(key, record)| (key, *record));
+        let targets = self.targets_after_loss(records, None);
+        targets.into_iter().map(|(name, targets)| (name.to_string(), targets)).collect()
     }
 
     /// Collects by name the known targets of those `records` that have lost a target. The result is empty if the
@@ -104,4 +105,47 @@ impl ServedView<'_> {
         }
         known
     }
+}
+
+/// Whether the record is for one host name, and the DNSEndpoint does not have that name.
+fn has_unpublished_host(key: &RecordId, published: &[EndpointRrset]) -> bool {
+    key.host().is_some_and(|host| published.iter().all(|rrset| *rrset.owner != **host))
+}
+
+fn has_addresses(rrset: &EndpointRrset) -> bool {
+    rrset.record_type != "CNAME" && !rrset.targets.is_empty()
+}
+
+/// Returns the published addresses that must stay, because they may belong to an unread member.
+fn other_addresses(published: &[EndpointRrset], replaceable: &TargetsByName) -> Vec<EndpointRrset> {
+    let mut others = published.to_vec();
+    for rrset in &mut others {
+        let Some(known) = replaceable.get(&rrset.owner) else { continue };
+        rrset.targets.retain(|text| !text.parse().is_ok_and(|address| known.contains(&Target::Address(address))));
+    }
+    others.retain(has_addresses);
+    others
+}
+
+/// Returns the wanted RRsets of one name together with its other addresses. Addresses take precedence over a CNAME.
+fn amended_rrsets(name: &str, wanted: &[EndpointRrset], others: &[EndpointRrset]) -> Vec<EndpointRrset> {
+    let mut rrsets: Vec<_> = wanted.iter().chain(others).filter(|rrset| rrset.owner == name).cloned().collect();
+    if rrsets.iter().any(has_addresses) {
+        rrsets.retain(has_addresses);
+    }
+    rrsets
+}
+
+/// Sorts RRsets by name and type, and merges the targets of duplicates into the first.
+fn sort_and_merge(mut rrsets: Vec<EndpointRrset>) -> Vec<EndpointRrset> {
+    rrsets.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
+    rrsets.dedup_by(|later, first| {
+        let is_duplicate = later.owner == first.owner && later.record_type == first.record_type;
+        if is_duplicate {
+            let all: BTreeSet<String> = first.targets.drain(..).chain(later.targets.drain(..)).collect_btree();
+            first.targets.extend(all);
+        }
+        is_duplicate
+    });
+    rrsets
 }
