@@ -5,6 +5,7 @@ mod release_16a173d;
 mod release_59efd2d3;
 mod release_5db5daf1;
 mod release_660c9e76;
+mod release_66c19f14;
 mod release_d7b15b01;
 mod saved;
 

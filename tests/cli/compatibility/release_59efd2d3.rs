@@ -1,16 +1,14 @@
 //! Checks the saved linked site of release 59efd2d3.
 
-use data_encoding::BASE64;
 use mcdns_engine::{Memory, SharedHolds, TrafficMemory};
 use mcdns_model::{report::Entry, site::SiteHeader};
-use mcdns_report::{Objects, Reader, gzip};
-use serde::{Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use mcdns_report::{Objects, Reader};
+use serde_json::json;
 use support::api_server::Fault;
 
 use super::{
     linked_site::{assert_objects_suffice_and, assert_state_suffices, site},
-    saved::{SavedRelease, assert_contains},
+    saved::{SavedRelease, assert_reads_fields},
 };
 
 const RELEASE: &str = "59efd2d3";
@@ -43,15 +41,7 @@ fn the_timeline_and_the_id_of_the_pin_are_restored() {
     let (fixture, host, _runtime) = site(RELEASE);
     host.fail("/", Fault::Status(401));
     let program = fixture.start();
-
-    let timeline = program.api("GET timeline");
-    assert_eq!(timeline["completeSince"], 1_798_927_408_434_u64);
-    let entries = timeline["items"].as_array().expect("entries");
-    let saved_entries: Vec<Value> = serde_json::from_str(&fixture.read("timeline.json")).expect("a JSON array");
-    for saved in &saved_entries {
-        let restored = entries.iter().find(|entry| entry["id"] == saved["id"]).unwrap_or(&Value::Null);
-        assert_contains(restored, saved, "timeline");
-    }
+    fixture.assert_timeline(&program, 1_798_927_408_434);
 
     let explanation = program.api(&format!("GET explain?name={PINNED}")).to_string();
     assert!(explanation.contains(PIN_ID), "{explanation}");
@@ -66,28 +56,16 @@ fn policies_keep_their_stored_form() {
 #[test]
 fn former_holders_and_ended_pins_are_read_from_the_state() {
     let fixture = SavedRelease::new(RELEASE);
-    let lines = fixture.read("state/observations.checkpoint") + &fixture.read("state/observations.journal");
-    let last_note = |key: &str| -> Value {
-        let start = format!(r#" {{"note":["{key}","#);
-        let text = lines.lines().rev().find_map(|line| line.split_once(start.as_str())?.1.strip_suffix("]}"));
-        serde_json::from_str(text.expect(key)).expect("JSON")
-    };
-    assert_reads_fields::<Memory>(&last_note("engine"), &["former_holders", "mixed_hosts"]);
-    assert_reads_fields::<TrafficMemory>(&last_note("traffic"), &["pins", "views"]);
+    assert_reads_fields::<Memory>(&fixture.last_note("engine"), &["former_holders", "mixed_hosts"]);
+    assert_reads_fields::<TrafficMemory>(&fixture.last_note("traffic"), &["pins", "views"]);
 }
 
 #[test]
 fn former_holders_are_read_from_the_objects() {
-    let objects: Vec<Value> =
-        serde_json::from_str(&SavedRelease::new(RELEASE).read("host.json")).expect("a JSON array");
-    let unpack = |name: &str, pointer: &str| -> Value {
-        let object = objects.iter().find(|object| object["metadata"]["name"] == name).expect(name);
-        let data = object.pointer(pointer).and_then(Value::as_str).expect(pointer);
-        gzip::decode(&BASE64.decode(data.as_bytes()).expect("Base64"), 1 << 20).expect("compressed JSON")
-    };
-    let holds = unpack("mcdns-holds", "/binaryData/holds.v1.json.gz");
+    let fixture = SavedRelease::new(RELEASE);
+    let holds = fixture.unpack("mcdns-holds", "/binaryData/holds.v1.json.gz");
     assert_reads_fields::<SharedHolds>(&holds, &["formerHolders", "mixedHosts"]);
-    let index = unpack("report", "/spec/data");
+    let index = fixture.unpack("report", "/spec/data");
     assert_reads_fields::<SiteHeader>(&index["site"], &["formerHolders", "mixedHosts", "policySchema", "reportFormat"]);
 }
 
@@ -106,15 +84,5 @@ fn a_compact_report_gives_each_name_all_addresses() {
     for (_, export) in exports {
         assert_eq!(export.addresses.len(), 400);
         assert_eq!(export.addresses[0].ip.as_deref(), Some("2001:db8:1111:1111:1111:1111:1111:1000"));
-    }
-}
-
-/// Checks that these fields lose nothing when `saved` is decoded as a `T` and encoded again.
-#[track_caller]
-fn assert_reads_fields<T: DeserializeOwned + Serialize>(saved: &Value, fields: &[&str]) {
-    let decoded: T = serde_json::from_value(saved.clone()).expect("a readable value");
-    let encoded = serde_json::to_value(decoded).expect("JSON");
-    for &field in fields {
-        assert_contains(&encoded[field], saved.get(field).expect(field), field);
     }
 }

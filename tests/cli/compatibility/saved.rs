@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use data_encoding::BASE64;
 use mcdns_model::{ObjectKey, ResourceKind, stored::StoredObject};
+use mcdns_report::gzip;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::assert_answers;
@@ -31,6 +34,34 @@ impl SavedRelease {
     /// The responses of the released binary, by route.
     pub(super) fn api(&self) -> Value {
         serde_json::from_str(&self.read("api.json")).expect("JSON")
+    }
+
+    /// The latest note with this key in the state directory.
+    pub(super) fn last_note(&self, key: &str) -> Value {
+        let lines = self.read("state/observations.checkpoint") + &self.read("state/observations.journal");
+        let start = format!(r#" {{"note":["{key}","#);
+        let text = lines.lines().rev().find_map(|line| line.split_once(start.as_str())?.1.strip_suffix("]}"));
+        serde_json::from_str(text.expect(key)).expect("JSON")
+    }
+
+    /// The compressed JSON in a field of the host's object with this name.
+    pub(super) fn unpack(&self, name: &str, pointer: &str) -> Value {
+        let objects: Vec<Value> = serde_json::from_str(&self.read("host.json")).expect("a JSON array");
+        let object = objects.iter().find(|object| object["metadata"]["name"] == name).expect(name);
+        let data = object.pointer(pointer).and_then(Value::as_str).expect(pointer);
+        gzip::decode(&BASE64.decode(data.as_bytes()).expect("Base64"), 1 << 20).expect("compressed JSON")
+    }
+
+    /// Checks that the timeline has all recorded entries.
+    pub(super) fn assert_timeline(&self, program: &Program, complete_since: u64) {
+        let timeline = program.api("GET timeline");
+        assert_eq!(timeline["completeSince"], complete_since);
+        let entries = timeline["items"].as_array().expect("entries");
+        let saved_entries: Vec<Value> = serde_json::from_str(&self.read("timeline.json")).expect("a JSON array");
+        for saved in &saved_entries {
+            let restored = entries.iter().find(|entry| entry["id"] == saved["id"]).unwrap_or(&Value::Null);
+            assert_contains(restored, saved, "timeline");
+        }
     }
 
     /// Checks the recorded DNS answers, and that the saved key signs.
@@ -91,5 +122,15 @@ pub(super) fn assert_contains(actual: &Value, expected: &Value, path: &str) {
             }
         }
         _ => assert_eq!(actual, expected, "{path}"),
+    }
+}
+
+/// Checks that these fields lose nothing when `saved` is decoded as a `T` and encoded again.
+#[track_caller]
+pub(super) fn assert_reads_fields<T: DeserializeOwned + Serialize>(saved: &Value, fields: &[&str]) {
+    let decoded: T = serde_json::from_value(saved.clone()).expect("a readable value");
+    let encoded = serde_json::to_value(decoded).expect("JSON");
+    for &field in fields {
+        assert_contains(&encoded[field], saved.get(field).expect(field), field);
     }
 }
