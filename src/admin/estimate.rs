@@ -11,7 +11,9 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{Engine, PublishingEstimate, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation};
+use mcdns_engine::{
+    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation,
+};
 use mcdns_model::{
     check::OneLine,
     collections::{CollectBTree as _, SortedMap, SortedSet},
@@ -50,14 +52,14 @@ pub(crate) fn estimate_plans(plans: &[Plan], publishers: &[Arc<dyn Publisher>]) 
 pub(crate) fn simulate(
     mut simulator: Simulator,
     scenario: &Scenario,
-    until_unready: Duration,
+    times: &ReadinessTimes,
     destinations: &[Destination],
     views: &PublisherViews,
 ) -> Result<Simulation, UnknownLocation> {
     let limited = destinations.iter().filter(|one| one.publisher.budget().is_some());
     let zones: Vec<_> = limited.flat_map(|one| one.zones.iter().map(move |apex| (one, apex))).collect();
     let mut before = Vec::new();
-    let simulation = simulator.apply(scenario, until_unready, &mut |engine| {
+    let simulation = simulator.apply(scenario, times, &mut |engine| {
         before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, views, destination, apex)));
     })?;
     let is_failure = matches!(scenario, Scenario::Fail { .. });

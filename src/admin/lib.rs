@@ -127,6 +127,9 @@ pub struct Admin {
     pub authority: Arc<Authority>,
     /// The time that probes take to make a failed member unready, for simulations.
     pub until_unready: Duration,
+    /// The timeout of the probe that follows a member's failed check, for simulations. `None` if there is no such probe.
+    #[doc(hidden)]
+    pub probe_timeout: Option<Duration>,
     /// The entries of `publish.to`, for the estimates of simulations.
     pub destinations: Vec<Destination>,
     /// The view that each publisher writes.
@@ -165,6 +168,7 @@ impl Admin {
             host: None,
             authority: Arc::default(),
             until_unready: Duration::ZERO,
+            probe_timeout: None,
             destinations: Vec::new(),
             publisher_views: PublisherViews::default(),
             selection: objects::Selection::default(),

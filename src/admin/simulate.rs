@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use mcdns_dns::Ttl;
-use mcdns_engine::{Engine, Scenario, Simulation, Simulator};
+use mcdns_engine::{Engine, ReadinessTimes, Scenario, Simulation, Simulator};
 use mcdns_model::units::TimeSpan;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -109,12 +109,13 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         Ok::<_, ApiError>((Simulator::for_scenario(state.engine(), &scenario), scenario, Topology::of(state.sites())))
     });
     let (simulator, scenario, topology) = prepared.await??;
-    let until_unready = admin.until_unready;
+    let Admin { until_unready, probe_timeout, .. } = *admin;
+    let times = ReadinessTimes { until_unready, probe_timeout, ..ReadinessTimes::default() };
     let destinations = admin.destinations.clone();
     let views = admin.publisher_views.clone();
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        topology.simulate(simulator, &scenario, until_unready, &destinations, &views)
+        topology.simulate(simulator, &scenario, times, &destinations, &views)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

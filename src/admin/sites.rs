@@ -4,9 +4,9 @@
 //! Each site sends the others heartbeats and a *report*, which has its clusters and configuration. Several sites can
 //! have a copy of one configuration object, and the newest copy normally applies.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use mcdns_engine::{PublisherSurvival, Scenario, Simulation, Simulator, Survival, UnknownLocation};
+use mcdns_engine::{PublisherSurvival, ReadinessTimes, Scenario, Simulation, Simulator, Survival, UnknownLocation};
 use mcdns_model::{
     Resource, Timestamp,
     collections::{SortedMap, StableSort as _},
@@ -15,7 +15,10 @@ use mcdns_model::{
     site::{Contact, Link, SiteName, SiteRole, operations::Publication},
 };
 use mcdns_publish::{Destination, PublisherViews};
-use mcdns_sites::{Sites, transport::SILENCE};
+use mcdns_sites::{
+    Sites,
+    transport::{OVERDUE, SILENCE},
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -255,7 +258,7 @@ impl Topology {
         &self,
         simulator: Simulator,
         scenario: &Scenario,
-        until_unready: Duration,
+        mut times: ReadinessTimes,
         destinations: &[Destination],
         views: &PublisherViews,
     ) -> Result<Simulation, UnknownLocation> {
@@ -263,9 +266,28 @@ impl Topology {
             Scenario::Fail { clusters, regions } if !self.0.is_empty() => Some(self.survival(clusters, regions)),
             _ => None,
         };
-        let loses_site = sites.as_ref().is_some_and(|sites| !sites.lost.is_empty());
-        let until_unready = if loses_site { until_unready.max(SILENCE) } else { until_unready };
-        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, until_unready, destinations, views)? })
+        if let Some(sites) = &sites {
+            self.add_times_of_sites(&mut times, &sites.lost);
+        }
+        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, &times, destinations, views)? })
+    }
+
+    /// Adds how soon the members of the `lost` sites and of agents become unready.
+    fn add_times_of_sites(&self, times: &mut ReadinessTimes, lost: &[String]) {
+        for SiteLocation { summary: site, .. } in &self.0 {
+            let time = if lost.contains(&site.name) {
+                OVERDUE
+            } else if site.is_server() {
+                continue;
+            } else {
+                // An agent does not probe the checks.
+                times.until_unready
+            };
+            times.unprobed.extend(site.clusters.iter().map(|cluster| (cluster.as_str().into(), time)));
+        }
+        if !lost.is_empty() {
+            times.until_unready = times.until_unready.max(SILENCE);
+        }
     }
 
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
@@ -309,6 +331,8 @@ impl Topology {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn server(name: &str, region: Option<&str>, publishers: &[(&str, &str)]) -> SiteLocation {
@@ -353,6 +377,20 @@ mod tests {
         let survival = Topology(sites.into()).survival(&[], &["us".to_owned()]);
         assert_eq!(survival.sentences()[0], ("a name server survives at no site".to_owned(), true));
         assert!(!survival.is_safe() && survival.unlocated == ["lab"]);
+    }
+
+    #[test]
+    fn no_probe_follows_the_failed_check_of_a_lost_site_or_an_agent() {
+        let mut sites = ["ohio", "tokyo", "factory"].map(|name| server(name, None, &[]));
+        for site in &mut sites {
+            site.summary.clusters = vec![site.summary.name.clone()];
+        }
+        sites[2].summary.role = "agent".to_owned();
+        let until_unready = Duration::from_secs(20);
+        let mut times = ReadinessTimes { until_unready, ..ReadinessTimes::default() };
+        Topology(sites.into()).add_times_of_sites(&mut times, &["ohio".to_owned()]);
+        assert_eq!(times.unprobed, [("factory".into(), until_unready), ("ohio".into(), OVERDUE)].into());
+        assert_eq!(times.until_unready, SILENCE);
     }
 
     #[test]

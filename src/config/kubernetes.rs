@@ -67,6 +67,13 @@ impl KubernetesSettings {
     pub fn until_unready(&self) -> Duration {
         self.period.value.saturating_mul(self.failure_threshold.value).saturating_add(self.timeout.value)
     }
+
+    /// The timeout of the probes that decide the readiness of members; `None` if another program decides it. Not part
+    /// of the stable API.
+    #[doc(hidden)]
+    pub fn probe_timeout(&self) -> Option<Duration> {
+        (self.mode.value != HealthMode::Observe).then_some(self.timeout.value)
+    }
 }
 
 /// Reads `sources.kubernetes`.

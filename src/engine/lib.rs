@@ -67,8 +67,8 @@ pub use options::{
 };
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
 pub use simulation::{
-    Detection, PublisherSurvival, PublishingEstimate, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator,
-    Survival, UnknownLocation,
+    Detection, MemberChecks, PublisherSurvival, PublishingEstimate, ReadinessTimes, Scenario, SimulatedCheck,
+    SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival, UncheckedWarning, UnknownLocation,
 };
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{

@@ -190,6 +190,27 @@ fn the_api_and_the_console_give_the_times_of_failures_and_actions() {
     }
     let (_, page) = program.page("/ui/what-if?cluster=ohio-1");
     assert!(page.contains("2m33s (no check)") && page.contains("no health check would notice"), "{page}");
+    assert!(page.contains("mcdns join ohio-1 --check URL") && !page.contains("host-only"), "{page}");
+}
+
+#[test]
+fn simulate_names_the_check_of_a_member() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let annotated = "  name: ohio-1\n  annotations: {mcdns.io/check: 'http://192.0.2.99/'}\n";
+    edit(&federation.join("host/clusters.yaml"), "  name: ohio-1\n", annotated);
+    let arguments = ["simulate", text(&federation), "--fail-cluster", "ohio-1"];
+    let finished = run(&arguments);
+    // The check takes 7 s to fail, the probe of the API server 3 s, and the TTL is 60 s.
+    assert!(finished.stdout.contains("1m10s (check of ohio-1)"), "{}", finished.summary());
+    assert!(finished.stderr.contains("within 10s, by its check http://192.0.2.99/"), "{}", finished.summary());
+    assert!(!finished.stdout.contains("no check") && !finished.stderr.contains("warning"), "{}", finished.summary());
+    let simulation = parsed(&run(&[&arguments[..], &["-o", "json"]].concat()));
+    let web = item(&simulation["names"], "name", WEB);
+    assert_eq!(
+        json!([web["detection"], web["memberCheck"], web["moveSeconds"]]),
+        json!(["ClusterStatus", "ohio-1", 70])
+    );
 }
 
 #[test]

@@ -173,8 +173,20 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 (abridged(simulation.unknown_lists.iter().chain(&simulation.unread_workloads), POOLS, ", "))
             }
         }
-        @for warning in simulation.remaining_warning().into_iter().chain(simulation.unchecked_warnings()) {
+        @if let Some(warning) = simulation.remaining_warning() {
             p.banner.warn { (Tone::Warn.icon()) "Warning: " (warning) "." }
+        }
+        @for warning in simulation.unchecked_warnings() {
+            p.banner.warn { (Tone::Warn.icon()) span { "Warning: " (warning.message) "; " (widgets::prose(&warning.help)) "." } }
+        }
+        @if !simulation.member_checks.working.is_empty() {
+            (card("Member checks", &html! {
+                ul.attention {
+                    @for check in &simulation.member_checks.working {
+                        li { (Tone::Good.badge("Checked")) span { (check.sentence()) } }
+                    }
+                }
+            }))
         }
         @if let Some(sentences) = simulation.sites.as_ref().map(Survival::sentences) {
             (card("Sites", &html! {

@@ -59,6 +59,7 @@ impl Builder {
         admin.access = access;
         admin.selection = mcdns_admin::objects::Selection::new(settings);
         admin.until_unready = settings.kubernetes.until_unready();
+        admin.probe_timeout = settings.kubernetes.probe_timeout();
         admin.metrics.add(|families| {
             let labels = [("version", env!("CARGO_PKG_VERSION")), ("commit", env!("SOURCE_COMMIT"))];
             families.gauge("mcdns_build_info", "Always 1; the labels identify the build").value(&labels, 1);

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::internal::{Topology, describe_estimates};
-use mcdns_engine::{Engine, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival};
+use mcdns_engine::{
+    Engine, ReadinessTimes, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival,
+};
 use mcdns_model::{ClusterName, check::OneLine};
 use mcdns_sites::Sites;
 
@@ -63,10 +65,15 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
 /// Simulates without a server, with the publishers of the settings.
 pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, settings: &Settings) -> Result<Simulation> {
     let (destinations, _) = destinations(settings);
+    let times = ReadinessTimes {
+        until_unready: settings.kubernetes.until_unready(),
+        probe_timeout: settings.kubernetes.probe_timeout(),
+        ..ReadinessTimes::default()
+    };
     Ok(Topology::of(sites).simulate(
         Simulator::new(engine),
         scenario,
-        settings.kubernetes.until_unready(),
+        times,
         &destinations,
         &publisher_views(settings),
     )?)
@@ -93,7 +100,8 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             _ => output.paint(Paint::Bad, "no healthy target"),
         };
         let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
-        let cells = [OneLine(&one.title()).to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()];
+        let timing = OneLine(&one.timing()).to_string();
+        let cells = [OneLine(&one.title()).to_string(), list(&one.before), list(&one.after), result, ttl, timing];
         one.view.iter().cloned().chain(cells).collect::<Vec<_>>()
     };
     let rows: Vec<_> = simulation.names.iter().map(row).collect();
@@ -118,11 +126,11 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
     for message in describe_estimates(&simulation.estimates) {
         output.say(&message);
     }
+    for check in &simulation.member_checks.working {
+        output.say(&OneLine(&check.sentence()).to_string());
+    }
     for warning in simulation.unchecked_warnings() {
-        output.say(&format!(
-            "warning: {}\n  help: give the names a TrafficPolicy with a healthCheck that may probe their addresses",
-            OneLine(&warning)
-        ));
+        output.say(&format!("warning: {}\n  help: {}", OneLine(&warning.message), OneLine(&warning.help)));
     }
     if !simulation.unresolved_hosts.is_empty() {
         output.say(&format!(

@@ -1,6 +1,7 @@
 //! Simulates a failure, a drain or a cordon: applies it to a copy of the engine, and compares the answers before and
 //! after. The copy shares the objects of the original.
 
+mod detection;
 mod result;
 mod scenario;
 mod survival;
@@ -20,13 +21,20 @@ use mcdns_model::{
 };
 
 pub use self::{
-    result::{Detection, PublishingEstimate, SimulatedName, SimulatedOutcome, Simulation, UnknownLocation},
+    detection::ReadinessTimes,
+    result::{
+        Detection, MemberChecks, PublishingEstimate, SimulatedCheck, SimulatedName, SimulatedOutcome, Simulation,
+        UncheckedWarning, UnknownLocation,
+    },
     scenario::Scenario,
     survival::{PublisherSurvival, Survival},
 };
+use self::{
+    detection::{CheckedPools, Detected, Detector},
+    result::whole_seconds,
+};
 use crate::{
     engine::Engine,
-    facts::CheckState,
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
@@ -40,8 +48,7 @@ pub struct Simulator(Engine);
 /// What happens to the pools, which decides how soon answers change.
 #[derive(Clone, Copy)]
 enum PoolEvent<'a> {
-    /// The pools fail. The duration is the time that probes need to mark a failed cluster unready.
-    Failure(Duration),
+    Failure(&'a Detector),
     Drain(&'a Drain),
     /// An action that takes effect at once.
     Action,
@@ -68,8 +75,7 @@ struct RecordAnswers {
     ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
     is_idle: bool,
-    /// The pools whose addresses are all probed, each with the time that its check takes to fail.
-    checked: SortedMap<ClusterName, Duration>,
+    checked: CheckedPools,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
     /// The addresses of the removed pools that other pools still serve.
@@ -95,7 +101,7 @@ impl Simulator {
         &mut self,
         clusters: &[String],
         regions: &[String],
-        until_unready: Duration,
+        times: &ReadinessTimes,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
@@ -118,6 +124,7 @@ impl Simulator {
         self.set_failing(&failing(&BTreeSet::new()));
         inspect(&self.0);
         let before = self.answers();
+        let detector = Detector::new(&self.0, &failed, times);
 
         let unready =
             self.0.facts().cluster_states().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
@@ -135,7 +142,12 @@ impl Simulator {
         self.set_failing(&failing(&failed));
         let is_lost =
             |after: &AnsweringPools| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
-        Ok(self.compare(&before, &failed, PoolEvent::Failure(until_unready), is_lost))
+        let simulation = self.compare(&before, &failed, PoolEvent::Failure(&detector), is_lost);
+        let unchecked = before.values().flat_map(|record| {
+            record.names.values().flat_map(pools_in).filter(|pool| !record.checked.contains_key(*pool))
+        });
+        let member_checks = detector.member_checks(&unchecked.collect_btree());
+        Ok(Simulation { failed_host: detector.failed_host, member_checks, ..simulation })
     }
 
     /// Completes a drain. It replaces any drain of the same name.
@@ -311,32 +323,12 @@ impl Simulator {
     }
 
     /// Returns [`RecordAnswers::checked`].
-    fn checked(&self, evaluation: &Evaluation) -> SortedMap<ClusterName, Duration> {
+    fn checked(&self, evaluation: &Evaluation) -> CheckedPools {
         let Some(check) = &evaluation.check else { return SortedMap::new() };
         let time = check.detection_time();
         let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
         let pools = evaluation.general.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
         pools.map(|pool| (pool.name.clone(), time)).collect()
-    }
-
-    /// Returns what detects the failure of a pool, and how long it takes until the pool leaves the answers. `has_host`
-    /// is false if nothing is left to mark a cluster unready, because the host cluster has failed too.
-    fn detect(
-        &self,
-        record: &RecordAnswers,
-        pool: &ClusterName,
-        until_unready: Duration,
-        has_host: bool,
-    ) -> (Detection, Option<Duration>) {
-        let grace = Duration::from_secs(self.0.facts().options().grace_seconds.try_into().unwrap_or(0));
-        match record.checked.get(pool) {
-            Some(time) => (Detection::HealthCheck, Some(*time)),
-            None if has_host && let Some(state) = self.0.facts().clusters().states.get(pool) => {
-                let grace = if state.check_state() == Some(CheckState::Failing) { Duration::ZERO } else { grace };
-                (Detection::ClusterStatus, until_unready.checked_add(grace))
-            }
-            None => (Detection::Undetected, None),
-        }
     }
 
     fn answers_at(
@@ -368,12 +360,6 @@ impl Simulator {
         let is_covered = |key: &RecordId, members: &[RecordId]| {
             scope.as_ref().is_none_or(|scope| members.iter().chain([key]).any(|member| scope.covers(member)))
         };
-        let is_host =
-            |pool: &&ClusterName| self.0.facts().clusters().states.get(*pool).is_some_and(|state| state.fact().is_host);
-        let is_failure = matches!(cause, PoolEvent::Failure(_));
-        // With linked sites, a failed host does not hide the failure: the other servers notice that its site is silent.
-        let is_linked = self.0.traffic().drains().are_shared();
-        let failed_host = if is_failure && !is_linked { pools.iter().find(is_host).cloned() } else { None };
         let mut all = self.answers_after(pools);
         let mut names = Vec::new();
         let covered = || before.iter().filter(|((key, _), record)| is_covered(key, &record.members));
@@ -399,20 +385,20 @@ impl Simulator {
                 _ => SimulatedOutcome::Moved,
             };
             let seconds = |ttl: Ttl| Duration::from_secs(ttl.into());
-            let (detection, time) = match cause {
-                PoolEvent::Failure(until_unready) => {
-                    let failed = pools_in(before).chain(pools_in(&after)).filter(|pool| pools.contains(*pool));
-                    let slowest =
-                        failed.map(|pool| self.detect(record, pool, until_unready, failed_host.is_none())).max();
-                    let time = slowest.and_then(|(_, time)| time?.checked_add(seconds(record.ttl)));
-                    (slowest.map(|(detection, _)| detection), time)
-                }
+            let detected = if let PoolEvent::Failure(detector) = cause {
+                let failed = pools_in(before).chain(pools_in(&after)).filter(|pool| pools.contains(*pool));
+                detector.detect(&failed.collect::<Vec<_>>(), &record.checked)
+            } else {
+                Detected::default()
+            };
+            let time = match cause {
+                PoolEvent::Failure(_) => detected.time.and_then(|time| time.checked_add(seconds(record.ttl))),
                 PoolEvent::Drain(drain) => {
                     // Before a drain moves traffic, answers with the longest previous TTL must expire.
                     let lowering = if longest_ttl > drain.ttl { longest_ttl } else { 0 };
-                    (None, drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl))))
+                    drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl)))
                 }
-                PoolEvent::Action => (None, Some(seconds(record.ttl))),
+                PoolEvent::Action => Some(seconds(record.ttl)),
             };
             let time = if outcome == SimulatedOutcome::Moved { time } else { None };
             // An address family is named only if the other one still has a healthy target.
@@ -431,8 +417,9 @@ impl Simulator {
                 remaining_addresses: remaining.map(|one| one.address.clone()).collect_btree(),
                 lost_type: lost_family.map(|family| family.record_type().to_string()),
                 ttl: Some(record.ttl),
-                detection,
-                move_seconds: time.and_then(|time| time.as_millis().div_ceil(1000).try_into().ok()),
+                detection: detected.detection,
+                member_check: detected.member_check,
+                move_seconds: time.map(whole_seconds),
             });
         }
         names.sort_by_cached_key(|one| (one.view.clone(), one.record.clone(), one.name.label_count()));
@@ -452,7 +439,8 @@ impl Simulator {
             unresolved_hosts: unresolved.collect_btree(),
             unread_workloads: unread.map(|workload| workload.to_string()).collect(),
             unknown_lists: self.0.facts().unknown_lists().map(ToString::to_string).collect(),
-            failed_host,
+            failed_host: None,
+            member_checks: MemberChecks::default(),
             sites: None,
             estimates: Vec::new(),
         }

@@ -1,6 +1,10 @@
 //! The result of simulating a failure, a drain or a cordon: which names would move, where to, and how soon.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{ClusterName, check::OneLine, units::TimeSpan};
@@ -38,12 +42,49 @@ pub struct Simulation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub failed_host: Option<ClusterName>,
+    /// The checks of the failed members. They apply to the names without a health check of their own.
+    #[serde(default, skip_serializing_if = "MemberChecks::is_empty")]
+    pub member_checks: MemberChecks,
     /// What a failure leaves of the linked sites. Absent without a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<Survival>,
     /// How long the publishers with rate limits would take. Absent if none is affected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub estimates: Vec<PublishingEstimate>,
+}
+
+/// The checks of the members that fail.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MemberChecks {
+    /// The checks that would notice the failure.
+    pub working: Vec<SimulatedCheck>,
+    /// The members whose check is invalid or cannot be probed, each with the reason.
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub unusable: BTreeMap<ClusterName, String>,
+    /// The members without a check to which `mcdns join --check` can give one.
+    #[schema(value_type = Vec<String>)]
+    pub missing: Vec<ClusterName>,
+}
+
+/// The check of a member that fails.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SimulatedCheck {
+    /// The member.
+    #[schema(value_type = String)]
+    pub cluster: ClusterName,
+    /// The URL of its check.
+    pub url: String,
+    /// Seconds until the member leaves the answers, without the TTL.
+    pub seconds: u64,
+}
+
+/// A warning about a failure that no check would notice.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UncheckedWarning {
+    /// What would happen.
+    pub message: String,
+    /// What to do about it.
+    pub help: String,
 }
 
 /// How long changes would wait for the rate limits of one account, if nothing else uses it.
@@ -108,6 +149,10 @@ pub struct SimulatedName {
     /// What would notice the failure. Absent if an action is simulated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
+    /// Set if every failed member that `ClusterStatus` applies to has a check: the member whose check takes longest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub member_check: Option<ClusterName>,
     /// Seconds until the last cached answer with the old pools has expired, which includes the TTL. Absent unless the
     /// name is certain to move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,7 +165,7 @@ pub struct SimulatedName {
 pub enum Detection {
     /// The health check of its TrafficPolicy, at every server.
     HealthCheck,
-    /// Only the readiness of the cluster, which a host-only server learns from the host.
+    /// The readiness of the cluster, with either its check (see `memberCheck`) or the grace period.
     ClusterStatus,
     /// No health check covers a failed pool, and either that is an external target or the host has failed too.
     Undetected,
@@ -171,8 +216,9 @@ impl Simulation {
         RemainingAddress::warning(&pools.join(" or "), &self.remaining_addresses)
     }
 
-    /// Warns of the names whose failure no health check would notice, in one sentence for each cause.
-    pub fn unchecked_warnings(&self) -> Vec<String> {
+    /// Warns of the names whose failure no check would notice, once for each cause, and of unusable member checks.
+    pub fn unchecked_warnings(&self) -> Vec<UncheckedWarning> {
+        const POLICY: &str = "give the names a TrafficPolicy with a healthCheck that may probe their addresses";
         let undetected = match &self.failed_host {
             Some(host) => format!(
                 "the host {host} fails too, so no cluster is marked unready; only a replica that probes the members \
@@ -180,18 +226,51 @@ impl Simulation {
             ),
             None => "nothing withdraws a failed external target".to_owned(),
         };
-        let by_status = "only the readiness of the cluster shows the failure, and a host-only server misses that if \
-                         the host fails too";
-        let warning = |(detection, effect): (Detection, &str)| {
-            let count = self.names.iter().filter(|name| name.detection == Some(detection)).count();
-            let names = if count == 1 { "name" } else { "names" };
-            (count > 0).then(|| format!("no health check would notice the failure for {count} {names}: {effect}"))
+        let by_status = "only the readiness of the cluster shows the failure, and a grace period follows";
+        let by_status_help = match &self.member_checks.missing[..] {
+            [] => POLICY.to_owned(),
+            [member] => format!("add a check with `mcdns join {member} --check URL`, or {POLICY}"),
+            members => format!("add checks to {} with `mcdns join NAME --check URL`, or {POLICY}", members.join(", ")),
         };
-        [(Detection::Undetected, &*undetected), (Detection::ClusterStatus, by_status)]
-            .into_iter()
-            .filter_map(warning)
-            .collect()
+        let mut warnings = Vec::new();
+        warnings.extend(self.unchecked_warning(Detection::Undetected, &undetected, POLICY));
+        warnings.extend(self.unchecked_warning(Detection::ClusterStatus, by_status, &by_status_help));
+        warnings.extend(self.member_checks.unusable.iter().map(|(member, reason)| UncheckedWarning {
+            message: format!("the check of {member} does not count: {reason}"),
+            help: "give it a URL that only this cluster answers, and that mcdns can resolve and may probe".to_owned(),
+        }));
+        warnings
     }
+
+    fn unchecked_warning(&self, detection: Detection, effect: &str, help: &str) -> Option<UncheckedWarning> {
+        let is_unchecked = |name: &&SimulatedName| name.detection == Some(detection) && name.member_check.is_none();
+        let count = self.names.iter().filter(is_unchecked).count();
+        let names = if count == 1 { "name" } else { "names" };
+        let message = format!("no health check would notice the failure for {count} {names}: {effect}");
+        (count > 0).then(|| UncheckedWarning { message, help: help.to_owned() })
+    }
+}
+
+impl MemberChecks {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl SimulatedCheck {
+    /// Names the check and its time, for display.
+    pub fn sentence(&self) -> String {
+        let Self { cluster, url, seconds } = self;
+        format!(
+            "{cluster} would leave the answers within {}, by its check {url}",
+            TimeSpan(Duration::from_secs(*seconds))
+        )
+    }
+}
+
+/// Rounds a duration up to seconds.
+pub(super) fn whole_seconds(time: Duration) -> u64 {
+    time.as_millis().div_ceil(1000).try_into().unwrap_or(u64::MAX)
 }
 
 impl SimulatedName {
@@ -206,7 +285,10 @@ impl SimulatedName {
         match (time, self.detection) {
             (_, Some(Detection::Undetected)) => "undetected".to_owned(),
             (None, _) => "-".to_owned(),
-            (Some(time), Some(Detection::ClusterStatus)) => format!("{time} (no check)"),
+            (Some(time), Some(Detection::ClusterStatus)) => match &self.member_check {
+                Some(member) => format!("{time} (check of {member})"),
+                None => format!("{time} (no check)"),
+            },
             (Some(time), _) => time.to_string(),
         }
     }

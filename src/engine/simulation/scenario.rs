@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use mcdns_model::{ClusterName, RecordId, RecordKind, collections::SortedSet, level_label, traffic::Drain};
 
 use super::{
-    Simulator,
+    ReadinessTimes, Simulator,
     result::{Simulation, UnknownLocation},
 };
 use crate::{engine::Engine, inspect::Inspector, layer::Claimant, traffic::DrainScope};
@@ -39,7 +39,7 @@ impl Simulator {
     /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time
     /// that the probes of a failed cluster take to make it unready.
     pub fn simulate(mut self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
-        self.apply(scenario, until_unready, &mut |_| {})
+        self.apply(scenario, &ReadinessTimes { until_unready, ..ReadinessTimes::default() }, &mut |_| {})
     }
 
     /// Like [`Simulator::simulate`]. `inspect` sees the copy just before the scenario changes it.
@@ -47,11 +47,11 @@ impl Simulator {
     pub fn apply(
         &mut self,
         scenario: &Scenario,
-        until_unready: Duration,
+        times: &ReadinessTimes,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         match scenario {
-            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, until_unready, inspect),
+            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, times, inspect),
             Scenario::Drain(name, drain) => Ok(self.complete_drain(name, drain, inspect)),
             Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names, inspect)),
             Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned, inspect)),

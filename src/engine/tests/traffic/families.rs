@@ -4,7 +4,9 @@ use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use mcdns_answer::{clients::ClientMap, explain_steering};
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{EmptyLevels, NameState, Options, Scenario, SimulatedOutcome, Simulator, TrafficEventKind};
+use mcdns_engine::{
+    EmptyLevels, NameState, Options, ReadinessTimes, Scenario, SimulatedOutcome, Simulator, TrafficEventKind,
+};
 use mcdns_model::{
     RecordKind, Timestamp,
     traffic::{AddressVerdict, Drain, DrainPhase, FailoverPolicy, Policy, ProbeResult},
@@ -175,7 +177,7 @@ fn publishers_see_a_simulated_failure_although_no_leader_writes_a_status() {
     let addresses = |policy| {
         let mut simulator = Simulator::new(&federation(DUAL, vec![policy]).engine);
         let failure = Scenario::Fail { clusters: vec!["a".to_owned()], regions: Vec::new() };
-        let names = simulator.apply(&failure, Duration::ZERO, &mut |_| {}).unwrap().names;
+        let names = simulator.apply(&failure, &ReadinessTimes::default(), &mut |_| {}).unwrap().names;
         let engine = simulator.engine();
         let wanted =
             engine.inspect().apexes().find_map(|apex| engine.default_view().wanted_name(apex, &names[0].name)).unwrap();

@@ -12,6 +12,7 @@ mod policies;
 mod problems;
 mod properties;
 mod replicas;
+mod simulated_checks;
 mod weights;
 
 use std::{net::IpAddr, sync::Arc};

@@ -1,0 +1,150 @@
+//! What notices a simulated failure, and how long the failed pools stay in the answers.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use mcdns_model::{ClusterName, Inventory, collections::SortedMap, health::Health, traffic::CheckUrl};
+
+use super::result::{Detection, MemberChecks, SimulatedCheck, whole_seconds};
+use crate::{
+    engine::Engine,
+    facts::{CheckState, ClusterState},
+};
+
+/// How soon a failed member becomes unready.
+#[derive(Debug, Clone, Default)]
+pub struct ReadinessTimes {
+    /// The time that the routine probes of its API server take.
+    pub until_unready: Duration,
+    /// The timeout of the one probe that follows a failed check. `None` if another program decides the readiness.
+    pub probe_timeout: Option<Duration>,
+    /// The members whose failed check causes no such probe, as those of a lost site, each with the time that applies.
+    pub unprobed: BTreeMap<ClusterName, Duration>,
+}
+
+/// The pools that a policy's health check covers completely, each with the time that the check takes to fail.
+pub(super) type CheckedPools = SortedMap<ClusterName, Duration>;
+
+/// Tells what notices the failure of each pool.
+pub(super) struct Detector {
+    /// The failed cluster that is the host, if nothing else is left to mark a cluster unready.
+    pub(super) failed_host: Option<ClusterName>,
+    /// The states of the failed members before the failure, unless the host is among them.
+    members: SortedMap<ClusterName, ClusterState>,
+    times: ReadinessTimes,
+    grace: Duration,
+}
+
+/// What notices the failure of the pools at one name.
+#[derive(Default)]
+pub(super) struct Detected {
+    pub(super) detection: Option<Detection>,
+    /// The time until the last pool has left the answers.
+    pub(super) time: Option<Duration>,
+    /// The member with the slowest check, if no pool waits for a grace period.
+    pub(super) member_check: Option<ClusterName>,
+}
+
+/// What withdraws one failed pool. The last variant that applies to any pool of a name is reported.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Withdrawal<'a> {
+    HealthCheck(Duration),
+    MemberCheck(Duration, &'a ClusterName),
+    GracePeriod(Duration),
+    Never,
+}
+
+impl Withdrawal<'_> {
+    fn time(self) -> Option<Duration> {
+        match self {
+            Self::HealthCheck(time) | Self::MemberCheck(time, _) | Self::GracePeriod(time) => Some(time),
+            Self::Never => None,
+        }
+    }
+
+    fn detection(self) -> Detection {
+        match self {
+            Self::HealthCheck(_) => Detection::HealthCheck,
+            Self::MemberCheck(..) | Self::GracePeriod(_) => Detection::ClusterStatus,
+            Self::Never => Detection::Undetected,
+        }
+    }
+}
+
+impl Detector {
+    /// Call it before the `failed` pools fail in `engine`.
+    pub(super) fn new(engine: &Engine, failed: &BTreeSet<ClusterName>, times: &ReadinessTimes) -> Self {
+        let members = || engine.facts().cluster_states().filter(|(name, _)| failed.contains(*name));
+        // With linked sites, a failed host does not hide the failure: the other servers notice that its site is silent.
+        let is_linked = engine.traffic().drains().are_shared();
+        let failed_host = members().find(|(_, state)| !is_linked && state.fact().is_host).map(|(name, _)| name.clone());
+        let members = match failed_host {
+            Some(_) => SortedMap::new(),
+            None => members().map(|(name, state)| (name.clone(), state.clone())).collect(),
+        };
+        let grace = Duration::from_secs(engine.facts().options().grace_seconds.try_into().unwrap_or(0));
+        Self { failed_host, members, times: times.clone(), grace }
+    }
+
+    /// Returns what notices the failure of these pools of a record.
+    pub(super) fn detect(&self, pools: &[&ClusterName], checked: &CheckedPools) -> Detected {
+        let withdrawals = || pools.iter().map(|pool| self.withdrawal(pool, checked));
+        let Some(reported) = withdrawals().max() else { return Detected::default() };
+        let time = withdrawals().try_fold(Duration::ZERO, |longest, one| Some(longest.max(one.time()?)));
+        let member_check = if let Withdrawal::MemberCheck(_, member) = reported { Some(member.clone()) } else { None };
+        Detected { detection: Some(reported.detection()), time, member_check }
+    }
+
+    fn withdrawal<'a>(&self, pool: &'a ClusterName, checked: &CheckedPools) -> Withdrawal<'a> {
+        if let Some(time) = checked.get(pool) {
+            return Withdrawal::HealthCheck(*time);
+        }
+        let Some(state) = self.members.get(pool) else { return Withdrawal::Never };
+        match self.check_time(pool, state) {
+            Some(time) => Withdrawal::MemberCheck(time, pool),
+            None => Withdrawal::GracePeriod(self.times.until_unready.saturating_add(self.grace)),
+        }
+    }
+
+    /// Returns the time until a member both fails its check and is unready. `None` without a check that can be probed.
+    fn check_time(&self, member: &ClusterName, state: &ClusterState) -> Option<Duration> {
+        let check = state.check.as_ref()?;
+        let until_failing = match check.state {
+            CheckState::Passing | CheckState::Pending => CheckUrl::parse(&check.url).ok()?.check.detection_time(),
+            // Only a check that turns to failing speeds up the change of readiness.
+            CheckState::Failing => return Some(self.times.until_unready),
+            CheckState::Unknown | CheckState::Invalid => return None,
+        };
+        if state.health != Health::Ready {
+            return Some(until_failing);
+        }
+        let until_unready = match (self.times.unprobed.get(member), self.times.probe_timeout) {
+            (Some(time), _) => *time,
+            (None, Some(timeout)) if state.fact().inventory != Some(Inventory::Karmada) => {
+                self.times.until_unready.min(until_failing.saturating_add(timeout))
+            }
+            (None, _) => self.times.until_unready,
+        };
+        Some(until_failing.max(until_unready))
+    }
+
+    /// Describes the checks of the failed members among `pools`.
+    pub(super) fn member_checks(&self, pools: &BTreeSet<&ClusterName>) -> MemberChecks {
+        let mut checks = MemberChecks::default();
+        for (member, state) in self.members.iter().filter(|(member, _)| pools.contains(member)) {
+            let cluster = member.clone();
+            match (&state.check, self.check_time(member, state)) {
+                (Some(check), Some(time)) => {
+                    let url = check.url.to_string();
+                    checks.working.push(SimulatedCheck { cluster, url, seconds: whole_seconds(time) });
+                }
+                (Some(check), None) => checks.unusable.extend([(cluster, check.reason.clone())]),
+                (None, _) if state.fact().inventory.is_none() && !state.fact().is_host => checks.missing.push(cluster),
+                (None, _) => {}
+            }
+        }
+        checks
+    }
+}
